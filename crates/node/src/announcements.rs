@@ -15,9 +15,10 @@ mod webhook_event;
 
 use std::sync::Arc;
 
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+
 use crate::environments::state::AllEnvironments;
 use crate::forges::state::Forges;
-use crate::tasks::supervisor::Supervisor;
 use crate::validation::leader::webhooks::Webhook;
 
 pub(crate) fn start(

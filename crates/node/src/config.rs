@@ -20,26 +20,25 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+pub use loading::{Sources, unknown_variables};
 use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
+use plimsoll_node_kernel::http::api_token::{BearerToken, TOKENS_MAX};
+pub use plimsoll_node_kernel::http::cors::CorsOrigins;
+use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
+use plimsoll_node_kernel::http::rate_limits::Rate;
+use plimsoll_node_kernel::http::scopes::{Scopes, only_tenant};
 use plimsoll_store::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::SPOKEN;
-use thiserror::Error;
-
-use crate::settings::{MIB, flag_of, variable_of};
-pub use crate::settings::{SEEDS_MAX, VARIABLE_PREFIX};
-pub use loading::{Sources, unknown_variables};
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
+use thiserror::Error;
 use validation_options::ValidationOptions;
 
 use crate::forges::github::GithubOptions;
-use crate::http::api_token::{BearerToken, TOKENS_MAX};
-pub use crate::http::cors::CorsOrigins;
-use crate::http::issuers::options::IssuerOptions;
-use crate::http::rate_limits::Rate;
-use crate::http::scopes::{Scopes, only_tenant};
 use crate::node_options::NodeOptions;
 use crate::packages::PackageOptions;
+use crate::settings::{MIB, flag_of, variable_of};
+pub use crate::settings::{SEEDS_MAX, VARIABLE_PREFIX};
 
 /// The tenant of anonymous reads if no token is configured, and no setting names a tenant.
 const LONE_TENANT: &str = "default";

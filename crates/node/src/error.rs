@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 
 use plimsoll_cluster::cluster::ClusterError;
 use plimsoll_cluster::net::tls::TlsError;
+use plimsoll_node_kernel::http::https::HttpsError;
 use plimsoll_store::directory::DirectoryError;
 use plimsoll_store::engine::EngineError;
 use plimsoll_store::format::FormatError;
 use thiserror::Error;
 
 use crate::cluster::members_file::UnreadableMembers;
-use crate::http::https::HttpsError;
 
 /// A node did not start. Nothing of it is left running.
 #[derive(Debug, Error)]

@@ -38,8 +38,9 @@ pub(crate) mod webhook;
 
 use std::sync::Arc;
 
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+
 use self::state::{FORGES, Forges};
-use crate::tasks::supervisor::Supervisor;
 
 /// Starts a poller for each token, if there are a ledger and a way to other servers.
 pub(crate) fn start(forges: &Forges, supervisor: &mut Supervisor) {

@@ -22,15 +22,13 @@ mod announcements;
 mod backup;
 mod cluster;
 pub mod config;
-mod console;
 mod deprecated;
 mod directives;
 mod environments;
 mod error;
 mod forge_api;
 mod forges;
-mod http;
-mod metrics;
+mod ledger;
 mod metrics_page;
 pub mod migration;
 pub mod node;
@@ -38,14 +36,12 @@ mod node_options;
 pub mod packages;
 pub mod platform;
 mod products;
-mod projections;
 mod reports;
 pub mod repositories;
 mod routes;
 mod running_node;
 mod settings;
 mod setup;
-mod tasks;
 pub mod validation;
 mod whereabouts;
 
@@ -54,12 +50,24 @@ pub use cluster::members_file;
 #[expect(deprecated, reason = "the modules stay for programs that use them")]
 pub use deprecated::{afresh, environment};
 pub use forges::github;
-pub use http::rate_limits::Rate;
-pub use http::{access, https, trial};
 pub use plimsoll_cluster::net::tls;
+pub use plimsoll_node_kernel::http::rate_limits::Rate;
+pub use plimsoll_node_kernel::http::trial;
+pub use plimsoll_node_kernel::projections::{check_transition, export};
 pub use plimsoll_store::directory::EngineKind;
 pub use plimsoll_store::format::{Migration, Run};
-pub use projections::{check_transition, export};
+
+/// API tokens and their scopes.
+pub mod access {
+    #[expect(deprecated, reason = "the name stays for programs that use it")]
+    pub use plimsoll_node_kernel::http::access::Token;
+    pub use plimsoll_node_kernel::http::access::{BearerToken, SECRET_BYTES_MAX, Scope, Scopes, TOKENS_MAX, TokenRule};
+}
+
+/// TLS for clients.
+pub mod https {
+    pub use plimsoll_node_kernel::http::https::{Https, HttpsError};
+}
 
 /// The description of the HTTP API.
 pub mod openapi {

@@ -7,15 +7,15 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::FutureExt as _;
 use http::{HeaderMap, header};
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::mounted::Mounted;
 use plimsoll_wire::problem::Problem;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::backup::last_backup;
 use crate::cluster::{ledger_metrics, member_metrics};
-use crate::http::app::App;
-use crate::http::error::ApiError;
-use crate::http::mounted::Mounted;
 use crate::products::Products;
 use crate::{reports, repositories, whereabouts};
 
@@ -51,7 +51,7 @@ async fn metrics(app: App, State(products): State<Arc<Products>>, headers: Heade
 
 async fn render(app: &App, products: &Products) -> String {
     let mut text = String::new();
-    crate::http::metrics::render(app, &mut text);
+    plimsoll_node_kernel::http::metrics::render(app, &mut text);
     products.projections.render_metrics(&mut text);
     if let Some(cluster) = &app.cluster {
         member_metrics::render(cluster, &mut text);

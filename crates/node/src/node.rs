@@ -11,6 +11,21 @@ use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
+use plimsoll_node_kernel::http::access::Access;
+use plimsoll_node_kernel::http::app::{App, Inner, RequestState};
+use plimsoll_node_kernel::http::behind_mark::BehindMark;
+use plimsoll_node_kernel::http::https;
+use plimsoll_node_kernel::http::issuers::{self, Issuers};
+use plimsoll_node_kernel::http::middleware::Api;
+use plimsoll_node_kernel::http::rate_limits::RateLimits;
+use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_node_kernel::http::server::{self, Server};
+use plimsoll_node_kernel::metrics::Metrics;
+use plimsoll_node_kernel::projections::plane::ProjectionSettings;
+use plimsoll_node_kernel::tasks::connections::ServerTask;
+pub use plimsoll_node_kernel::tasks::error::StopError;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+use plimsoll_node_kernel::tasks::writer::WriterTask;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::directory::Directory;
 use plimsoll_store::format::FormatError;
@@ -23,28 +38,13 @@ use crate::backup::restore_marks;
 use crate::cluster::ledger_tasks::{self, Peers};
 use crate::cluster::state::OverviewSettings;
 pub use crate::error::StartError;
-use crate::http::access::Access;
-use crate::http::app::{App, Inner, RequestState};
-use crate::http::behind_mark::BehindMark;
-use crate::http::https;
-use crate::http::issuers::{self, Issuers};
-use crate::http::middleware::Api;
-use crate::http::rate_limits::RateLimits;
-use crate::http::remote_server::Dialer;
-use crate::http::server::{self, Server};
-use crate::metrics::Metrics;
 pub use crate::node_options::NodeOptions;
 use crate::packages::state::PackageSettings;
 use crate::platform::{Platform, Writing};
 use crate::products::{Products, Settings};
-use crate::projections::plane::ProjectionSettings;
 use crate::routes::{self, ROUTES};
 pub use crate::running_node::RunningNode;
 use crate::setup::ValidationSetup;
-use crate::tasks::connections::ServerTask;
-pub use crate::tasks::error::StopError;
-use crate::tasks::supervisor::Supervisor;
-use crate::tasks::writer::WriterTask;
 use crate::validation::stovepipe::server::GrpcServer;
 
 /// The former name of the type of [`NodeOptions::cluster`].
@@ -339,6 +339,7 @@ fn store_options(options: &NodeOptions, platform: &Platform, clock: &NodeClock) 
 
 #[cfg(test)]
 mod tests {
+    #[cfg(debug_assertions)]
     mod panics;
 
     use std::collections::BTreeSet;
@@ -346,6 +347,8 @@ mod tests {
 
     use plimsoll_domain::id::Region;
     use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_node_kernel::http::cors::CorsOrigins;
+    use plimsoll_node_kernel::http::signature;
     use plimsoll_store::engine::memory::Memory;
     use plimsoll_store::options::{FreeBytes, WallClock};
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
@@ -353,10 +356,9 @@ mod tests {
 
     use super::*;
     use crate::forges::github::{GithubOptions, Secret, secrets};
-    use crate::http::cors::CorsOrigins;
-    use crate::http::signature;
     use crate::packages::PackageOptions;
-    use crate::platform::fixture::{Handed, in_memory};
+    use crate::platform::fixture::in_memory;
+    use plimsoll_node_kernel::fixture::Handed;
 
     const NOW: UnixNanos = UnixNanos::new(1_776_000_000_000_000_000);
 

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{Region, TenantId};
+use plimsoll_node_kernel::http::access::BearerToken;
+use plimsoll_node_kernel::http::cors::CorsOrigins;
+use plimsoll_node_kernel::http::rate_limits::Rate;
 use plimsoll_wire::peer::v1::RosterEntry;
 
 use crate::forges::github::GithubOptions;
-use crate::http::access::BearerToken;
-use crate::http::cors::CorsOrigins;
-use crate::http::rate_limits::Rate;
 use crate::packages::PackageOptions;
 
 /// The options of a node. [`crate::config::Config`] makes them and documents each setting.
@@ -39,7 +39,7 @@ pub struct NodeOptions {
     pub retention: Duration,
     /// Members to contact, from the [members file](crate::cluster::members_file) of an earlier release.
     pub legacy: Vec<RosterEntry>,
-    /// The tokens the node knows, at most [`crate::http::access::TOKENS_MAX`].
+    /// The tokens the node knows, at most [`plimsoll_node_kernel::http::access::TOKENS_MAX`].
     pub tokens: Vec<BearerToken>,
     /// The tenant that reads without a token see, with all it has.
     pub anonymous: Option<TenantId>,

@@ -2,6 +2,7 @@
 //! bytes.
 
 pub(crate) mod bucket;
+pub(crate) mod errors;
 mod expiry;
 mod file_quota;
 pub(crate) mod manifest;

@@ -5,13 +5,15 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A storage that all members share.
 pub use object_store::ObjectStore;
 pub use plimsoll_cluster::net::Security;
 pub use plimsoll_cluster::net::{Connecting, Connector, Listener, Network, Stream, Tcp};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::https::Https;
+pub use plimsoll_node_kernel::http::server::DateHeader;
+pub use plimsoll_node_kernel::system_clock::system_time;
+pub use plimsoll_node_kernel::tasks::writer::{SimulatedSync, Writing};
 pub use plimsoll_store::blobs::Blobs;
 /// The file system of package files, which a simulation replaces.
 pub use plimsoll_store::blobs::disk::BlobDisk;
@@ -23,10 +25,6 @@ pub use plimsoll_store::engine::redb::{Redb, StorageBackend};
 pub use plimsoll_store::engine::{Engine, EngineError, EngineOptions, Plane};
 use plimsoll_store::ledger::LedgerDisk;
 use plimsoll_store::options::{FreeBytes, WallClock};
-
-use crate::http::https::Https;
-pub use crate::http::server::DateHeader;
-pub use crate::tasks::writer::{SimulatedSync, Writing};
 
 /// The disk of the ledger.
 #[derive(Clone)]
@@ -105,21 +103,9 @@ impl fmt::Debug for Platform {
     }
 }
 
-/// The system's clock, clamped to the years 1970 to 2554.
-#[must_use]
-pub fn system_time() -> UnixNanos {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    UnixNanos::new(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
-}
-
 #[cfg(test)]
 pub(crate) mod fixture {
-    use std::io;
-    use std::net::SocketAddr;
-
-    use plimsoll_cluster::net::Connecting;
-    use tokio::io::DuplexStream;
-    use tokio::sync::mpsc;
+    use plimsoll_node_kernel::fixture::Handed;
 
     use super::*;
 
@@ -143,40 +129,5 @@ pub(crate) mod fixture {
             bucket: None,
             directory: None,
         }
-    }
-
-    /// Connections a test hands over.
-    pub(crate) struct Handed(mpsc::Receiver<DuplexStream>);
-
-    impl Handed {
-        pub(crate) fn new() -> (mpsc::Sender<DuplexStream>, Self) {
-            let (connect, handed) = mpsc::channel(8);
-            (connect, Self(handed))
-        }
-    }
-
-    impl Listener for Handed {
-        fn local_addr(&self) -> io::Result<SocketAddr> {
-            Ok(SocketAddr::from(([127, 0, 0, 1], 1)))
-        }
-
-        fn accept(&mut self) -> Connecting<'_> {
-            Box::pin(async {
-                match self.0.recv().await {
-                    Some(stream) => Ok(Box::new(stream) as Box<dyn Stream>),
-                    None => std::future::pending().await,
-                }
-            })
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_system_time_is_after_2020() {
-        assert!(system_time() > UnixNanos::new(1_600_000_000_000_000_000));
     }
 }

@@ -5,6 +5,10 @@
 use std::sync::Arc;
 
 use plimsoll_cluster::net::Connector;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_node_kernel::projections::plane::{ProjectionPlane, ProjectionSettings};
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::error::ReadError;
 
 use crate::cluster::state::{Overview, OverviewSettings};
@@ -15,14 +19,10 @@ use crate::forge_api::account::Sessions;
 use crate::forges::github::GithubOptions;
 use crate::forges::options::WebhookSecrets;
 use crate::forges::state::Forges;
-use crate::http::app::App;
-use crate::http::remote_server::Dialer;
 use crate::packages::state::{PackageSettings, Packages};
-use crate::projections::plane::{ProjectionPlane, ProjectionSettings};
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
 use crate::repositories::{RepositorySetup, fetching};
-use crate::tasks::supervisor::Supervisor;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
 use crate::validation::state::Validation;

@@ -5,6 +5,8 @@
 
 mod docs;
 mod openapi;
+#[cfg(test)]
+mod tests;
 
 use std::sync::{Arc, LazyLock};
 
@@ -12,29 +14,30 @@ use axum::Router;
 use axum::extract::Request;
 use axum::middleware::map_request;
 use http::{Method, Uri};
+use plimsoll_domain::id::TenantId;
+use plimsoll_node_console::{Histories, Signal};
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::cors::CorsOrigins;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::middleware::{self, Api, Shortcuts};
+use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::http::{cors, probes};
+use plimsoll_node_kernel::projections::{self, artifact_in_query};
+use plimsoll_node_kernel::tasks::health::{LEDGER, Product};
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
 use self::openapi::tagged;
 use crate::environments::state::ENVIRONMENTS;
 use crate::forges::state::FORGES;
-use crate::http::app::App;
-use crate::http::cors::CorsOrigins;
-use crate::http::error::ApiError;
-use crate::http::ledger::LEDGER;
-use crate::http::middleware::{self, Api, Shortcuts};
-use crate::http::mounted::Mounted;
-use crate::http::{cors, probes};
 use crate::packages::state::PACKAGES;
 use crate::products::Products;
-use crate::projections::artifact_in_query;
+use crate::repositories::all::Repositories;
 use crate::repositories::fetching::REPOSITORIES;
-use crate::tasks::health::Product;
 use crate::validation::queue_in_path;
 use crate::validation::state::VALIDATION;
 use crate::{
-    backup, cluster, console, directives, environments, forges, metrics_page, packages, projections, repositories,
-    validation, whereabouts,
+    backup, cluster, directives, environments, forges, metrics_page, packages, repositories, validation, whereabouts,
 };
 
 /// Describing the routes is most of the start of a simulated node, so all nodes of a process share them.
@@ -98,7 +101,7 @@ impl Routes {
 
     /// The methods and paths that have metrics of their own: those of the description, and those of the console.
     pub(crate) fn measured(&self) -> impl Iterator<Item = (Method, String)> {
-        described(&self.description).into_iter().chain(console::routes())
+        described(&self.description).into_iter().chain(plimsoll_node_console::routes())
     }
 }
 
@@ -139,21 +142,14 @@ fn described(description: &OpenApi) -> Vec<(Method, String)> {
 }
 
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
-pub(crate) fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins) -> Router {
-    let console = console::router(app, products.repositories.clone(), |app| ROUTES.mount(app, products));
+fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins) -> Router {
+    let console =
+        plimsoll_node_console::router(app, Box::new(products.repositories.clone()), |app| ROUTES.mount(app, products));
     let kernel = app.clone();
     let once_joined =
         map_request(move |request: Request| std::future::ready(kernel.require_cluster().map(|()| request)));
     let console = console.route_layer(once_joined).method_not_allowed_fallback(middleware::method_not_allowed);
-    let router = routes
-        .merge(docs::router(openapi_json))
-        .fallback(middleware::no_such_route)
-        .method_not_allowed_fallback(middleware::method_not_allowed);
-    let router = match cors::layer(origins) {
-        Some(cors) => router.layer(cors),
-        None => router,
-    };
-    router.merge(console)
+    middleware::with_fallbacks(routes.merge(docs::router(openapi_json)), origins).merge(console)
 }
 
 /// The routes with the middleware around them.
@@ -176,4 +172,10 @@ fn writes_to_ledger(method: &Method, path: &str) -> bool {
             Some("packages") => segments().nth(2) != Some("files"),
             _ => false,
         }
+}
+
+impl Histories for Repositories {
+    fn watch(&self, tenant: &TenantId) -> Vec<Box<dyn Signal>> {
+        self.of(tenant).iter().map(|repository| Box::new(repository.watch_history()) as Box<dyn Signal>).collect()
+    }
 }

@@ -8,6 +8,14 @@ use std::sync::{Arc, OnceLock};
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
 use plimsoll_domain::id::NodeId;
+use plimsoll_node_kernel::http::access::BearerToken;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::https::Https;
+use plimsoll_node_kernel::http::trial::Trial;
+use plimsoll_node_kernel::tasks::connections::ServerTask;
+use plimsoll_node_kernel::tasks::error::StopError;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+use plimsoll_node_kernel::tasks::writer::WriterTask;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::directory::Directory;
 use plimsoll_store::format::Format;
@@ -15,14 +23,6 @@ use tokio::sync::watch;
 
 use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
-use crate::http::access::BearerToken;
-use crate::http::app::App;
-use crate::http::https::Https;
-use crate::http::trial::Trial;
-use crate::tasks::connections::ServerTask;
-use crate::tasks::error::StopError;
-use crate::tasks::supervisor::Supervisor;
-use crate::tasks::writer::WriterTask;
 
 /// A node that serves. Dropping it stops it without waiting; [`RunningNode::stop`] waits.
 pub struct RunningNode {
@@ -123,7 +123,7 @@ impl RunningNode {
     /// Replaces the API tokens. The sessions and event streams of a token that is gone end at once.
     ///
     /// # Panics
-    /// If there are more than [`TOKENS_MAX`](crate::http::access::TOKENS_MAX).
+    /// If there are more than [`TOKENS_MAX`](plimsoll_node_kernel::http::access::TOKENS_MAX).
     pub fn set_tokens(&self, tokens: Vec<BearerToken>) {
         let (count, had_open_metrics) = (tokens.len(), self.app.access.has_open_metrics());
         if self.app.access.set_tokens(tokens) {

@@ -1,10 +1,8 @@
 //! The mechanism of settings. A [`Setting`] is one row of their table: it gives the key, the variable, the flag and the text of the manual.
 //!
-//! Each product brings its own rows. [`fields`] reads the tables of the file, and [`rules`] and [`git`] have what several products parse.
+//! Each product brings its own rows. [`git`] has what the products that fetch repositories share.
 
-pub(crate) mod fields;
 pub(crate) mod git;
-pub(crate) mod rules;
 
 /// The prefix of the environment variables of settings.
 pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";

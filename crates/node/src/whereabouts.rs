@@ -8,7 +8,7 @@
 //!   `source` tells both which commit a package or a deployment names.
 //! - `metrics` measures each environment with such comparisons, which `merge_times` caches.
 //! - `rollout` has overviews of many environments and many changes.
-//! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `crate::projections::artifact_index` and
+//! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `plimsoll_node_kernel::projections::artifact_index` and
 //!   `package_index`.
 //!
 //! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_domain::history`.
@@ -39,6 +39,7 @@ pub(crate) mod state;
 mod tests;
 mod verdict;
 
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::http::v1::Whereabouts;
 
 use self::answer_builder::{AnswerBuilder, stale};
@@ -46,7 +47,6 @@ use self::asked_change::AskedChange;
 use self::located_change::LocatedChange;
 use self::lookup::Lookup;
 use self::search::{MATCHES_MAX, Match, search};
-use crate::http::error::ApiError;
 
 /// The answer for a text, without its age; `None` if nothing matches.
 pub(crate) async fn answer(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, ApiError> {

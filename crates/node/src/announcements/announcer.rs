@@ -11,6 +11,7 @@ use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::peer::HAS_REPORTS;
@@ -25,8 +26,7 @@ use crate::environments::order::short_name;
 use crate::environments::state::AllEnvironments;
 use crate::forges::comments::Comments;
 use crate::forges::state::Forges;
-use crate::http::remote_server::Dialer;
-use crate::tasks::leader::while_leading;
+use crate::ledger::leader::while_leading;
 use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 
 /// How often an announcer looks for new events.

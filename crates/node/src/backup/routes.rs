@@ -15,6 +15,13 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::access::Caller;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::{NoQuery, Query, from_json, number, read_whole};
+use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::Position;
 use plimsoll_wire::backup::{PIECE_BYTES, encode_records};
@@ -26,14 +33,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::last_backup;
-use crate::http::access::Caller;
-use crate::http::app::App;
-use crate::http::documented_problems::{OfBackup, OfBackupReport};
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_whole};
-use crate::http::ledger::{ledger_of, not_found};
-use crate::http::mounted::Mounted;
-use crate::http::response::json;
+use crate::ledger::errors::{not_found, submit_error};
+use crate::ledger::requests::ledger_of;
+use crate::packages::errors::blob_error;
 use crate::packages::read_to_end;
 use crate::packages::state::Packages;
 
@@ -85,6 +87,11 @@ parameters! {
     }
 }
 
+problems! {
+    OfBackup: NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfBackupReport with JSON_BODY: DiskFull, ProductUnavailable;
+}
+
 /// Read the point that a backup goes up to
 ///
 /// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or has no ledger, answers 503.
@@ -108,7 +115,7 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Respo
     };
     let mut warning = None;
     if consensus.catch_up_with_latest().await.is_err() {
-        consensus.prepare_read(false).await?;
+        consensus.prepare_read(false).await.map_err(submit_error)?;
         warning = Some("the node has no quorum of the ledger".to_owned());
     } else if let Ok(dropped) = timeout(DELETIONS_WAIT_MAX, deleted_files_dropped(consensus)).await {
         dropped?;
@@ -267,8 +274,12 @@ async fn get_backup_piece(
     }
     // It is read whole, so that a damaged piece is a problem document and not a broken connection.
     let read = || async {
-        let reader = packages.blob_store()?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
-        Ok(binary(read_to_end(reader).await?))
+        let reader = packages
+            .blob_store()?
+            .read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES))
+            .await
+            .map_err(blob_error)?;
+        Ok(binary(read_to_end(reader).await.map_err(blob_error)?))
     };
     app.requests.turns.backups.run(&caller, read).await?
 }

@@ -8,6 +8,8 @@ use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTask};
 use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
+use plimsoll_node_kernel::tasks::health::LEDGER;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
 use plimsoll_store::options::FreeBytes;
 use plimsoll_wire::peer::HAS_LEDGER;
@@ -15,9 +17,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::http::ledger::LEDGER;
 use crate::platform::{LedgerStorage, Platform, Writing};
-use crate::tasks::supervisor::Supervisor;
 
 /// The Raft server and the writer of the ledger. They end when the last handle to the ledger is dropped.
 #[derive(Debug)]

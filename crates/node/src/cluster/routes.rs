@@ -8,11 +8,11 @@ mod ledger;
 mod members;
 mod nodes;
 
+use plimsoll_node_kernel::http::mounted::Mounted;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::cluster::state::Overview;
-use crate::http::mounted::Mounted;
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<Overview>> {
     OpenApiRouter::new()

@@ -3,9 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::BlobStore;
+use plimsoll_node_kernel::projections::artifact_index::ArtifactIndex;
 
 use super::own_program::OwnProgram;
-use crate::projections::artifact_index::ArtifactIndex;
 use crate::reports::state::Reports;
 
 #[cfg_attr(test, derive(Default))]

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use plimsoll_node_kernel::http::access::{BearerToken, Scopes, TokenRule};
+use plimsoll_node_kernel::http::issuers;
 use toml::{Table, Value};
 
 use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
 use crate::config::Setting;
-use crate::http::access::{BearerToken, Scopes, TokenRule};
-use crate::http::issuers;
 use crate::settings::TOKENS;
 use crate::{environments, repositories, validation};
 

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 
 use plimsoll_cluster::cluster::Bootstrap;
+use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::options::WebhookSecrets;
-use crate::http::issuers::options::IssuerOptions;
 use crate::repositories::options::RepositoryOptions;
 use crate::repositories::settings::Locations;
 use crate::validation::leader::webhooks::WebhookOptions;

@@ -6,11 +6,11 @@ mod pull_requests;
 mod revisions;
 mod tree;
 
+use plimsoll_node_kernel::http::mounted::Mounted;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::directives::comparison_cache::ComparisonCache;
-use crate::http::mounted::Mounted;
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<ComparisonCache>> {
     OpenApiRouter::new()

@@ -9,6 +9,7 @@ use plimsoll_domain::ledger::environments::{
 use plimsoll_domain::ledger::packages::{PackageId, Subject};
 use plimsoll_domain::ledger::{self, CommandId, Digest, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
 use plimsoll_domain::whereabouts::{CommitRef, ImageRef};
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_store::error::{Fence, WriteError};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1;
@@ -20,8 +21,8 @@ use super::reported_commit::{ReportedCommit, candidates, why_unlinked};
 use super::reported_image::{Link, link};
 use super::state::AllEnvironments;
 use super::view::Environments;
-use crate::http::error::{ApiError, invalid};
-use crate::http::ledger::Writing;
+use crate::ledger::errors::{refusal_error, submit_error};
+use crate::ledger::requests::Writing;
 use crate::reports::backlog::{Attempt, KeepError, Sender, Submitted, with_quorum};
 use crate::reports::fields::{SenderTime, web_link};
 use crate::repositories::followed::{Followed, WAIT_MAX};
@@ -84,7 +85,7 @@ impl Deploying<'_> {
             (Some(id), None, None, None) => Target::Package(id.parse().map_err(|rule| invalid("package_id", rule))?),
             (None, Some(digest), None, None) => {
                 let digest: Digest = digest.parse().map_err(|rule| invalid("manifest_digest", rule))?;
-                Target::Package(self.package_with(&digest).await?.ok_or(Refusal::NoSuchPackage)?)
+                Target::Package(self.package_with(&digest).await?.ok_or_else(|| refusal_error(Refusal::NoSuchPackage))?)
             }
             (None, None, Some(commit), None) => self.target_of_commit(&commit).await?,
             (None, None, None, Some(image)) => return self.target_of_image(image.trim()).await,
@@ -136,14 +137,14 @@ impl Deploying<'_> {
 
     async fn package_with(&self, manifest: &Digest) -> Result<Option<PackageId>, ApiError> {
         // The package may have been pushed a moment ago in another region.
-        self.catch_up().await?;
+        self.catch_up().await.map_err(submit_error)?;
         Ok(self.writing.ledger.ledger().package_by_manifest(&self.writing.tenant, manifest)?)
     }
 
     /// The subject of the first report with this idempotency key, which another node may have taken.
     async fn first_subject(&self) -> Result<Option<Subject>, ApiError> {
         if matches!(self.writing.id, CommandId::Given(_)) {
-            self.catch_up().await?;
+            self.catch_up().await.map_err(submit_error)?;
         }
         let first = self.own_event(&self.environments()?)?;
         Ok(first.as_ref().and_then(Event::deployment).map(|deployment| deployment.subject.clone()))
@@ -177,7 +178,9 @@ impl Deploying<'_> {
         let attempt = if waiting.iter().any(|kept| kept.id == *id) {
             Attempt::NoQuorum
         } else {
-            with_quorum(ledger, self.writing.try_to_submit(if is_upgrading { untimed } else { timed })).await?
+            with_quorum(ledger, self.writing.try_to_submit(if is_upgrading { untimed } else { timed }))
+                .await
+                .map_err(submit_error)?
         };
         let kept = match attempt {
             // In that form, a rollback looks like a repeat while the deployment before it is in the backlog.

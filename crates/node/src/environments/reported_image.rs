@@ -7,10 +7,10 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use plimsoll_domain::history::has_version;
 use plimsoll_domain::whereabouts::{ImageRef, commit_digits_in, tags_for};
+use plimsoll_node_kernel::http::error::ApiError;
 use tokio::time::Instant;
 
 use super::reported_commit::{in_repository, name_of, remote_tag};
-use crate::http::error::ApiError;
 use crate::repositories::followed::{Followed, WAIT_MAX};
 
 pub(super) enum Link {

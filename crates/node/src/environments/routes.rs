@@ -8,6 +8,12 @@ use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Place, ReportId, Source, TieBreak};
 use plimsoll_domain::ledger::{Epochs, Expected, Key, Row, Rows as _, Version};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, Query, RESPOND_ASYNC, expected_version, prefers_async};
+use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::peer::HAS_REPORTS;
 use utoipa_axum::router::OpenApiRouter;
@@ -15,14 +21,13 @@ use utoipa_axum::routes;
 
 use super::deploying::Deploying;
 use super::state::AllEnvironments;
-use crate::http::documented_problems::{OfDeployment, OfEnvironmentWrite, OfTaggedRead};
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, RESPOND_ASYNC, expected_version, parameters, prefers_async};
-use crate::http::ledger::{Reading, Writing, entity_tag, to_json};
-use crate::http::mounted::Mounted;
-use crate::http::page::{self, List, Paging};
-use crate::http::response::json;
-use crate::http::tagged_reads::TaggedReading;
+use crate::ledger::documented_problems::OfTaggedRead;
+use crate::ledger::errors::entity_tag;
+use crate::ledger::requests::{Reading, Writing, to_json};
+use crate::ledger::tagged_reads::TaggedReading;
+
+const DEPLOYMENTS_LIST: List = List::with_letter(b'y');
+const ENVIRONMENTS_LIST: List = List::with_letter(b'e');
 
 const ENVIRONMENT: &str = "environment";
 
@@ -41,6 +46,13 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<AllEnvironments>> {
         .routes(routes!(list_deployments))
 }
 
+problems! {
+    OfEnvironmentWrite with JSON_BODY: NotFound, PackageOpen, OtherVersion, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority,
+        OutcomeUnknown, ProductUnavailable;
+    OfDeployment with JSON_BODY: NotFound, PackageOpen, OtherVersion, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority,
+        OutcomeUnknown, SourceUnavailable, ClockFenced, DiskFull, ProductUnavailable;
+}
+
 /// List the environments
 #[utoipa::path(
     get,
@@ -54,10 +66,10 @@ async fn list_environments(
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
-    let after = paging.after(List::Environments, |name| EnvironmentName::parse(name).ok())?;
+    let after = paging.after(ENVIRONMENTS_LIST, |name| EnvironmentName::parse(name).ok())?;
     let environments = all.of(&reading.ledger, &reading.tenant)?;
     let found = environments.by_name(after, limit + 1).await?;
-    let next = (found.len() > limit).then(|| page::encode(List::Environments, found[limit - 1].name.as_str()));
+    let next = (found.len() > limit).then(|| page::encode(ENVIRONMENTS_LIST, found[limit - 1].name.as_str()));
     let epochs = reading.epochs()?;
     let items = found.iter().take(limit).map(|environment| environments.environment_json(environment, &epochs));
     let items = items.collect::<Result<_, _>>()?;
@@ -201,9 +213,9 @@ async fn delete_environment(
 /// After a deployment without a time, it is a page that older nodes know too.
 fn page_after(Place { at, tie_break }: Place, epochs: &Epochs) -> String {
     match tie_break {
-        TieBreak::Untimed(event) => page::encode_event(List::Deployments, event, epochs),
+        TieBreak::Untimed(event) => page::encode_event(DEPLOYMENTS_LIST, event, epochs),
         TieBreak::Timed(ReportId { source, number }) => {
-            page::encode(List::Deployments, &format!("{}/{}/{number}", at.get(), source.name()))
+            page::encode(DEPLOYMENTS_LIST, &format!("{}/{}/{number}", at.get(), source.name()))
         }
     }
 }
@@ -215,10 +227,10 @@ fn place_before_page(reading: &Reading, name: &EnvironmentName, paging: &Paging)
         let report = ReportId { source: Source::parse(parts.next()?)?, number: parts.next()?.parse().ok()? };
         Some(Place { at, tie_break: TieBreak::Timed(report) })
     };
-    if let Ok(Some(place)) = paging.after(List::Deployments, timed) {
+    if let Ok(Some(place)) = paging.after(DEPLOYMENTS_LIST, timed) {
         return Ok(Some(place));
     }
-    let Some(event) = paging.after_event(List::Deployments, &reading.epochs()?)? else { return Ok(None) };
+    let Some(event) = paging.after_event(DEPLOYMENTS_LIST, &reading.epochs()?)? else { return Ok(None) };
     let row = reading.ledger.ledger().tenant(&reading.tenant).row(&Key::Deployment(name.clone(), event))?;
     // A replica that lags has only older ones.
     let at = row.and_then(Row::into_deployment).map_or(UnixNanos::new(u64::MAX), |last| last.deployed_at);

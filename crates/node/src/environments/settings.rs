@@ -8,10 +8,9 @@ use plimsoll_domain::id::{TenantId, TextRule};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_node_kernel::settings::fields::{Fields, each, tables};
 use toml::Value;
-
-use crate::http::remote_server::Url;
-use crate::settings::fields::{Fields, each, tables};
 
 /// The key of the tables.
 pub(crate) const KEY: &str = "environments";

@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_node_kernel::tasks::health::Product;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
 
 use super::settings::ConfiguredEnvironments;
 use super::version_url::VersionPoller;
 use super::view::Environments;
-use crate::http::app::App;
-use crate::http::remote_server::Dialer;
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
-use crate::tasks::health::Product;
-use crate::tasks::supervisor::Supervisor;
 
 pub(crate) const ENVIRONMENTS: Product = "environments";
 

@@ -13,6 +13,7 @@ use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::{self, Actor, Expected};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, TagRef, commit_digits_in, tags_for};
+use plimsoll_node_kernel::http::remote_server::{Dialer, Keep, Unanswered, Url};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::peer::HAS_REPORTS;
 use serde_json::Value;
@@ -21,11 +22,10 @@ use tokio::time::sleep;
 
 use super::reported_commit::{candidates, in_repository};
 use super::settings::EnvironmentSettings;
-use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
+use crate::ledger::leader::while_leading;
 use crate::reports::sources::SourceHealth;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
-use crate::tasks::leader::while_leading;
 
 /// A rollout serves two versions in turn, so a version counts only after this many equal answers in a row.
 const EQUAL_ANSWERS: usize = 3;

@@ -4,14 +4,14 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use plimsoll_node_kernel::http::remote_server::Connection;
+use plimsoll_node_kernel::http::secret::Secret;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::address::ApiAddress;
 use super::forge::Forge;
 use super::rate_limit::RateLimit;
-use crate::http::remote_server::Connection;
-use crate::http::secret::Secret;
 
 /// The token for an API, as the configuration names it.
 #[derive(Debug, Clone, PartialEq, Eq)]

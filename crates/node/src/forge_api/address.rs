@@ -3,9 +3,8 @@
 use std::net::IpAddr;
 
 use http::Uri;
+use plimsoll_node_kernel::http::remote_server::{Url, plain_address};
 use thiserror::Error;
-
-use crate::http::remote_server::{Url, plain_address};
 
 /// Where the REST API of a forge is. No request goes to another host.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,6 +11,8 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, Request, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::remote_server::{Answer, Dialer, Keep, Unanswered};
+use plimsoll_node_kernel::http::secret::Secret;
 use plimsoll_store::options::WallClock;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until};
@@ -21,8 +23,6 @@ use super::metrics::{GithubMetrics, Outcome};
 use super::poll_error::PollError;
 use super::rate_limit::Api;
 use super::response_class::{Allowance, ResponseClass};
-use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered};
-use crate::http::secret::Secret;
 
 /// A page of 100 pull requests has about 2 MB. With the longest texts that GitHub accepts it has 10 MB, and more if they are escaped.
 const BODY: Keep = Keep::UpTo(32 << 20);

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use http::StatusCode;
 use plimsoll_domain::back_off::BackOff;
+use plimsoll_node_kernel::http::remote_server::Answer;
 use thiserror::Error;
 
 use super::client::{API_VERSION, Call, Client, Response, SendError, concerns_one_request, error_message, location};
 use super::forge::Forge;
 use super::response_class::ResponseClass;
-use crate::http::remote_server::Answer;
 
 /// The pauses while a forge fails or does not answer.
 pub(crate) const RETRY: BackOff = BackOff::new(Duration::from_secs(5), Duration::from_secs(600));

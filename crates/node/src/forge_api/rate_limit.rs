@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::remote_server::Answer;
 use tokio::time::Instant;
 
 use super::response_class::{Allowance, Limit, ResponseClass, limited, until_reset};
-use crate::http::remote_server::Answer;
 
 /// The longest pause after a secondary limit, unless the forge asks for a longer one.
 const PAUSE_MAX: Duration = Duration::from_secs(3_600);

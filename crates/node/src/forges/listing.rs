@@ -12,13 +12,13 @@ use std::time::Duration;
 use http::{HeaderValue, StatusCode, header};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::remote_server::Answer;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use crate::forge_api::client::{Call, Client};
 use crate::forge_api::link_header::{next_page, without_query};
 use crate::forge_api::poll_error::PollError;
-use crate::http::remote_server::Answer;
 
 /// The most pages of one list. Lists begin with their newest items.
 const PAGES_MAX: usize = 30;

@@ -26,9 +26,9 @@ use crate::forge_api::account::{Account, Token};
 use crate::forge_api::client::Client;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::poll_error::{PollError, RETRY};
+use crate::ledger::leader::while_leading;
 use crate::reports::sources::{SourceHealth, Sources};
 use crate::repositories::all::Repositories;
-use crate::tasks::leader::while_leading;
 
 /// A poll with more requests has caught up, as on a push of many commits. It is not what an idle repository costs.
 const CATCHING_UP: u32 = 20;

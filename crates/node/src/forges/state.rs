@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_node_kernel::tasks::health::Product;
 
 use super::github::GithubOptions;
 use super::options::WebhookSecrets;
 use crate::forge_api::account::{Account, Sessions};
 use crate::forge_api::client::Client;
 use crate::forge_api::metrics::GithubMetrics;
-use crate::http::app::App;
-use crate::http::remote_server::Dialer;
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
-use crate::tasks::health::Product;
 
 pub(crate) const FORGES: Product = "forges";
 

@@ -13,6 +13,12 @@ use futures_util::future::{join_all, try_join_all};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::http::concurrency_limits::Permit;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{MediaType, check_media_type, read_up_to};
+use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_node_kernel::http::signature::{Signature, is_signed};
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::problem::Kind;
 use serde::Deserialize;
@@ -27,16 +33,15 @@ use super::standing::{Standing, standing};
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
 use crate::forges::state::Forges;
-use crate::http::concurrency_limits::Permit;
-use crate::http::error::ApiError;
-use crate::http::extract::{MediaType, check_media_type, parameters, read_up_to};
-use crate::http::ledger::ledger_of;
-use crate::http::secret::Secret;
-use crate::http::signature::{Signature, is_signed};
+use crate::ledger::requests::ledger_of;
 use crate::reports::sources::SourceHealth;
 use crate::repositories::followed::Followed;
 use crate::validation::ingest::refresh;
 use crate::validation::queue_handle::QueueHandle;
+
+problems! {
+    pub(super) OfDelivery with JSON_BODY: NoSuchRoute, LedgerNotFormed, UpgradeNeeded, NoMajority, ClockFenced, DiskFull, ProductUnavailable;
+}
 
 /// GitHub and GitLab cap their payloads at this.
 const BODY_BYTES_MAX: usize = 25 << 20;

@@ -21,11 +21,10 @@ use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use parking_lot::Mutex;
 use plimsoll_cluster::net::{Connector, Tcp};
 use plimsoll_dial::https::Https;
+use plimsoll_node_kernel::http::remote_server::{connect, plain_address};
+use plimsoll_node_kernel::http::secret::Secret;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout};
-
-use crate::http::remote_server::{connect, plain_address};
-use crate::http::secret::Secret;
 
 /// How long a connection may take, and an answer once a request is on its way.
 const CONNECTING_TIME_MAX: Duration = Duration::from_secs(10);

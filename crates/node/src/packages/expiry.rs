@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::PackageOptions;
-use crate::tasks::leader::while_leading;
+use crate::ledger::leader::while_leading;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use plimsoll_domain::ledger::packages::RetentionClass;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::settings::rules::entries;
 
 use super::bucket::BucketOptions;
-use crate::settings::rules::entries;
 
 /// The most classes.
 const CLASSES_MAX: usize = 64;

@@ -9,10 +9,10 @@ mod package;
 mod retention;
 mod uploads;
 
+use plimsoll_node_kernel::http::mounted::Mounted;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::mounted::Mounted;
 use crate::packages::state::Packages;
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<Packages>> {

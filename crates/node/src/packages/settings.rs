@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use plimsoll_node_kernel::settings::rules::number;
+
 use super::PackageOptions;
-use crate::settings::rules::number;
 use crate::settings::{Has, MIB, Setting};
 
 #[expect(clippy::too_many_lines, reason = "it is a table")]

@@ -3,6 +3,11 @@
 use std::sync::Arc;
 
 use plimsoll_cluster::blobs::{BlobStore, Bucket};
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::metrics::text_format::counter;
+use plimsoll_node_kernel::tasks::health::Product;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::blobs::Blobs;
 use plimsoll_wire::problem::Kind;
 
@@ -12,11 +17,6 @@ use super::file_quota::FileQuota;
 use super::package_index::PackageIndex;
 use super::upload_joins::UploadJoins;
 use super::upload_leases::UploadLeases;
-use crate::http::app::App;
-use crate::http::error::ApiError;
-use crate::metrics::text_format::counter;
-use crate::tasks::health::Product;
-use crate::tasks::supervisor::Supervisor;
 
 pub(crate) const PACKAGES: Product = "packages";
 

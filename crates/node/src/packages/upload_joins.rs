@@ -10,9 +10,8 @@ use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Blob, UploadId};
+use plimsoll_node_kernel::http::error::ApiError;
 use tokio::time::Instant;
-
-use crate::http::error::ApiError;
 
 /// The maximum number of results that wait for a retry.
 const JOINS_MAX: usize = 1_000;

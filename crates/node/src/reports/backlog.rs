@@ -11,6 +11,7 @@ use plimsoll_cluster::consensus::{Consensus, LedgerState, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{Command, CommandBody, Decision, Refusal, Sequence, decide, environments};
 use plimsoll_domain::planted::{self, Bug};
+use plimsoll_node_kernel::http::error::{ApiError, OPERATOR_RETRY};
 use plimsoll_store::error::{Fence, ReadError, WriteError};
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::http::v1::BacklogStatus;
@@ -20,7 +21,7 @@ use tokio::sync::{Mutex, MutexGuard, watch};
 use tokio::time::{sleep, timeout};
 
 use super::backlog_store::{BacklogStore, Kept};
-use crate::http::error::{ApiError, OPERATOR_RETRY};
+use crate::ledger::errors::submit_error;
 
 /// The most reports of one tenant. Each read of its environments applies them again.
 const REPORTS_MAX: usize = 1_000;
@@ -242,7 +243,7 @@ fn describe(Kept { at, command, .. }: &Kept) -> String {
 impl From<KeepError> for ApiError {
     fn from(error: KeepError) -> Self {
         match error {
-            KeepError::Submit(error) => error.into(),
+            KeepError::Submit(error) => submit_error(error),
             KeepError::Full => Self::new(Kind::NoMajority, error.to_string()).retry_after(OPERATOR_RETRY),
             KeepError::Write(error) => error.into(),
         }

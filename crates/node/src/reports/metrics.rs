@@ -1,11 +1,11 @@
 //! Metrics of the backlog and of the sources.
 
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::metrics::text_format::{counter, escaped, gauge};
 use plimsoll_wire::http::v1::SourceStatus;
 
 use super::state::Reports;
-use crate::http::app::App;
-use crate::metrics::text_format::{counter, escaped, gauge};
 
 pub(crate) fn render(app: &App, reports: &Reports, text: &mut String) {
     let age_of = |time: &Option<String>| Some(app.clock.time().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::error::ReadError;
 
 use super::backlog::Backlog;
 use super::sources::Sources;
-use crate::http::app::App;
-use crate::tasks::supervisor::Supervisor;
 
 pub(crate) struct Reports {
     pub(crate) backlog: Arc<Backlog>,

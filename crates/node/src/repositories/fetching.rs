@@ -5,6 +5,8 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use plimsoll_node_kernel::tasks::health::Product;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{ScmError, Upstream, host_of};
 use plimsoll_store::options::WallClock;
 use tokio::sync::Semaphore;
@@ -13,8 +15,6 @@ use tokio::time::{Instant, sleep_until};
 use super::all::Repositories;
 use super::followed::Followed;
 use super::graph::{Fetched, head_of};
-use crate::tasks::health::Product;
-use crate::tasks::supervisor::Supervisor;
 use crate::validation::queue_handle::QueueHandle;
 
 pub(crate) const REPOSITORIES: Product = "repositories";

@@ -6,6 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::history::History;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::http::passive_reads;
 use plimsoll_scm::Upstream;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::RepositoryState;
@@ -24,15 +25,6 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
 const REPORT_LEAD: Duration = Duration::from_secs(5);
-
-tokio::task_local! {
-    static WITHOUT_FETCHES: ();
-}
-
-/// Runs a read whose misses start no fetch. An open page of the console would start one every few seconds.
-pub(crate) async fn without_fetches<Answer>(read: impl Future<Output = Answer>) -> Answer {
-    WITHOUT_FETCHES.scope((), read).await
-}
 
 pub(crate) struct Followed {
     pub(crate) settings: RepositorySettings,
@@ -152,7 +144,7 @@ impl Followed {
 
     /// Returns the number of the fetch that is worth a wait.
     fn demand(&self) -> Option<u64> {
-        if WITHOUT_FETCHES.try_with(|()| ()).is_ok() {
+        if passive_reads::is_passive() {
             return None;
         }
         self.plan(|schedule| schedule.demand(Instant::now()))

@@ -4,6 +4,8 @@
 
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::settings::fields::{Fields, texts};
+use plimsoll_node_kernel::settings::rules::path;
 use toml::Value;
 
 use super::RepositorySettings;
@@ -11,9 +13,7 @@ use crate::forge_api::account::{Account, Token};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
-use crate::settings::fields::{Fields, texts};
 use crate::settings::git::{GitOptions, is_path};
-use crate::settings::rules::path;
 use crate::validation::QueueSettings;
 
 /// Each pattern can cost a request in every poll.

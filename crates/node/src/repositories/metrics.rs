@@ -1,8 +1,9 @@
 //! Metrics of the repositories that this node follows.
 
+use plimsoll_node_kernel::metrics::text_format::{counter, escaped, gauge};
+
 use super::all::Repositories;
 use super::followed::Followed;
-use crate::metrics::text_format::{counter, escaped, gauge};
 
 pub(crate) fn render(repositories: &Repositories, text: &mut String) {
     let labels = |followed: &Followed| {

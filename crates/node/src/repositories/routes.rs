@@ -5,6 +5,12 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, TenantReader};
+use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 use tokio::time::Instant;
 use utoipa_axum::router::OpenApiRouter;
@@ -12,15 +18,15 @@ use utoipa_axum::routes;
 
 use super::all::Repositories;
 use super::followed::{Followed, Status};
-use crate::http::documented_problems::OfRepositoryList;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, TenantReader};
-use crate::http::mounted::Mounted;
-use crate::http::page::{self, List, Paging};
-use crate::http::response::json;
+
+const REPOSITORIES_LIST: List = List::with_letter(b'g');
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<Repositories>> {
     OpenApiRouter::new().routes(routes!(list_repositories))
+}
+
+problems! {
+    OfRepositoryList: ProductUnavailable;
 }
 
 /// List the repositories
@@ -38,7 +44,7 @@ async fn list_repositories(
     TenantReader(tenant): TenantReader,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
-    let after = paging.after(List::Repositories, |label| Some(label.to_owned()))?;
+    let after = paging.after(REPOSITORIES_LIST, |label| Some(label.to_owned()))?;
     let all = repositories.of(&tenant);
     let rest = &all[after.map_or(0, |after| all.partition_point(|followed| followed.label <= after))..];
     let (shown, later) = rest.split_at(paging.limit().min(rest.len()));
@@ -46,7 +52,7 @@ async fn list_repositories(
     for followed in shown {
         items.push(describe(followed).await?);
     }
-    let next = shown.last().filter(|_| !later.is_empty()).map(|last| page::encode(List::Repositories, &last.label));
+    let next = shown.last().filter(|_| !later.is_empty()).map(|last| page::encode(REPOSITORIES_LIST, &last.label));
     Ok(json(&v1::RepositoryPage { items, next }))
 }
 

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::settings::fields::{Fields, each, tables};
+use plimsoll_node_kernel::settings::rules::{entries, path};
 use toml::Value;
 
 use super::forge_table;
 use super::options::RepositoryOptions;
 use super::setup::RepositorySettings;
-use crate::settings::fields::{Fields, each, tables};
 use crate::settings::git::{GitOptions, is_path};
-use crate::settings::rules::{entries, path};
 use crate::settings::{Has, REPOSITORY, Setting};
 use crate::validation::settings::{DAY_S, git_names};
 

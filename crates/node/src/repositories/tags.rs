@@ -6,13 +6,13 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::TagRef;
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::all::Repositories;
 use super::followed::{Followed, WAIT_MAX};
-use crate::http::error::ApiError;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::state::{FoundCommit, Tags};
 

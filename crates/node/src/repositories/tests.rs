@@ -6,6 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{FakeRepository, Git, Upstream};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::RepositoryState;
@@ -14,7 +15,6 @@ use tokio::time::{Instant, sleep};
 use super::all::Repositories;
 use super::followed::{Followed, WAIT_MAX};
 use super::{RepositorySettings, RepositorySetup, fetching, metrics};
-use crate::tasks::supervisor::Supervisor;
 use crate::validation::queues::Queues;
 
 const MAIN: &str = "refs/heads/main";
@@ -192,6 +192,7 @@ async fn tenants_share_nothing_under_one_name() {
 }
 
 /// The panic may have come between storing the fetched commits and publishing their history.
+#[cfg(debug_assertions)]
 #[tokio::test(start_paused = true)]
 async fn the_history_is_built_again_after_a_panic_although_git_has_no_news() {
     let git = Arc::new(FakeRepository::default());
@@ -200,7 +201,7 @@ async fn the_history_is_built_again_after_a_panic_although_git_has_no_news() {
     let repositories = start_with(&mut supervisor, &[setup("a", Some("acme/web"), Some(git))]);
     let followed = &repositories.of(&tenant("a"))[0];
     let before = followed.view(Instant::now() + WAIT_MAX).await.unwrap().history;
-    supervisor.faults[0].1.notify_one();
+    supervisor.faults.strike(fetching::REPOSITORIES);
     sleep(Duration::from_secs(2)).await;
     assert!(!Arc::ptr_eq(&before, &followed.history()));
     assert_eq!(followed.history().commit_count(), 1);

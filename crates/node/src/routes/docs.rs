@@ -12,10 +12,9 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use bytes::Bytes;
 use http::{HeaderValue, header};
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use utoipa_swagger_ui::Config;
-
-use crate::http::error::ApiError;
 
 /// Swagger UI sets styles in its elements and draws with images it carries inline.
 const POLICY: HeaderValue = HeaderValue::from_static(

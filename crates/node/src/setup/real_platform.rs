@@ -6,6 +6,7 @@ use std::sync::Arc;
 use plimsoll_cluster::cluster::ClusterError;
 use plimsoll_cluster::net::tls::Tls;
 use plimsoll_cluster::net::{Connector, Listener, Network, Security, Tcp};
+use plimsoll_node_kernel::http::https::{Https, HttpsListener, Protocol};
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::directory::{self, Directory};
 use plimsoll_store::engine::EngineOptions;
@@ -14,7 +15,6 @@ use tokio::net::TcpListener;
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
-use crate::http::https::{Https, HttpsListener, Protocol};
 use crate::platform::{DateHeader, LedgerStorage, Platform, Writing, system_time};
 
 impl Platform {

@@ -4,6 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use plimsoll_cluster::net::Tcp;
+use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_node_kernel::http::secret::Secret;
 
 use super::ValidationSetup;
 use super::real_platform::listen;
@@ -11,8 +13,6 @@ use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::forge_api::account::{Sessions, Token};
-use crate::http::remote_server::Dialer;
-use crate::http::secret::Secret;
 use crate::platform::system_time;
 use crate::repositories::real_setup::{Mirrors, repositories};
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::net::Listener;
+use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forge_api::account::Sessions;
 use crate::forges::options::WebhookSecrets;
-use crate::http::issuers::options::IssuerOptions;
 use crate::repositories::RepositorySetup;
 use crate::repositories::real_setup::MirrorRoom;
 use crate::validation::QueueSetup;

@@ -25,7 +25,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 
 use self::webhooks::Webhook;
 use super::queues::Queues;
-use crate::tasks::leader::while_leading;
+use crate::ledger::leader::while_leading;
 
 pub(crate) async fn run(queues: Queues, ledger: Consensus, webhooks: Vec<Arc<Webhook>>, started_at: UnixNanos) {
     while_leading(&ledger, || async {

@@ -11,6 +11,7 @@ use plimsoll_domain::ledger::packages::{
     Command, Content, CreateDraft, MediaType, NewFile, PackageId, RelativePath, Texts,
 };
 use plimsoll_domain::ledger::validation::{Attempt, AttemptId, Mark};
+use plimsoll_wire::http::v1::LOG_PRODUCER;
 use plimsoll_wire::peer::ledger::LeaseCall;
 use tokio::time::{sleep, timeout};
 
@@ -20,9 +21,6 @@ use crate::packages::manifest::manifest_of;
 use crate::packages::read_to_end;
 
 pub(crate) const MEDIA_TYPE: &str = "text/plain; charset=utf-8";
-
-/// The producer of the packages that keep logs.
-pub(crate) const PRODUCER: &str = "plimsoll-validation";
 
 const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
@@ -96,7 +94,7 @@ async fn push(queue: &QueueHandle, blobs: &BlobStore, attempt: AttemptId, log: &
 fn description(queue: &QueueHandle, attempt: AttemptId) -> Content {
     let draft = CreateDraft {
         name: Some("build-log".to_owned()),
-        producer: Some(PRODUCER.to_owned()),
+        producer: Some(LOG_PRODUCER.to_owned()),
         subject: Some(attempt.mark.to_string()),
         retention_class: Some("build-log".to_owned()),
         metadata: Some([("request_id".to_owned(), attempt.request.id(&queue.settings.name))].into()),

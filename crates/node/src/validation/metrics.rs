@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use plimsoll_domain::ledger::validation::{LineVerdict, Queue, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::metrics::text_format::{counter, escaped, gauge};
 use plimsoll_store::ledger::LedgerError;
 use tokio::time::{Instant, timeout_at};
 
 use super::leader::webhooks::Webhook;
 use super::queue_handle::{LocalState, QueueHandle};
 use super::queues::Queues;
-use crate::metrics::text_format::{counter, escaped, gauge};
 
 /// How long a scrape waits for queues that are being written. Prometheus gives up after ten seconds.
 const WAIT_MAX: Duration = Duration::from_secs(2);

@@ -14,6 +14,10 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{ProjectName, QueueName, RequestNumber};
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::path;
+use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -21,9 +25,8 @@ use utoipa_axum::routes;
 use super::error::QueueError;
 use super::queue_handle::QueueHandle;
 use super::worker_protocol::NamedAttempt;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{parameters, path};
-use crate::http::mounted::Mounted;
+use crate::ledger::errors::submit_error;
+use crate::packages::errors::blob_error;
 use crate::validation::state::Validation;
 
 /// How long a client should wait for source control.
@@ -121,9 +124,9 @@ impl From<QueueError> for ApiError {
     fn from(error: QueueError) -> Self {
         let detail = error.to_string();
         match error {
-            QueueError::Submit(error) => error.into(),
+            QueueError::Submit(error) => submit_error(error),
             QueueError::Ledger(error) => error.into(),
-            QueueError::Log(error) => error.into(),
+            QueueError::Log(error) => blob_error(error),
             QueueError::BranchNotFound(_) => Self::new(Kind::BranchNotFound, detail),
             QueueError::BuildsNothing => Self::new(Kind::OtherRunner, detail),
             QueueError::OutputMisplaced => invalid("output_offset", detail),

@@ -7,6 +7,9 @@ use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
+use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_node_kernel::settings::fields::{Fields, each, texts};
+use plimsoll_node_kernel::settings::rules::path;
 use toml::Value;
 
 use super::QueueSettings;
@@ -14,10 +17,7 @@ use super::leader::webhooks::{DEPLOYED, VALIDATION_EVENTS, WebhookOptions};
 use super::options::{QueueOptions, RunnerOptions};
 use super::runners::github_actions::ActionsOptions;
 use crate::forge_api::address::ApiAddress;
-use crate::http::remote_server::Url;
-use crate::settings::fields::{Fields, each, texts};
 use crate::settings::git::GitOptions;
-use crate::settings::rules::path;
 
 /// The key of the table.
 pub(crate) const KEY: &str = "validation";

@@ -5,6 +5,10 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::tasks::health::Product;
+use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 
 use super::leader::webhooks::Webhook;
 use super::metrics::{render_queues, render_webhooks};
@@ -12,10 +16,6 @@ use super::queue_handle::QueueHandle;
 use super::queues::Queues;
 use super::stovepipe::metrics::GrpcMetrics;
 use super::{QueueSetup, leader};
-use crate::http::app::App;
-use crate::http::error::ApiError;
-use crate::tasks::health::Product;
-use crate::tasks::supervisor::Supervisor;
 
 pub(crate) const VALIDATION: Product = "validation";
 

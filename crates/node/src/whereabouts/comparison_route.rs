@@ -8,6 +8,11 @@ use futures_util::future::join_all;
 use http::request::Parts;
 use plimsoll_domain::history::{Direction, History, Vertex};
 use plimsoll_domain::ledger::environments::Objections;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::Query;
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1::{self, RepositoryState, SideKind};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
@@ -19,14 +24,12 @@ use super::explanation::objection;
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
 use crate::environments::view::Environments;
-use crate::http::app::App;
-use crate::http::documented_problems::OfLedgerRead;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, parameters};
-use crate::http::ledger::Reading;
-use crate::http::page::{self, List, Paging};
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::requests::Reading;
 use crate::repositories::followed::{Followed, WAIT_MAX};
 use crate::whereabouts::state::WhereState;
+
+const COMPARISON_LIST: List = List::with_letter(b'm');
 
 parameters! {
     pub(super) struct Compared in Query {
@@ -67,7 +70,7 @@ pub(super) async fn get_comparison(
     let Query((asked, paging)) = Query::<(Compared, Paging)>::of(&head.uri)?;
     let search = Search { environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
     let candidates = state.selected(&reading.tenant, asked.repository.as_deref())?;
-    let resumed = paging.after(List::Comparison, Resumption::parse)?;
+    let resumed = paging.after(COMPARISON_LIST, Resumption::parse)?;
     let (mut comparer, mut sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
     if let Some(resumed) = &resumed {
         if resumed.sides_in(&comparer.history).is_none() {
@@ -114,7 +117,7 @@ pub(super) async fn get_comparison(
     }
     Ok(reading.answer(&v1::Comparison {
         repository: comparer.repository.name.as_ref().map(ToString::to_string),
-        next: (end < count).then(|| page::encode(List::Comparison, &next)),
+        next: (end < count).then(|| page::encode(COMPARISON_LIST, &next)),
         from,
         to,
         arrives: arrives as u64,

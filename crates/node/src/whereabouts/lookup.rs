@@ -12,14 +12,14 @@ use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::projection::ProducedRef;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::projections::artifact_index::ArtifactIndex;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::{Projections, Whole};
 use tokio::time::Instant;
 
 use crate::environments::view::Environments;
-use crate::http::error::ApiError;
 use crate::packages::package_index::PackageIndex;
-use crate::projections::artifact_index::ArtifactIndex;
 use crate::repositories::followed::{Followed, View, WAIT_MAX};
 
 /// How long a request waits for the index of artifacts, which is rebuilt after each start.

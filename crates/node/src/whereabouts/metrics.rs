@@ -10,14 +10,14 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::metrics::text_format::{escaped, gauge};
 use plimsoll_store::ledger::LedgerError;
 use tokio::time::Instant;
 
 use super::comparison::Comparer;
 use super::merge_times::Arrivals;
 use super::sides::{Side, Sides};
-use crate::http::app::App;
-use crate::metrics::text_format::{escaped, gauge};
 use crate::whereabouts::state::WhereState;
 
 /// The most environments of a tenant that get series. Clients choose the names, and may make an environment for each pull request.

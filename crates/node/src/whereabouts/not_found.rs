@@ -1,12 +1,12 @@
 //! Says why a text matches nothing.
 
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef, pasted_url};
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::RepositoryState;
 use plimsoll_wire::problem::Kind;
 
 use super::lookup::Lookup;
-use crate::http::error::ApiError;
 use crate::repositories::followed::Followed;
 
 const HOW_TO_FOLLOW: &str = "Add it to `[[repositories]]`, or start the node with `--repository`";

@@ -2,13 +2,13 @@
 
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::directives::Directive;
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_store::projection::Whole;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 
 use super::answer_builder::{AnswerBuilder, Need};
 use super::asked_change::AskedChange;
 use super::lookup::Lookup;
-use crate::http::error::ApiError;
 
 pub(super) async fn add_steps(
     lookup: &Lookup<'_>,

@@ -6,6 +6,12 @@ use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
+use plimsoll_node_kernel::http::access::Scope;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, any_text, wants_latest};
+use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::http::v1::StepKind;
 use utoipa_axum::router::OpenApiRouter;
@@ -15,13 +21,9 @@ use super::lookup::Lookup;
 use super::not_found;
 use super::state::WhereState;
 use super::{answer, comparison_route, rollout};
-use crate::http::access::Scope;
-use crate::http::app::App;
-use crate::http::documented_problems::OfLedgerRead;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, any_text, parameters, wants_latest};
-use crate::http::ledger::{Reading, age_of, ledger_of};
-use crate::http::mounted::Mounted;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::errors::submit_error;
+use crate::ledger::requests::{Reading, age_of, ledger_of};
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<WhereState>> {
     OpenApiRouter::new()
@@ -83,7 +85,7 @@ pub(super) async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> 
     let caller = app.authorize(&head.headers, Scope::Read)?;
     let ledger = ledger_of(app)?;
     if wants_latest(&head.headers)? {
-        ledger.catch_up_with_latest().await?;
+        ledger.catch_up_with_latest().await.map_err(submit_error)?;
     }
     Ok(Reading::of(ledger, caller, age_of(ledger)))
 }

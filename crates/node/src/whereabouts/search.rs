@@ -9,13 +9,13 @@ use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, TagRef, pasted_url};
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::projection::Whole;
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
 use super::asked_change::number_of;
 use super::lookup::{Lookup, pull_request_of};
-use crate::http::error::ApiError;
 
 /// The most matches that are listed.
 pub(super) const MATCHES_MAX: usize = 100;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 
 use super::comparisons_in_progress::ComparisonsInProgress;
 use super::lookup::Indexes;
 use super::merge_times::MergeTimes;
 use crate::environments::state::AllEnvironments;
-use crate::http::error::ApiError;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
 

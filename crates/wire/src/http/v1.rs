@@ -63,8 +63,8 @@ pub use states::{
 };
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
 pub use validation::{
-    Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,
-    ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
+    Assignment, FinishAttempt, GreenCommit, Ingested, LOG_PRODUCER, NearestGreen, PostIngest, PutQueue, RenewLease,
+    TakeAttempt, ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
     ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
 };
 pub use whereabouts::{Evidence, StaleHistory, WaitingFor, WhereMatch, WhereStep, Whereabouts};

@@ -13,9 +13,6 @@ type Module = Vec<String>;
 /// The most files that may import each other.
 const CIRCLE_FILES_MAX: usize = 3;
 
-/// The modules of `node` that name no product.
-const KERNEL: [&str; 5] = ["http", "metrics", "platform", "settings", "tasks"];
-
 /// Modules that only tests compile.
 const TEST_MODULES: [&str; 4] = ["tests", "laws", "conformance", "fake_node"];
 
@@ -34,16 +31,17 @@ fn crates() -> BTreeMap<String, BTreeMap<Module, String>> {
 
 #[test]
 fn the_modules_of_the_node_have_no_circle() {
-    let found = circles(&module_imports(&crates()["crates/node"]));
-    assert!(found.is_empty(), "these modules use each other: {found:?}");
+    for name in ["crates/node", "crates/node-kernel"] {
+        let found = circles(&module_imports(&crates()[name]));
+        assert!(found.is_empty(), "these modules of {name} use each other: {found:?}");
+    }
 }
 
+/// The compiler keeps the other products out: they are in crates above it.
 #[test]
-fn the_kernel_of_the_node_uses_no_product() {
-    let imports = module_imports(&crates()["crates/node"]);
-    for module in KERNEL {
-        let products: Vec<_> = imports[module].iter().filter(|used| !KERNEL.contains(&used.as_str())).collect();
-        assert!(products.is_empty(), "{module} uses {products:?}");
+fn the_kernel_does_not_use_the_routes_of_the_projection_store() {
+    for (module, used) in module_imports(&crates()["crates/node-kernel"]) {
+        assert!(module == "projections" || !used.contains("projections"), "{module} uses projections");
     }
 }
 

@@ -15,8 +15,25 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-store", &["plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-cluster", &["plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"]),
     (
+        "plimsoll-node-kernel",
+        &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"],
+    ),
+    (
+        "plimsoll-node-console",
+        &["plimsoll-cluster", "plimsoll-domain", "plimsoll-node-kernel", "plimsoll-store", "plimsoll-wire"],
+    ),
+    (
         "plimsoll-node",
-        &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-scm", "plimsoll-store", "plimsoll-wire"],
+        &[
+            "plimsoll-cluster",
+            "plimsoll-dial",
+            "plimsoll-domain",
+            "plimsoll-node-console",
+            "plimsoll-node-kernel",
+            "plimsoll-scm",
+            "plimsoll-store",
+            "plimsoll-wire",
+        ],
     ),
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-commands", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
@@ -37,8 +54,11 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
     ("redb::", &["crates/store/src/engine/redb.rs"]),
     ("fjall::", &["crates/store/src/engine/fjall"]),
     ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),
-    ("SystemTime", &["crates/node/src/platform.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"]),
-    ("axum::", &["crates/node/src", "crates/commands/src/bench"]),
+    (
+        "SystemTime",
+        &["crates/node-kernel/src/system_clock.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"],
+    ),
+    ("axum::", &["crates/node", "crates/commands/src/bench"]),
     ("foca::", &["crates/cluster/src/members/failure_detector"]),
     (
         "rustls::",
@@ -46,7 +66,7 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
             "crates/cluster/src/net/tls",
             "crates/scm/tests",
             "crates/dial/src/https.rs",
-            "crates/node/src/http/https.rs",
+            "crates/node-kernel/src/http/https.rs",
         ],
     ),
     ("rcgen::", &["crates/cluster/src/net/tls", "crates/scm/tests"]),
@@ -105,30 +125,18 @@ fn each_borrowed_type_stays_behind_one_module() {
     assert_eq!(found, Vec::<String>::new());
 }
 
+/// Each product declares its own lists, so the compiler cannot check this.
 #[test]
-fn the_http_layer_of_the_node_names_no_product() {
-    let products = [
-        "backup",
-        "cluster",
-        "console",
-        "directives",
-        "environments",
-        "forges",
-        "packages",
-        "projections",
-        "repositories",
-        "routes",
-        "validation",
-        "whereabouts",
-    ];
-    let mut found = Vec::new();
-    let files = tracked(&["rs"]).into_iter();
-    for path in files.filter(|path| path.starts_with("crates/node/src/http/") && !path.contains("tests")) {
+fn no_two_lists_begin_their_pages_with_the_same_letter() {
+    let mut letters = BTreeMap::new();
+    for path in tracked(&["rs"]).into_iter().filter(|path| path.starts_with("crates/")) {
         let text = fs::read_to_string(root().join(&path)).unwrap();
-        let names = |product: &&&str| text.lines().any(|line| names_path(line, &format!("crate::{product}")));
-        found.extend(products.iter().filter(names).map(|product| format!("{path} names {product}")));
+        for declaration in text.split("List::with_letter(b'").skip(1) {
+            let letter = declaration.chars().next().unwrap();
+            assert_eq!(letters.insert(letter, path.clone()), None, "{path} uses the letter {letter} too");
+        }
     }
-    assert_eq!(found, Vec::<String>::new());
+    assert!(letters.contains_key(&'p'), "the list of projections is found");
 }
 
 /// Whether a line names a crate's path, and not a module of ours with the same last name.

@@ -10,17 +10,18 @@ use axum::response::Response;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::projection::Transition;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::documented_problems::OfListing;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, TenantReader};
+use plimsoll_node_kernel::http::page::Limit;
+use plimsoll_node_kernel::http::response::cacheable_json;
+use plimsoll_node_kernel::parameters;
+use plimsoll_node_kernel::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState};
 
 use crate::cluster::state::Overview;
-use crate::http::app::App;
-use crate::http::documented_problems::OfListing;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, TenantReader, parameters};
-use crate::http::page::Limit;
-use crate::http::response::cacheable_json;
-use crate::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
 
 /// A new title or URL is no activity. So many transitions of an artifact are searched for its latest other one.
 const HISTORY_ITEMS: usize = 8;

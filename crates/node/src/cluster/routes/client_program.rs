@@ -11,14 +11,14 @@ use base64::engine::general_purpose::STANDARD;
 use data_encoding::HEXLOWER;
 use http::StatusCode;
 use http::request::Parts;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, any_text, matches_none};
+use plimsoll_node_kernel::http::scopes::Need;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::problem::Kind;
 
 use crate::cluster::state::Overview;
-use crate::http::app::App;
-use crate::http::documented_problems::OfClientProgram;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, any_text, matches_none, parameters};
-use crate::http::scopes::Need;
 
 parameters! {
     pub(super) struct Wanted in Query {
@@ -26,6 +26,10 @@ parameters! {
         #[param(example = "Linux-x86_64")]
         system: Option<String> = any_text,
     }
+}
+
+problems! {
+    OfClientProgram: NotFound;
 }
 
 /// Download the command line

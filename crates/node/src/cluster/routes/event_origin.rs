@@ -2,12 +2,13 @@
 
 use axum::response::Response;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, any_text, time};
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1::EventOrigin;
 
-use crate::http::documented_problems::OfLedgerRead;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, any_text, parameters, time};
-use crate::http::ledger::Reading;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::requests::Reading;
 
 parameters! {
     pub(super) struct EventOfSubject in Query {

@@ -11,6 +11,16 @@ use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, LedgerState, Progress, SubmitError};
 use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::Sequence;
+use plimsoll_node_kernel::http::access::Caller;
+use plimsoll_node_kernel::http::app::{App, stopped};
+use plimsoll_node_kernel::http::concurrency_limits::Permit;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, accepted, any_text, preferred_wait};
+use plimsoll_node_kernel::http::freshness::STALENESS_MS;
+use plimsoll_node_kernel::http::page::Limit;
+use plimsoll_node_kernel::http::response::{HEARTBEAT, event_stream};
+use plimsoll_node_kernel::http::scopes::Scope;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::ledger::{EventPage, LedgerError};
 use plimsoll_wire::canonical::Value;
 use plimsoll_wire::http::v1;
@@ -19,17 +29,8 @@ use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use crate::http::access::Caller;
-use crate::http::app::{App, stopped};
-use crate::http::concurrency_limits::Permit;
-use crate::http::documented_problems::OfEvents;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, accepted, any_text, parameters, preferred_wait};
-use crate::http::freshness::STALENESS_MS;
-use crate::http::ledger::{Reading, age_of, disk_hangs, ledger_of};
-use crate::http::page::Limit;
-use crate::http::response::{HEARTBEAT, event_stream};
-use crate::http::scopes::Scope;
+use crate::ledger::errors::{disk_hangs, submit_error};
+use crate::ledger::requests::{Reading, age_of, ledger_of};
 
 /// How long a request at the end of the events waits for the next one, if it says nothing else.
 const WAIT: Duration = Duration::from_secs(30);
@@ -54,6 +55,10 @@ parameters! {
         #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
         limit: Option<Limit> = Limit::parse,
     }
+}
+
+problems! {
+    OfEvents: PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
 }
 
 /// Read and follow the events of the ledger
@@ -92,7 +97,7 @@ pub(super) async fn get_events(
     let form = Form::of(&headers);
     let begin = Begin::of(&range, &headers, form)?;
     // None is left behind while it goes on as another one.
-    let present = reading.ledger.id().ok_or(SubmitError::Unavailable(LedgerState::Forming))?;
+    let present = reading.ledger.id().ok_or_else(|| submit_error(SubmitError::Unavailable(LedgerState::Forming)))?;
     let reader = Reader {
         since: begin.since,
         ledger: begin.ledger.unwrap_or(present),
@@ -238,7 +243,7 @@ impl Reader {
         if is_here()? {
             return Ok(());
         }
-        ledger.catch_up_with_latest().await?;
+        ledger.catch_up_with_latest().await.map_err(submit_error)?;
         if is_here()? {
             return Ok(());
         }
@@ -258,7 +263,7 @@ impl Reader {
                 );
                 Err(ApiError::new(Kind::PositionGone, detail))
             }
-            None => Err(SubmitError::Unavailable(LedgerState::Forming).into()),
+            None => Err(submit_error(SubmitError::Unavailable(LedgerState::Forming))),
         }
     }
 

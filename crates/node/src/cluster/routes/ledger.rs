@@ -3,15 +3,22 @@
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitError};
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY};
+use plimsoll_node_kernel::http::extract::{NoQuery, Operator};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1::{LedgerFormed, LedgerVerification};
 use plimsoll_wire::problem::Kind;
 
-use crate::http::app::App;
-use crate::http::documented_problems::{OfForming, OfLedgerRead, OfRecovery};
-use crate::http::error::{ApiError, OPERATOR_RETRY};
-use crate::http::extract::{NoQuery, Operator};
-use crate::http::ledger::{ELECTION_RETRY, ledger_of, unless_disk_hangs};
-use crate::http::response::json;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::errors::submit_error;
+use crate::ledger::requests::{ledger_of, unless_disk_hangs};
+
+problems! {
+    OfForming: LedgerFormed, MemberDisagrees, ProductUnavailable;
+    OfRecovery: LedgerFormed, MemberDisagrees, LedgerNotFormed, ProductUnavailable;
+}
 
 /// Form the ledger of the cluster
 ///
@@ -29,21 +36,19 @@ pub(super) async fn post_ledger(app: App, _: Operator, _: NoQuery) -> Result<Res
         let detail = "the node has not reached all members yet, and all have to agree";
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY));
     }
-    let id = unless_disk_hangs(ledger, ledger.form()).await??.to_string();
+    let id = unless_disk_hangs(ledger, ledger.form()).await?.map_err(form_error)?.to_string();
     Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
 }
 
-impl From<FormError> for ApiError {
-    fn from(error: FormError) -> Self {
-        let detail = error.to_string();
-        match error {
-            FormError::There(_) => Self::new(Kind::LedgerFormed, detail),
-            FormError::NotAgreed(_) => Self::new(Kind::MemberDisagrees, detail).retry_after(ELECTION_RETRY),
-            FormError::NotJoined(_) => Self::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),
-            FormError::Start(error) => {
-                tracing::error!(%error, "cannot form the ledger");
-                Self::new(Kind::StorageFailed, "this node cannot form the ledger; see its log")
-            }
+fn form_error(error: FormError) -> ApiError {
+    let detail = error.to_string();
+    match error {
+        FormError::There(_) => ApiError::new(Kind::LedgerFormed, detail),
+        FormError::NotAgreed(_) => ApiError::new(Kind::MemberDisagrees, detail).retry_after(ELECTION_RETRY),
+        FormError::NotJoined(_) => ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),
+        FormError::Start(error) => {
+            tracing::error!(%error, "cannot form the ledger");
+            ApiError::new(Kind::StorageFailed, "this node cannot form the ledger; see its log")
         }
     }
 }
@@ -60,22 +65,20 @@ impl From<FormError> for ApiError {
 )]
 pub(super) async fn post_recovery(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let ledger = ledger_of(&app)?;
-    let id = unless_disk_hangs(ledger, ledger.recover()).await??.to_string();
+    let id = unless_disk_hangs(ledger, ledger.recover()).await?.map_err(recover_error)?.to_string();
     Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
 }
 
-impl From<RecoverError> for ApiError {
-    fn from(error: RecoverError) -> Self {
-        let detail = error.to_string();
-        match error {
-            RecoverError::None => SubmitError::Unavailable(LedgerState::None).into(),
-            RecoverError::Unfit => Self::new(Kind::NotReady, detail).retry_after(OPERATOR_RETRY),
-            RecoverError::HasMajority => Self::new(Kind::LedgerFormed, detail),
-            RecoverError::Elsewhere(_) | RecoverError::Unanswered(_) => Self::new(Kind::MemberDisagrees, detail),
-            RecoverError::Start(error) => {
-                tracing::error!(%error, "cannot recover the ledger");
-                Self::new(Kind::StorageFailed, "this node cannot recover the ledger; see its log")
-            }
+fn recover_error(error: RecoverError) -> ApiError {
+    let detail = error.to_string();
+    match error {
+        RecoverError::None => submit_error(SubmitError::Unavailable(LedgerState::None)),
+        RecoverError::Unfit => ApiError::new(Kind::NotReady, detail).retry_after(OPERATOR_RETRY),
+        RecoverError::HasMajority => ApiError::new(Kind::LedgerFormed, detail),
+        RecoverError::Elsewhere(_) | RecoverError::Unanswered(_) => ApiError::new(Kind::MemberDisagrees, detail),
+        RecoverError::Start(error) => {
+            tracing::error!(%error, "cannot recover the ledger");
+            ApiError::new(Kind::StorageFailed, "this node cannot recover the ledger; see its log")
         }
     }
 }

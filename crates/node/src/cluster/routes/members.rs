@@ -13,17 +13,17 @@ use plimsoll_cluster::consensus::QuorumRisk;
 use plimsoll_cluster::members::leaving::LeaveError;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::{NodeId, NotHex};
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::{NoQuery, Operator, Query, any_text};
+use plimsoll_node_kernel::http::probes::trouble;
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use crate::cluster::state::Overview;
-use crate::http::app::App;
-use crate::http::documented_problems::{OfCluster, OfForgetting, OfLeaving};
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, Operator, Query, any_text, parameters};
-use crate::http::probes::trouble;
-use crate::http::response::json;
 
 parameters! {
     pub(super) struct ProbeQuery in Query {
@@ -58,6 +58,12 @@ impl ProbeQuery {
             (None, _) | (_, None) => {}
         }
     }
+}
+
+problems! {
+    OfCluster: NoSuchRoute;
+    OfLeaving: NoSuchRoute, NoSuchMember, MemberConnected, QuorumAtRisk, UnderReplicated;
+    OfForgetting: NoSuchRoute, NoSuchMember, MemberConnected, QuorumAtRisk, InvalidField;
 }
 
 /// Show the cluster

@@ -5,16 +5,16 @@ use http::request::Parts;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::status::MemberStatus;
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::documented_problems::OfListing;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::Query;
+use plimsoll_node_kernel::http::probes;
+use plimsoll_node_kernel::http::response::cacheable_json;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
 
 use super::members::{ProbeQuery, ledger_state, member, millis};
-use crate::http::app::App;
-use crate::http::documented_problems::OfListing;
-use crate::http::error::ApiError;
-use crate::http::extract::Query;
-use crate::http::probes;
-use crate::http::response::cacheable_json;
 
 /// List the nodes
 ///

@@ -1,11 +1,11 @@
 //! Settings of API tokens and anonymous access.
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::settings::rules::entries;
 
 use crate::config::AnonRead;
 use crate::config::Setting;
 use crate::settings::TOKENS;
-use crate::settings::rules::entries;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
@@ -21,7 +21,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         has_flag: false,
         set: |config, text| {
             let tokens = (1..).zip(entries(text)).map(|(place, token)| {
-                token.parse().map_err(|rule: crate::http::access::TokenRule| format!("token {place}: {rule}"))
+                token
+                    .parse()
+                    .map_err(|rule: plimsoll_node_kernel::http::access::TokenRule| format!("token {place}: {rule}"))
             });
             config.set_tokens(tokens.collect::<Result<_, _>>()?)
         },

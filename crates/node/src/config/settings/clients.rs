@@ -1,10 +1,10 @@
 //! Settings of the API for clients.
 
 use http::HeaderValue;
+use plimsoll_node_kernel::http::cors::CorsOrigins;
+use plimsoll_node_kernel::settings::rules::{entries, path, socket_address};
 
 use crate::config::Setting;
-use crate::http::cors::CorsOrigins;
-use crate::settings::rules::{entries, path, socket_address};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

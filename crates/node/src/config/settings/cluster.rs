@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_domain::id::{ClusterName, Region};
+use plimsoll_node_kernel::settings::rules::{entries, host_and_port, number, path, socket_address};
 
 use crate::config::Setting;
-use crate::settings::rules::{entries, host_and_port, number, path, socket_address};
 use crate::settings::{BOOTSTRAP, SEED, SEEDS_MAX};
 
 pub(crate) const SETTINGS: &[Setting] = &[

@@ -1,8 +1,9 @@
 //! Settings of the limits of clients and tenants.
 
+use plimsoll_node_kernel::settings::rules::{number, number_u32};
+
 use crate::config::Setting;
 use crate::settings::MIB;
-use crate::settings::rules::{number, number_u32};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

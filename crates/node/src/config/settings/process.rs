@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use plimsoll_node_kernel::settings::rules::number;
+
 use crate::config::Setting;
-use crate::settings::rules::number;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

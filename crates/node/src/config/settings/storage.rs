@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use plimsoll_node_kernel::settings::rules::{number, path};
+
 use crate::config::Setting;
 use crate::settings::MIB;
-use crate::settings::rules::{number, path};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

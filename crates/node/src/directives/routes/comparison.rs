@@ -9,6 +9,11 @@ use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_domain::ledger::{Digest, Text};
+use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, accepted, any_text};
+use plimsoll_node_kernel::http::freshness::STALENESS_MS;
+use plimsoll_node_kernel::parameters;
 use plimsoll_store::ledger::Ledger;
 use plimsoll_wire::http::v1::{DirectiveComparison, Hunk, HunkLine, LinePart};
 use plimsoll_wire::problem::Kind;
@@ -17,12 +22,8 @@ use similar::{ChangeTag, TextDiff};
 use super::directive::{DirectivePath, active};
 use super::revisions::named;
 use crate::directives::comparison_cache::{CachedComparison, ComparisonCache};
-use crate::http::app::App;
-use crate::http::documented_problems::OfLedgerRead;
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, accepted, any_text, parameters};
-use crate::http::freshness::STALENESS_MS;
-use crate::http::ledger::{Reading, to_json};
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::requests::{Reading, to_json};
 
 /// Lines around each difference.
 const CONTEXT_LINES: usize = 3;

@@ -8,18 +8,22 @@ use plimsoll_domain::ledger::directives::{
     self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Invalid, Patch, WriteDraft,
 };
 use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{
     Directive, DirectivePage, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective,
 };
 use plimsoll_wire::problem::Kind;
 
-use crate::http::documented_problems::{OfLedgerRead, OfLedgerWrite};
-use crate::http::error::ApiError;
-use crate::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json, parameters};
-use crate::http::ledger::{Reading, Writing, entity_tag, not_found};
-use crate::http::page::{self, List, Paging};
-use crate::http::response::json;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::errors::{entity_tag, not_found};
+use crate::ledger::requests::{Reading, Writing};
+
+const DIRECTIVES_LIST: List = List::with_letter(b'd');
 
 /// Any text of a directive fits, though JSON may have each byte as six.
 const BODY_BYTES_MAX: usize = 6 * GOAL_BYTES_MAX + (64 << 10);
@@ -56,6 +60,11 @@ fn summary(directive: &directives::Directive) -> DirectiveSummary {
     }
 }
 
+problems! {
+    pub(super) OfLedgerWrite with JSON_BODY: NotFound, OtherVersion, KeyReused, VersionRequired, PullRequestMerged, PullRequestFull,
+        LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
+}
+
 /// List directives
 ///
 /// All directives of the tenant, without their texts, the latest changes first. Retired ones are left out.
@@ -66,12 +75,12 @@ fn summary(directive: &directives::Directive) -> DirectiveSummary {
     responses((status = 200, description = "A page of the list.", body = DirectivePage), OfLedgerRead),
 )]
 pub(super) async fn list_directives(reading: Reading, Query(paging): Query<Paging>) -> Result<Response, ApiError> {
-    let before = paging.after_event(List::Directives, &reading.epochs()?)?;
+    let before = paging.after_event(DIRECTIVES_LIST, &reading.epochs()?)?;
     let page = reading.ledger.ledger().directives(&reading.tenant, before, paging.limit())?;
     let epochs = reading.epochs()?;
     Ok(reading.answer(&DirectivePage {
         items: page.directives.iter().map(summary).collect(),
-        next: page.next.map(|event| page::encode_event(List::Directives, event, &epochs)),
+        next: page.next.map(|event| page::encode_event(DIRECTIVES_LIST, event, &epochs)),
     }))
 }
 
@@ -135,7 +144,7 @@ pub(super) async fn put_directive(
 ) -> Result<Response, ApiError> {
     let expected = expected_version(request.headers())?;
     let put: PutDirective = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
-    let content: Content = WriteDraft::from(put).into_content()?;
+    let content: Content = WriteDraft::from(put).into_content().map_err(invalid_field)?;
     // A write without a condition never replaces a directive.
     let makes_new = matches!(expected, Expected::Absent | Expected::Unsaid);
     written(&writing, Command::Put { id, content, expected }, makes_new).await
@@ -170,7 +179,7 @@ pub(super) async fn patch_directive(
     let expected = expected_version(request.headers())?;
     check_media_type(request.headers(), MediaType::MergePatch)?;
     let body = writing.receive(BODY_BYTES_MAX, request).await?;
-    let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch()?;
+    let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch().map_err(invalid_field)?;
     written(&writing, Command::Patch { id, patch, expected }, false).await
 }
 
@@ -220,8 +229,6 @@ async fn written(writing: &Writing, command: Command, makes_new: bool) -> Result
     Ok((status, [(header::ETAG, entity_tag(directive.version))], json(&body)).into_response())
 }
 
-impl From<Invalid> for ApiError {
-    fn from(invalid: Invalid) -> Self {
-        Self::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
-    }
+pub(super) fn invalid_field(invalid: Invalid) -> ApiError {
+    ApiError::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
 }

@@ -5,15 +5,16 @@ use axum::response::Response;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::NoQuery;
+use plimsoll_node_kernel::http::response::json;
 use plimsoll_wire::http::v1::PutPullRequestState;
 use plimsoll_wire::peer::HAS_ENVIRONMENTS;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::documented_problems::OfLedgerWrite;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::NoQuery;
-use crate::http::ledger::Writing;
-use crate::http::response::json;
+use crate::directives::routes::directive::OfLedgerWrite;
+use crate::ledger::errors::submit_error;
+use crate::ledger::requests::Writing;
 
 /// Report the state of a pull request
 ///
@@ -39,7 +40,7 @@ pub(super) async fn put_state(mut writing: Writing, _: NoQuery, request: Request
         merge_commit: merge_commit.as_ref().map(ToString::to_string),
     };
     if merge_commit.is_some() && !writing.ledger.members_speak(HAS_ENVIRONMENTS) {
-        return Err(SubmitError::UpgradeNeeded.into());
+        return Err(submit_error(SubmitError::UpgradeNeeded));
     }
     let told = Report { url: url.clone(), state, updated_at: None, repository: None };
     match writing.try_to_submit(Command::RecordPullRequest(told)).await {

@@ -4,16 +4,20 @@ use axum::response::Response;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::RevisionNumber;
 use plimsoll_domain::ledger::directives::{DirectiveId, PullRequestState, Revision};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, Query, any_text, true_or_false};
+use plimsoll_node_kernel::http::page::{self, Limit, List, Paging};
+use plimsoll_node_kernel::parameters;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
 use plimsoll_wire::problem::Kind;
 
 use super::directive::DirectivePath;
-use crate::http::documented_problems::OfLedgerRead;
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, any_text, parameters, true_or_false};
-use crate::http::ledger::{Reading, not_found};
-use crate::http::page::{self, Limit, List, Paging};
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::errors::not_found;
+use crate::ledger::requests::Reading;
+
+const REVISIONS_LIST: List = List::with_letter(b'r');
 
 /// A page ends after this many bytes of texts: the rest is on the next one.
 const PAGE_BYTES_MAX: usize = 8 << 20;
@@ -46,7 +50,7 @@ pub(super) async fn list_revisions(
 ) -> Result<Response, ApiError> {
     let with_content = content.unwrap_or(true);
     let paging = Paging { limit, page };
-    let before = paging.after(List::Revisions, |number| number.parse().ok().map(RevisionNumber::new))?;
+    let before = paging.after(REVISIONS_LIST, |number| number.parse().ok().map(RevisionNumber::new))?;
     let ledger = reading.ledger.ledger();
     if ledger.directive(&reading.tenant, &id)?.is_none() {
         return Err(reading.not_found("directive"));
@@ -62,7 +66,7 @@ pub(super) async fn list_revisions(
         bytes += revision.content.as_ref().map_or(0, String::len);
         revisions.push(revision);
     }
-    let next = next.map(|number| page::encode(List::Revisions, &number.to_string()));
+    let next = next.map(|number| page::encode(REVISIONS_LIST, &number.to_string()));
     Ok(reading.answer(&DirectiveRevisions { revisions, next }))
 }
 

@@ -2,13 +2,16 @@
 
 use axum::response::Response;
 use plimsoll_domain::ledger::directives::DirectiveId;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{Query, any_text};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf};
 
-use crate::http::documented_problems::OfTaggedRead;
-use crate::http::error::ApiError;
-use crate::http::extract::{Query, any_text, parameters};
-use crate::http::page::{self, List, Paging};
-use crate::http::tagged_reads::TaggedReading;
+use crate::ledger::documented_problems::OfTaggedRead;
+use crate::ledger::tagged_reads::TaggedReading;
+
+const DIRECTIVE_TREE_LIST: List = List::with_letter(b't');
 
 parameters! {
     pub(super) struct Folder in Query {
@@ -36,13 +39,13 @@ pub(super) async fn list_folder(
     if !folder.is_empty() && !folder.ends_with('/') {
         return Err(ApiError::bad_request("folder", "must end in /"));
     }
-    let from = paging.after(List::DirectiveTree, |id| DirectiveId::parse(id).ok())?;
+    let from = paging.after(DIRECTIVE_TREE_LIST, |id| DirectiveId::parse(id).ok())?;
     let page = reading.ledger.ledger().directive_folder(&reading.tenant, folder, from.as_ref(), paging.limit())?;
     let mut directives = Vec::new();
     for directive in page.directives {
         let revisions = reading.ledger.ledger().revision_count(&reading.tenant, &directive)?;
         directives.push(DirectiveLeaf { id: directive.id.into(), title: directive.title.map(String::from), revisions });
     }
-    let next = page.next.map(|id| page::encode(List::DirectiveTree, id.as_str()));
+    let next = page.next.map(|id| page::encode(DIRECTIVE_TREE_LIST, id.as_str()));
     reading.tagged(&DirectiveFolder { folders: page.folders, directives, next })
 }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use http::{HeaderMap, StatusCode};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::from_json;
+use plimsoll_node_kernel::http::mounted::Mounted;
 use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -14,11 +17,8 @@ use crate::forge_api::forge::Forge;
 use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
+use crate::forges::webhook::OfDelivery;
 use crate::forges::webhook::{PushEvent, TenantPath, Webhook, event_name};
-use crate::http::documented_problems::OfDelivery;
-use crate::http::error::ApiError;
-use crate::http::extract::from_json;
-use crate::http::mounted::Mounted;
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_gitea_delivery))

@@ -3,10 +3,9 @@
 use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, Report, RepositoryId};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use serde::Deserialize;
 use utoipa::ToSchema;
-
-use crate::http::error::{ApiError, invalid};
 
 /// A delivery of the event `pull_request`. Other fields are ignored.
 #[derive(Debug, Deserialize, ToSchema)]

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::http::secret::{self, Secret};
+use plimsoll_node_kernel::settings::rules::entries;
 
 use super::repository::{ListedRepositories, Repository};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
-use crate::http::secret::{self, Secret};
-use crate::settings::rules::entries;
 
 /// The most tokens, and the most secrets of webhooks: each token has a task of its own.
 const SECRETS_MAX: usize = 256;

@@ -7,6 +7,9 @@ use axum::extract::State;
 use futures_util::future::{try_join_all, try_join3};
 use http::{HeaderMap, StatusCode};
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::from_json;
+use plimsoll_node_kernel::http::mounted::Mounted;
 use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -21,11 +24,8 @@ use crate::forge_api::forge::Forge;
 use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
+use crate::forges::webhook::OfDelivery;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};
-use crate::http::documented_problems::OfDelivery;
-use crate::http::error::ApiError;
-use crate::http::extract::from_json;
-use crate::http::mounted::Mounted;
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_delivery))

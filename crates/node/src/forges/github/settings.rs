@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use plimsoll_node_kernel::settings::rules::number;
+
 use super::ApiAddress;
 use super::GithubOptions;
 use crate::forges::github::{self};
-use crate::settings::rules::number;
 use crate::settings::{Has, Setting};
 
 pub(crate) const fn rows<Config: Has<GithubOptions>>() -> &'static [Setting<Config>] {

@@ -4,10 +4,9 @@
 
 use data_encoding::BASE64;
 use http::{HeaderMap, HeaderValue};
+use plimsoll_node_kernel::http::secret::Secret;
 use ring::hmac;
 use subtle::ConstantTimeEq as _;
-
-use crate::http::secret::Secret;
 
 const TOKEN: &str = "x-gitlab-token";
 const SIGNATURE: &str = "webhook-signature";

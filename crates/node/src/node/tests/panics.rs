@@ -90,8 +90,7 @@ impl Member {
         let strike_unless_seen = |answer: &str| {
             let is_seen = answer.contains(expected);
             if !is_seen && supervisor.health.trouble(|down| down == product).is_none() {
-                let faults = supervisor.faults.iter().filter(|(owner, _)| *owner == product);
-                faults.for_each(|(_, fault)| fault.notify_waiters());
+                supervisor.faults.strike(product);
             }
             is_seen
         };
@@ -143,7 +142,7 @@ async fn no_post_and_no_cursor_fails_while_each_background_task_panics_at_all_no
         member.until("GET /readyz", "", |answer| answer.contains(r#""ready":true"#)).await;
         member.until("GET /directives", "", |answer| answer.starts_with("HTTP/1.1 200 ")).await;
     }
-    let supervised: BTreeSet<_> = members[0].node.supervisor.faults.iter().map(|(product, _)| *product).collect();
+    let supervised: BTreeSet<_> = members[0].node.supervisor.faults.products().collect();
     assert_eq!(supervised, PRODUCTS.map(|(product, _)| product).into());
 
     let is_over = AtomicBool::new(false);

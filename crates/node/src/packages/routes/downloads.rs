@@ -19,6 +19,9 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use plimsoll_cluster::blobs::reader::BlobReader;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Blob, Finalized, Package, Sha256};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, any_text};
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::manifest::{Form, pieces};
 use plimsoll_wire::problem::Kind;
@@ -26,10 +29,8 @@ use plimsoll_wire::problem::Kind;
 use self::ranges::{Part, part_of};
 use super::files::{FilePath, read_file};
 use super::package::{IdOrDigest, read_package};
-use crate::http::documented_problems::{OfDownload, OfManifest};
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, any_text, parameters};
-use crate::http::ledger::Reading;
+use crate::ledger::requests::Reading;
+use crate::packages::errors::blob_error;
 use crate::packages::state::Packages;
 
 static REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
@@ -39,6 +40,11 @@ const CACHE_CONTROL: &str = "private, max-age=31536000, immutable";
 
 /// About how much of a manifest is sent at once.
 const PIECE_BYTES: usize = 64 << 10;
+
+problems! {
+    OfManifest: NotFound, PackageOpen, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfDownload: NotFound, RangeOutside, LedgerNotFormed, NoMajority, ProductUnavailable;
+}
 
 /// Download a file
 ///
@@ -156,7 +162,9 @@ async fn sent(
         [(header::CONTENT_TYPE, "application/octet-stream"), (header::CONTENT_LENGTH, &(to - from).to_string())];
     let body = match head.method {
         Method::HEAD => Body::empty(),
-        _ => Body::from_stream(read(packages.blob_store()?.read(&reading.tenant, blob, from, to).await?)),
+        _ => Body::from_stream(read(
+            packages.blob_store()?.read(&reading.tenant, blob, from, to).await.map_err(blob_error)?,
+        )),
     };
     Ok((status, identity, fixed, range, content, body).into_response())
 }

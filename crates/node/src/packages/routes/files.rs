@@ -14,6 +14,11 @@ use plimsoll_domain::ledger::packages::{
     self, Blob, Command, File, FileId, MediaType as FileType, NewFile, PackageId, RelativePath,
 };
 use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Key, Rows as _, Sequence};
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
@@ -21,14 +26,15 @@ use tokio::time::Instant;
 use super::form::{self, Form, in_time};
 use super::incoming_bytes::{check_quota, commit_blob, store};
 use super::package::{IdOrDigest, PackagePath, event_of, known_package, read_package};
-use crate::http::documented_problems::{OfLedgerRead, OfPackageWrite};
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json, parameters};
-use crate::http::ledger::{Reading, Writing, not_found};
-use crate::http::page::{self, List, Paging};
-use crate::http::response::json;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::errors::{not_found, refusal_error, submit_error};
+use crate::ledger::requests::{Reading, Writing};
+use crate::packages::errors::blob_error;
 use crate::packages::file_quota::Reservation;
+use crate::packages::routes::package::OfPackageWrite;
 use crate::packages::state::Packages;
+
+const FILES_LIST: List = List::with_letter(b'f');
 
 /// More than a form has beside the bytes of its file.
 const FORM_BYTES_MAX: u64 = 32 << 10;
@@ -83,12 +89,12 @@ pub(super) async fn list_files(
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let package = read_package(&reading, &path)?;
-    let after = paging.after(List::Files, |path| RelativePath::parse(path).ok())?;
+    let after = paging.after(FILES_LIST, |path| RelativePath::parse(path).ok())?;
     let limit = paging.limit();
     let page = reading.ledger.ledger().package_files(&reading.tenant, package.id, after.as_ref(), limit)?;
     Ok(reading.answer(&v1::PackageFilePage {
         items: page.files.iter().map(shown).collect(),
-        next: page.next.map(|path| page::encode(List::Files, path.as_str())),
+        next: page.next.map(|path| page::encode(FILES_LIST, path.as_str())),
     }))
 }
 
@@ -156,7 +162,7 @@ pub(super) async fn post_file(
             let file = match known_bytes(&packages, &writing, post.clone(), until).await {
                 // Another node may have heard of them.
                 Err(error) if error.problem.known_kind() == Some(Kind::BytesNotHere) => {
-                    writing.ledger.catch_up_with_latest().await?;
+                    writing.ledger.catch_up_with_latest().await.map_err(submit_error)?;
                     known_bytes(&packages, &writing, post, until).await?
                 }
                 known => known?,
@@ -181,12 +187,12 @@ pub(super) async fn check_path(
     let Some(refusal) = packages::refusal_of_file(&state, package, path)? else { return Ok(()) };
     if matches!(command, CommandId::Given(_)) {
         // Another node may have given it.
-        writing.ledger.catch_up_with_latest().await?;
+        writing.ledger.catch_up_with_latest().await.map_err(submit_error)?;
         if state.row(&Key::Answer(command.clone()))?.is_some() {
             return Ok(());
         }
     }
-    Err(refusal.into())
+    Err(refusal_error(refusal))
 }
 
 /// What separates the parts of a form, if the body is one.
@@ -230,7 +236,7 @@ async fn uploaded(
     let blobs = packages.blob_store()?;
     let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
     let announced = announced_bytes(request.headers()).unwrap_or_default();
-    blobs.check_room(announced)?;
+    blobs.check_room(announced).map_err(blob_error)?;
     let fields = ["relative_path", "media_type", "content_address", "executable"];
     let mut form = Form::new(request.into_body(), boundary, fields, "file");
     let (mut path, mut kind, mut digest, mut is_executable) = (None, None, None, false);
@@ -257,7 +263,7 @@ async fn uploaded(
                 let receiving = blobs.receive(&writing.tenant);
                 let (blob, reserved) =
                     receive_file(packages, (receiving, digest), (reserved, announced), field).await?;
-                let kept_since = blobs.replicate(&writing.tenant, &blob).await?;
+                let kept_since = blobs.replicate(&writing.tenant, &blob).await.map_err(blob_error)?;
                 if form.next_part().await?.is_some() {
                     return Err(invalid("file", "must be the last part of the form"));
                 }
@@ -288,13 +294,13 @@ async fn receive_file(
             check_quota(packages, &reserved)?;
             unchecked = 0;
         }
-        receiving.write(piece).await.map_err(BlobError::from)?;
+        receiving.write(piece).await.map_err(BlobError::from).map_err(blob_error)?;
     }
     check_quota(packages, &reserved)?;
     let taken = store(reserved, receiving, digest.as_ref()).await;
     taken.map_err(|error| match error.kind() {
         std::io::ErrorKind::InvalidData => invalid("content_address", "is not that of the received bytes"),
-        _ => BlobError::from(error).into(),
+        _ => blob_error(error.into()),
     })
 }
 
@@ -329,7 +335,7 @@ pub(super) async fn post_files(
     let _permit = packages.app.requests.limits.batches.acquire_for(&writing.tenant)?;
     let lines = writing.receive(BATCH_BYTES_MAX, request).await?;
     // What another node has answered counts, too.
-    writing.ledger.catch_up_with_latest().await?;
+    writing.ledger.catch_up_with_latest().await.map_err(submit_error)?;
     known_package(&writing, id).await?;
     let numbered = lines.split(|byte| *byte == b'\n').enumerate();
     let given = numbered.filter(|(_, line)| !line.trim_ascii().is_empty());
@@ -352,7 +358,7 @@ async fn add_line(
     let add = async {
         let file = known_bytes(packages, writing, from_json(&line)?, until).await?;
         let command = Command::AddFile { package, file, kept_since: Sequence::default() };
-        let by = writing.submit_as(line_name(writing, number), command).await?;
+        let by = writing.submit_as(line_name(writing, number), command).await.map_err(submit_error)?;
         match event_of(writing, by)? {
             packages::Event::FileIngested(file) => Ok(file),
             _ => Err(not_found("file")),

@@ -11,11 +11,11 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::header;
 use multer::{Constraints, Field, Multipart, SizeLimit};
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use super::incoming_bytes::{PIECE_TIME_MAX, slow_body};
-use crate::http::error::{ApiError, invalid};
 
 /// The most bytes of a field of a form that is no file.
 const FIELD_BYTES_MAX: u64 = 4 << 10;

@@ -3,15 +3,17 @@
 use std::io;
 use std::time::Duration;
 
-use plimsoll_cluster::blobs::{BlobError, Receiving};
+use plimsoll_cluster::blobs::Receiving;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::packages::{Blob, Command};
 use plimsoll_domain::ledger::{CommandId, Digest, Refusal, Sequence};
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tokio::time::sleep;
 
-use crate::http::error::ApiError;
-use crate::http::ledger::{Writing, ledger_of};
+use crate::ledger::errors::{refusal_error, submit_error};
+use crate::ledger::requests::{Writing, ledger_of};
+use crate::packages::errors::blob_error;
 use crate::packages::file_quota::Reservation;
 use crate::packages::state::Packages;
 
@@ -38,13 +40,13 @@ pub(super) async fn commit_blob(
     for _ in 0..KEEPING_TRIES {
         match writing.submit_as(id.clone(), command(kept_since)).await {
             Err(SubmitError::Refused(Refusal::BytesDropped)) => {}
-            outcome => return Ok(outcome?),
+            outcome => return Ok(outcome.map_err(submit_error)?),
         }
         // A node that keeps them has not heard of it yet.
         sleep(KEEPING_PAUSE).await;
-        kept_since = packages.blob_store()?.replicate(&writing.tenant, blob).await?;
+        kept_since = packages.blob_store()?.replicate(&writing.tenant, blob).await.map_err(blob_error)?;
     }
-    Err(Refusal::BytesDropped.into())
+    Err(refusal_error(Refusal::BytesDropped))
 }
 
 /// Refuses bytes for which the tenant has no room.
@@ -76,29 +78,6 @@ pub(super) async fn store(
         Err(error) => {
             reserved.end();
             Err(error)
-        }
-    }
-}
-
-impl From<BlobError> for ApiError {
-    fn from(error: BlobError) -> Self {
-        let detail = error.to_string();
-        match error {
-            BlobError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
-                Self::new(Kind::DiskFull, error.to_string())
-            }
-            BlobError::Disk(error) => {
-                tracing::error!(%error, "cannot read or write a file of a package");
-                Self::new(Kind::StorageFailed, detail).retry_after(PIECE_TIME_MAX)
-            }
-            BlobError::Gone => Self::new(Kind::BytesNotHere, detail),
-            BlobError::NoCopy => Self::new(Kind::NoMajority, detail).retry_after(Duration::from_secs(1)),
-            BlobError::Bucket(error) => {
-                tracing::error!(%error, "cannot read or write a file in the bucket");
-                // The storage's error may have details that only the operator should see.
-                Self::new(Kind::StorageFailed, "the bucket cannot be used now").retry_after(Duration::from_secs(5))
-            }
-            BlobError::Unreachable => Self::new(Kind::StorageFailed, detail).retry_after(Duration::from_secs(5)),
         }
     }
 }

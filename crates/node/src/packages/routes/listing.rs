@@ -7,16 +7,20 @@ use axum::response::Response;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, Parameters, Query, Texts, any_text, time};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::search_text::SearchText;
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1;
 
 use super::package::shown;
-use crate::http::documented_problems::OfLedgerRead;
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Parameters, Query, Texts, any_text, parameters, time};
-use crate::http::ledger::Reading;
-use crate::http::page::{self, List, Paging};
-use crate::http::search_text::SearchText;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::requests::Reading;
 use crate::packages::state::Packages;
+
+const EXPIRING_LIST: List = List::with_letter(b'x');
+const PACKAGES_LIST: List = List::with_letter(b'k');
 
 /// How many packages one page of a search reads: as many as the largest page has.
 const SEARCHED_MAX: usize = 1_000;
@@ -85,7 +89,7 @@ pub(super) async fn list_packages(
         return expiring(&reading, &paging, before);
     }
     let facets = if filters.is_empty() { vec![Facet::all()] } else { filters };
-    let before = paging.after_event(List::Packages, &reading.epochs()?)?;
+    let before = paging.after_event(PACKAGES_LIST, &reading.epochs()?)?;
     let limit = paging.limit();
     let read = if search.is_empty() { limit } else { SEARCHED_MAX };
     let mut page = reading.ledger.ledger().packages(&reading.tenant, &facets, before, read)?;
@@ -97,13 +101,13 @@ pub(super) async fn list_packages(
     let epochs = reading.epochs()?;
     Ok(reading.answer(&v1::PackagePage {
         items: page.packages.iter().map(shown).collect(),
-        next: page.next.map(|event| page::encode_event(List::Packages, event, &epochs)),
+        next: page.next.map(|event| page::encode_event(PACKAGES_LIST, event, &epochs)),
     }))
 }
 
 /// The packages that expire before a time.
 fn expiring(reading: &Reading, paging: &Paging, before: UnixNanos) -> Result<Response, ApiError> {
-    let after = paging.after(List::Expiring, |text| {
+    let after = paging.after(EXPIRING_LIST, |text| {
         let (due, package) = text.split_once(' ')?;
         Some((UnixNanos::parse(due)?, package.parse::<PackageId>().ok()?))
     })?;
@@ -114,7 +118,7 @@ fn expiring(reading: &Reading, paging: &Paging, before: UnixNanos) -> Result<Res
     Ok(reading.answer(&v1::PackagePage {
         // An expired package stays in the index until its files are removed.
         items: due.iter().filter(|package| !package.is_expired()).map(shown).collect(),
-        next: last.map(|(due, package)| page::encode(List::Expiring, &format!("{due} {package}"))),
+        next: last.map(|(due, package)| page::encode(EXPIRING_LIST, &format!("{due} {package}"))),
     }))
 }
 

@@ -12,15 +12,17 @@ use plimsoll_domain::ledger::packages::{
 };
 use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::{NoQuery, any_text};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::documented_problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, any_text, parameters};
-use crate::http::ledger::{AdminWriting, Reading, Writing, not_found};
-use crate::http::response::json;
+use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::errors::{not_found, submit_error};
+use crate::ledger::requests::{AdminWriting, Reading, Writing};
 use crate::packages::manifest::manifest_of;
 use crate::packages::state::Packages;
 
@@ -87,7 +89,7 @@ pub(super) async fn known_package(writing: &Writing, id: PackageId) -> Result<Pa
     if let Some(package) = ledger.package(&writing.tenant, id)? {
         return Ok(package);
     }
-    writing.ledger.catch_up_with_latest().await?;
+    writing.ledger.catch_up_with_latest().await.map_err(submit_error)?;
     match ledger.package(&writing.tenant, id)? {
         Some(package) => Ok(package),
         None => Err(hidden(ledger, &writing.tenant, id)?),
@@ -110,6 +112,12 @@ fn hidden(ledger: &Ledger, tenant: &TenantId, id: PackageId) -> Result<ApiError,
     ))
 }
 
+problems! {
+    pub(super) OfPackageWrite with JSON_BODY: NotFound, BytesNotHere, PackageFinalized, PackageOpen, DuplicatePath, PackageFull, KeyReused,
+        LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, QuotaExceeded, ProductUnavailable;
+    OfPackageDeletion: NotFound, PackageHeld, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
+}
+
 /// Create a package
 ///
 /// The package is empty and open: you can add files until you finalize it. Its id never changes.
@@ -127,7 +135,7 @@ pub(super) async fn post_package(
     request: Request,
 ) -> Result<Response, ApiError> {
     let post: v1::PostPackage = writing.receive_json(request).await?;
-    let content = CreateDraft::from(post).into_content()?;
+    let content = CreateDraft::from(post).into_content().map_err(invalid_field)?;
     let expires_at = expires_at(&packages, &content.retention_class, writing.ledger.kept_from())?;
     let create = || Command::Create { id: writing.ledger.draw_package_id(), content: content.clone(), expires_at };
     let by = writing.submit_drawn(create).await?;
@@ -237,7 +245,7 @@ pub(super) async fn finalize_package(
             // A file came in meanwhile.
             Err(SubmitError::Refused(Refusal::OtherVersion { .. })) => {}
             outcome => {
-                outcome?;
+                outcome.map_err(submit_error)?;
                 return Ok(json(&shown(&known_package(&writing, id).await?)));
             }
         }
@@ -246,8 +254,6 @@ pub(super) async fn finalize_package(
     Err(ApiError::new(Kind::PackageOpen, detail))
 }
 
-impl From<Invalid> for ApiError {
-    fn from(invalid: Invalid) -> Self {
-        Self::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
-    }
+pub(super) fn invalid_field(invalid: Invalid) -> ApiError {
+    ApiError::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
 }

@@ -6,14 +6,19 @@ use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::packages::{Command, PackageId, Reason, Retention};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::NoQuery;
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 
 use super::package::{PackagePath, known_package, shown};
-use crate::http::documented_problems::OfRetentionWrite;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::NoQuery;
-use crate::http::ledger::Writing;
-use crate::http::response::json;
+use crate::ledger::requests::Writing;
+
+problems! {
+    OfRetentionWrite with JSON_BODY: NotFound, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown,
+        ProductUnavailable;
+}
 
 /// Keep a package longer
 ///

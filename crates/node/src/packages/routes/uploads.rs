@@ -17,18 +17,20 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::packages::{self, Blob, Command, Upload, UploadCommand, UploadId};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::access::Scope;
+use plimsoll_node_kernel::http::error::{ApiError, ELECTION_RETRY, invalid};
+use plimsoll_node_kernel::http::extract::{NoQuery, TenantReader, announced_bytes};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use super::incoming_bytes::{PIECE_TIME_MAX, check_quota, commit_blob, slow_body, store};
 use super::package::event_of;
-use crate::http::access::Scope;
-use crate::http::documented_problems::{OfUpload, OfUploadRead};
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters};
-use crate::http::ledger::{ELECTION_RETRY, UPLOAD_OFFSET, Writing, ledger_of, not_found, other_offset};
-use crate::http::response::json;
+use crate::ledger::errors::{UPLOAD_OFFSET, not_found, other_offset, refusal_error, submit_error};
+use crate::ledger::requests::{Writing, ledger_of};
+use crate::packages::errors::blob_error;
 use crate::packages::file_quota::Reservation;
 use crate::packages::state::Packages;
 use crate::packages::upload_leases::UploadLease;
@@ -81,7 +83,7 @@ async fn present(packages: &Packages, tenant: &TenantId, id: UploadId) -> Result
     match ledger.catch_up_with_latest().await {
         Ok(()) => ledger.ledger().upload(tenant, id)?.ok_or_else(|| not_found("upload")),
         Err(SubmitError::NoMajority | SubmitError::OutcomeUnknown) => Err(unreachable()),
-        Err(error) => Err(error.into()),
+        Err(error) => Err(submit_error(error)),
     }
 }
 
@@ -93,6 +95,12 @@ fn is_given_up(upload: &Upload, now: UnixNanos) -> bool {
 fn unreachable() -> ApiError {
     let detail = "the progress of the upload cannot be read now: nothing is lost, try again";
     ApiError::new(Kind::UploadUnreachable, detail).retry_after(ELECTION_RETRY)
+}
+
+problems! {
+    OfUploadRead: NotFound, LedgerNotFormed, UploadUnreachable, ProductUnavailable;
+    OfUpload with JSON_BODY: NotFound, OtherOffset, UploadEnded, UploadUnreachable, LedgerNotFormed, UpgradeNeeded, NoMajority,
+        OutcomeUnknown, DiskFull, QuotaExceeded, ProductUnavailable;
 }
 
 /// Start an upload
@@ -126,7 +134,7 @@ pub(super) async fn post_upload(mut writing: Writing, _: NoQuery, request: Reque
     let upload = writing.ledger.ledger().upload(&writing.tenant, id)?.ok_or_else(|| not_found("upload"))?;
     if is_given_up(&upload, writing.ledger.now()) {
         // By a request that came after the first one with this key.
-        return Err(Refusal::UploadEnded.into());
+        return Err(refusal_error(Refusal::UploadEnded));
     }
     let mut response = progress_response(StatusCode::CREATED, &upload);
     let location = HeaderValue::try_from(shown_upload(&upload).upload_url).expect("digits are visible ASCII");
@@ -238,10 +246,10 @@ pub(super) async fn patch_upload(
     let mut lease = packages.upload_leases.acquire(&writing.tenant, id);
     let upload = present(&packages, &writing.tenant, id).await?;
     if !upload.is_open(writing.ledger.now()) {
-        return Err(Refusal::UploadEnded.into());
+        return Err(refusal_error(Refusal::UploadEnded));
     }
     if upload.offset != range.from {
-        return Err(Refusal::OtherOffset { present: upload.offset }.into());
+        return Err(refusal_error(Refusal::OtherOffset { present: upload.offset }));
     }
     if let Some(length) = upload.length
         && (range.to > length || range.total.is_some_and(|total| total != length))
@@ -249,7 +257,7 @@ pub(super) async fn patch_upload(
         return Err(invalid("content-range", format!("does not fit an upload of {length} bytes")));
     }
     let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
-    packages.blob_store()?.check_room(range.to - range.from)?;
+    packages.blob_store()?.check_room(range.to - range.from).map_err(blob_error)?;
     let reserved = packages.file_quota.begin(&writing.tenant, None);
     reserved.add(range.to - range.from);
     check_quota(&packages, &reserved)?;
@@ -290,14 +298,15 @@ impl Incoming<'_> {
                         if self.range.from + size > self.range.to {
                             return Err(invalid("content-range", "names fewer bytes than the body has"));
                         }
-                        part.write(piece).await.map_err(BlobError::from)?;
+                        part.write(piece).await.map_err(BlobError::from).map_err(blob_error)?;
                     }
                     // The bytes so far are valid, even if the body ends early.
                     Some(Err(_)) | None => end = Some(()),
                 }
             }
             if size > 0 {
-                let (blob, reserved) = store(self.reserved.split(size), part, None).await.map_err(BlobError::from)?;
+                let (blob, reserved) =
+                    store(self.reserved.split(size), part, None).await.map_err(BlobError::from).map_err(blob_error)?;
                 self.keep(blob).await?;
                 reserved.end();
             }
@@ -313,8 +322,8 @@ impl Incoming<'_> {
         let (upload, offset, ledger) = (self.upload, self.range.from, self.writing.ledger.clone());
         let kept_since = match self.packages.blob_store()?.replicate(&self.writing.tenant, &blob).await {
             // Equal bytes of something else were dropped at this moment.
-            Err(BlobError::Gone) => return Err(Refusal::OtherOffset { present: offset }.into()),
-            kept => kept?,
+            Err(BlobError::Gone) => return Err(refusal_error(Refusal::OtherOffset { present: offset })),
+            kept => kept.map_err(blob_error)?,
         };
         let expires_at = ledger.kept_from().after(WAITING_MAX);
         let add = |kept_since| Command::Upload(UploadCommand::AddPart { upload, offset, blob, expires_at, kept_since });

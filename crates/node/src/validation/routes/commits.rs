@@ -4,19 +4,22 @@ use axum::response::Response;
 use http::Uri;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
 use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::{Query, any_text};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{ForProject, NamedQueue, QueuePath};
-use crate::http::documented_problems::OfTaggedRead;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, any_text, parameters};
-use crate::http::ledger::Reading;
-use crate::http::page::{self, List, Paging};
-use crate::http::tagged_reads::TaggedReading;
+use crate::ledger::documented_problems::OfTaggedRead;
+use crate::ledger::requests::Reading;
+use crate::ledger::tagged_reads::TaggedReading;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::state::Validation;
 use crate::validation::views;
+
+const COMMITS_LIST: List = List::with_letter(b'c');
 
 const COMMIT_ON_BRANCH: &str = "commit on the branch";
 
@@ -37,7 +40,7 @@ pub(super) async fn list_commits(
     let queue = named.find(&reading.tenant)?;
     let limit = paging.limit();
     let floor = reading.epochs()?.floor();
-    let before = paging.after_number(List::Commits, |_| floor)?;
+    let before = paging.after_number(COMMITS_LIST, |_| floor)?;
     let page = queue.read_verdicts(project.as_ref(), |verdicts| {
         let line = verdicts.state.queue()?.and_then(|queue| queue.line);
         let (first, end) = line.map_or((0, 0), |line| (line.first.number(), line.last.next().number()));
@@ -46,7 +49,7 @@ pub(super) async fn list_commits(
             items.extend(views::commit(verdicts, LinePosition::new(position))?);
         }
         let last = items.last().map(|last| last.position).filter(|last| *last > first);
-        Ok(v1::ValidationCommitPage { items, next: last.map(|last| page::encode_numbered(List::Commits, last, floor)) })
+        Ok(v1::ValidationCommitPage { items, next: last.map(|last| page::encode_numbered(COMMITS_LIST, last, floor)) })
     });
     reading.tagged(&page.await?)
 }

@@ -5,20 +5,29 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use plimsoll_domain::ledger::validation::{Action, QueueName};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, Query};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 
 use super::{ForProject, NamedQueue, QueuePath};
-use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query};
-use crate::http::ledger::{AdminWriting, Writing};
-use crate::http::page::{self, List, Paging};
-use crate::http::response::json;
-use crate::http::tagged_reads::TaggedReading;
+use crate::ledger::documented_problems::OfTaggedRead;
+use crate::ledger::requests::{AdminWriting, Writing};
+use crate::ledger::tagged_reads::TaggedReading;
 use crate::validation::error::QueueError;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::state::Validation;
 use crate::validation::views;
+
+const QUEUES_LIST: List = List::with_letter(b'q');
+
+problems! {
+    OfQueueWrite with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, KeyReused, ProductUnavailable;
+    OfIngest with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, KeyReused, CannotForce,
+        BranchNotFound, SourceUnavailable, OtherRunner, ProductUnavailable;
+}
 
 /// List the queues
 #[utoipa::path(
@@ -33,7 +42,7 @@ pub(super) async fn list_queues(
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
-    let after = paging.after(List::Queues, |name| QueueName::parse(name).ok())?;
+    let after = paging.after(QUEUES_LIST, |name| QueueName::parse(name).ok())?;
     let queues: Vec<_> = validation
         .queues
         .of(&reading.tenant)
@@ -43,7 +52,7 @@ pub(super) async fn list_queues(
     for queue in queues.iter().take(limit) {
         items.push(queue.read_verdicts(None, views::queue).await?);
     }
-    let next = items.last().filter(|_| queues.len() > limit).map(|last| page::encode(List::Queues, &last.name));
+    let next = items.last().filter(|_| queues.len() > limit).map(|last| page::encode(QUEUES_LIST, &last.name));
     reading.tagged(&v1::ValidationQueuePage { items, next })
 }
 

@@ -8,16 +8,17 @@ use axum::response::Response;
 use http::Uri;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::NoQuery;
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::commits::find_commit;
 use super::{NamedQueue, QueuePath};
-use crate::http::documented_problems::OfVerdict;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::NoQuery;
-use crate::http::ledger::Writing;
-use crate::http::response::json;
+use crate::ledger::errors::submit_error;
+use crate::ledger::requests::Writing;
 use crate::reports::fields::{SenderTime, web_link};
 use crate::validation::error::QueueError;
 use crate::validation::ingest::refresh;
@@ -25,6 +26,11 @@ use crate::validation::queue_handle::QueueHandle;
 use crate::validation::results::{self, Origin, RESULTS_BODY_BYTES_MAX};
 use crate::validation::state::Validation;
 use crate::validation::views;
+
+problems! {
+    OfVerdict with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, KeyReused, BranchNotFound,
+        SourceUnavailable, OtherRunner, ProductUnavailable;
+}
 
 /// Report the verdict of your own CI
 ///
@@ -60,7 +66,7 @@ pub(super) async fn post_report(
     }
     let colour = Colour::parse(&report.colour).ok_or_else(|| invalid("colour", "must be green or red"))?;
     let link = report.link.as_deref().map(link).transpose()?;
-    writing.ledger.catch_up_with_latest().await?;
+    writing.ledger.catch_up_with_latest().await.map_err(submit_error)?;
     let commit = commit_on_line(&named.validation, queue, &report.commit).await?;
     // It arrives after all results that are known, also if the clocks differ.
     let known = queue.read(|state| state.checks(&commit)).await?.unwrap_or_default().results;

@@ -3,19 +3,23 @@
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, header};
 use plimsoll_domain::ledger::validation::{Colour, ProjectName, RequestNumber};
+use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::{NoQuery, Query};
+use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::response::CACHE_CONTROL;
+use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, NamedQueue, QueuePath, RequestPath};
-use crate::http::documented_problems::{OfLedgerRead, OfTaggedRead};
-use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, parameters};
-use crate::http::ledger::Reading;
-use crate::http::page::{self, List, Paging};
-use crate::http::response::CACHE_CONTROL;
-use crate::http::tagged_reads::TaggedReading;
+use crate::ledger::documented_problems::{OfLedgerRead, OfTaggedRead};
+use crate::ledger::requests::Reading;
+use crate::ledger::tagged_reads::TaggedReading;
 use crate::validation::project_list::Selection;
 use crate::validation::{logs, views};
+
+const PROJECTS_LIST: List = List::with_letter(b'j');
+const REQUESTS_LIST: List = List::with_letter(b'v');
 
 /// List the requests of a queue
 #[utoipa::path(
@@ -30,12 +34,12 @@ pub(super) async fn list_requests(
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let queue = named.find(&reading.tenant)?;
-    let before = paging.after(List::Requests, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
+    let before = paging.after(REQUESTS_LIST, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
     let name = &queue.settings.name;
     let limit = paging.limit();
     let found = reading.ledger.ledger().requests_before(&reading.tenant, name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
-    let next = (found.len() > limit).then(|| page::encode(List::Requests, &found[limit - 1].number.to_string()));
+    let next = (found.len() > limit).then(|| page::encode(REQUESTS_LIST, &found[limit - 1].number.to_string()));
     let shown = || found.iter().take(limit);
     let items = if reading.ledger.ledger().has_results(&reading.tenant, name)? {
         queue.read(|state| shown().map(|request| views::request(state, request)).collect()).await?
@@ -87,11 +91,11 @@ pub(super) async fn list_projects(
     Query((OfColour { colour }, paging)): Query<(OfColour, Paging)>,
 ) -> Result<Response, ApiError> {
     let queue = named.find(&reading.tenant)?;
-    let after = paging.after(List::Projects, |name| ProjectName::parse(name).ok())?;
+    let after = paging.after(PROJECTS_LIST, |name| ProjectName::parse(name).ok())?;
     let selection = Selection { named: Vec::new(), colour, after, limit: paging.limit() };
     let request = queue.read(|state| state.request(number)).await?.ok_or_else(|| reading.not_found("request"))?;
     let (items, last) = queue.read_with_index(|state, index| selection.page(queue, state, index, &request)).await?;
-    reading.tagged(&v1::ProjectVerdictPage { items, next: last.map(|last| page::encode(List::Projects, &last)) })
+    reading.tagged(&v1::ProjectVerdictPage { items, next: last.map(|last| page::encode(PROJECTS_LIST, &last)) })
 }
 
 /// Read the log of an attempt

@@ -7,21 +7,26 @@ use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run};
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::{NoQuery, Wait, preferred_wait};
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, NamedQueue, QueuePath};
-use crate::http::documented_problems::OfWorker;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, Wait, preferred_wait};
-use crate::http::ledger::Writing;
-use crate::http::response::json;
+use crate::ledger::requests::Writing;
 use crate::validation::results::RESULTS_BODY_BYTES_MAX;
 use crate::validation::views;
 use crate::validation::worker_protocol::{Renewal, Worker};
 
 /// Room for a MiB of output in which JSON escapes every byte.
 const BODY_BYTES_MAX: usize = 8 << 20;
+
+problems! {
+    OfWorker with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, LeaseLost, OtherRunner,
+        ProductUnavailable;
+}
 
 /// Take an attempt
 ///

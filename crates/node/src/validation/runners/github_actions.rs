@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::remote_server::{Dialer, Keep};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::BuildResults;
 use plimsoll_wire::results_file::ResultsError;
@@ -33,7 +34,6 @@ use crate::forge_api::account::{Account, Sessions, Token};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::client::{Call, error_message};
 use crate::forge_api::forge::Forge;
-use crate::http::remote_server::{Dialer, Keep};
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
 /// GitHub usually lists a new run within seconds.

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use crate::http::remote_server::Url;
+use plimsoll_node_kernel::http::remote_server::Url;
+
 use crate::validation::leader::webhooks::{DEPLOYED, WebhookOptions};
 use crate::validation::options::QueueOptions;
 

@@ -2,9 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use plimsoll_node_kernel::metrics::text_format::counter;
 use tonic::Code;
-
-use crate::metrics::text_format::counter;
 
 /// The names of gRPC's status codes, by their numbers.
 const CODES: [&str; 17] = [

@@ -11,16 +11,16 @@ use futures_util::FutureExt as _;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use plimsoll_node_kernel::http::app::stopped;
+use plimsoll_node_kernel::http::https::{HttpsListener, Protocol};
+use plimsoll_node_kernel::http::server::accept;
+use plimsoll_node_kernel::tasks::connections::Connections;
 use plimsoll_store::options::WallClock;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::router::{CALL_TIME_MAX, Router};
-use crate::http::app::stopped;
-use crate::http::https::{HttpsListener, Protocol};
-use crate::http::server::accept;
 use crate::platform::{Listener, Platform, Stream};
-use crate::tasks::connections::Connections;
 use crate::validation::state::Validation;
 
 /// A client sends all its calls over one connection. Further clients wait in the backlog of the listener.

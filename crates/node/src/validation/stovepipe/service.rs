@@ -7,6 +7,9 @@ use http::{HeaderMap, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Actor;
 use plimsoll_domain::ledger::validation::{CommitId, ProjectName, QueueName, RequestNumber};
+use plimsoll_node_kernel::http::access::{Caller, Scope};
+use plimsoll_node_kernel::http::extract::wants_latest;
+use plimsoll_node_kernel::tasks::health::LEDGER;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::options::WallClock;
 use tonic::{Request, Response, Status};
@@ -18,9 +21,8 @@ use super::proto::stovepipe_server::Stovepipe;
 use super::proto::{self, QueueEnablement};
 use super::spelling::Spelling;
 use super::status::{invalid, status, with_project_warning};
-use crate::http::access::{Caller, Scope};
-use crate::http::extract::wants_latest;
-use crate::http::ledger::{LEDGER, ledger_of};
+use crate::ledger::errors::submit_error;
+use crate::ledger::requests::ledger_of;
 use crate::validation::error::QueueError;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
@@ -202,7 +204,13 @@ fn is_anonymous(headers: &HeaderMap) -> bool {
 
 /// Catches up if the client asks for that, or if this node may have shown more than it has now.
 async fn prepare_read(queue: &QueueHandle, headers: &HeaderMap) -> Result<(), Status> {
-    queue.ledger.prepare_read(wants_latest(headers).map_err(status)?).await.map(drop).map_err(status)
+    queue
+        .ledger
+        .prepare_read(wants_latest(headers).map_err(status)?)
+        .await
+        .map(drop)
+        .map_err(submit_error)
+        .map_err(status)
 }
 
 /// The first read of a call.

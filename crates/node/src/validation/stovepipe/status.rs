@@ -3,11 +3,10 @@
 use std::fmt::Display;
 
 use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Response, Status};
-
-use crate::http::error::ApiError;
 
 /// The status for any error that the HTTP API knows.
 pub(super) fn status(error: impl Into<ApiError>) -> Status {

@@ -10,6 +10,9 @@ use super::states::{
     AttemptOutcome, Colour, CommitState, OutcomeReason, RequestState, RunnerKind, Strategy, typed_fields,
 };
 
+/// The producer of the packages that keep the logs of builds.
+pub const LOG_PRODUCER: &str = "plimsoll-validation";
+
 /// A branch that is validated.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ValidationQueue {

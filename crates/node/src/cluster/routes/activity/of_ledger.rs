@@ -8,10 +8,8 @@ use plimsoll_domain::ledger::validation::{Cause, Notice};
 use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, packages, validation};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState, LOG_PRODUCER};
 use plimsoll_wire::record::ledger::{PACKAGE_FINALIZED, RecordedEvent};
-
-use crate::validation::logs::PRODUCER;
 
 /// How many events are read: some milliseconds of work. A package has an event for each file.
 const EVENTS_MAX: usize = 2_000;
@@ -62,7 +60,7 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
         EventBody::Validation(event) => of_queue(&event),
         EventBody::Packages(packages::Event::Finalized { package, .. }) => {
             // The log of a build is no news beside its verdict.
-            let package = ledger.package(tenant, package)?.filter(|package| package.producer.as_str() != PRODUCER);
+            let package = ledger.package(tenant, package)?.filter(|package| package.producer.as_str() != LOG_PRODUCER);
             let Some(package) = package else { return Ok(None) };
             region = ledger.event(tenant, package.created_by)?.and_then(|created| created.region());
             let title = Some(package.subject.into());

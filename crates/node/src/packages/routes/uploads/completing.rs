@@ -11,17 +11,19 @@ use plimsoll_domain::ledger::packages::{
     self, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
 };
 use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Refusal, Sequence};
+use plimsoll_node_kernel::http::app::stopped;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_node_kernel::http::extract::NoQuery;
+use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use super::{UploadPath, WAITING_MAX, other_offset, present, unreachable};
-use crate::http::app::stopped;
-use crate::http::documented_problems::OfCompletion;
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::NoQuery;
-use crate::http::ledger::{Writing, ledger_of, not_found};
-use crate::http::response::json;
+use crate::ledger::errors::{not_found, refusal_error};
+use crate::ledger::requests::{Writing, ledger_of};
+use crate::packages::errors::blob_error;
 use crate::packages::routes::files::{check_path, media_type, relative_path, shown};
 use crate::packages::routes::incoming_bytes::commit_blob;
 use crate::packages::routes::package::{event_of, known_package};
@@ -33,6 +35,11 @@ const JOINING_TIME_MAX: Duration = Duration::from_secs(40);
 
 /// When to ask again after that.
 const JOINING_RETRY: Duration = Duration::from_secs(1);
+
+problems! {
+    OfCompletion with JSON_BODY: NotFound, OtherOffset, UploadEnded, UploadUnreachable, UploadJoining, PackageFinalized, DuplicatePath,
+        PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, ProductUnavailable;
+}
 
 /// Turn an upload into a file
 ///
@@ -60,11 +67,14 @@ pub(in crate::packages::routes) async fn complete_upload(
     let upload = present(&packages, &writing.tenant, id).await?;
     let ledger = writing.ledger.ledger();
     if let Some(file) = upload.file {
-        let file = ledger.file(&writing.tenant, file)?.filter(|file| asked.is_for(file)).ok_or(Refusal::UploadEnded)?;
+        let file = ledger
+            .file(&writing.tenant, file)?
+            .filter(|file| asked.is_for(file))
+            .ok_or_else(|| refusal_error(Refusal::UploadEnded))?;
         return Ok((StatusCode::CREATED, json(&shown(&file))).into_response());
     }
     if !upload.is_open(writing.ledger.now()) {
-        return Err(Refusal::UploadEnded.into());
+        return Err(refusal_error(Refusal::UploadEnded));
     }
     if let Some(length) = upload.length.filter(|length| *length != upload.offset) {
         return Err(other_offset(upload.offset, format!("{} of {length} bytes have arrived", upload.offset)));
@@ -164,7 +174,7 @@ async fn joined(packages: &Arc<Packages>, name: upload_joins::Name) -> Result<Jo
         match packages.blob_store()?.replicate(&name.0, &joined.blob).await {
             Ok(kept_since) => return Ok(Joined { kept_since, ..joined }),
             Err(BlobError::Gone) => drop(joins.forget(&name.0, name.1)),
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(blob_error(error)),
         }
     }
 }
@@ -184,8 +194,8 @@ async fn whole(packages: Arc<Packages>, (tenant, id, _): upload_joins::Name) -> 
         () = stopped(&mut stopping) => return Err(ApiError::stopping()),
         joined = joining => joined,
     };
-    let blob =
-        joined.map_err(|error| if matches!(error, BlobError::Unreachable) { unreachable() } else { error.into() })?;
-    let kept_since = blobs.replicate(&tenant, &blob).await?;
+    let blob = joined
+        .map_err(|error| if matches!(error, BlobError::Unreachable) { unreachable() } else { blob_error(error) })?;
+    let kept_since = blobs.replicate(&tenant, &blob).await.map_err(blob_error)?;
     Ok(Joined { blob, kept_since, is_stored_apart: true })
 }

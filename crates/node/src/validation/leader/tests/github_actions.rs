@@ -11,6 +11,7 @@ use plimsoll_domain::ledger::validation::AttemptOutcome::{
     self, Cancelled, Failed, Lost, NotStarted, Succeeded, TimedOut,
 };
 use plimsoll_domain::ledger::validation::{Attempt, Request, RequestState};
+use plimsoll_node_kernel::http::remote_server::Dialer;
 use rawzip::{CompressionMethod, ZipArchiveWriter};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -21,7 +22,6 @@ use super::node::{Node, SECOND, clock, until};
 use super::server::{Reply, Server};
 use crate::forge_api::account::Sessions;
 use crate::forge_api::address::ApiAddress;
-use crate::http::remote_server::Dialer;
 use crate::validation::runners::github_actions::{ActionsOptions, GithubActions};
 use crate::validation::{Build, RunnerError};
 

@@ -11,6 +11,10 @@ use plimsoll_domain::ledger::validation::AttemptOutcome::{self, Cancelled, Faile
 use plimsoll_domain::ledger::validation::{
     Action, AttemptEnd, AttemptId, BuildId, CommitId, Label, QueueName, QueueState, Request,
 };
+use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_node_kernel::http::signature;
 use plimsoll_wire::http::v1::BuildResults;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -18,10 +22,6 @@ use tokio::time::{Instant, sleep};
 
 use super::node::{BRANCH, Node, SECOND, clock, until};
 use super::server::{Handler, Reply, Server};
-use crate::http::remote_server::Dialer;
-use crate::http::remote_server::Url;
-use crate::http::secret::Secret;
-use crate::http::signature;
 use crate::validation::leader::webhooks::VALIDATION_EVENTS;
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::queue_handle::{QueueHandle, own_actor};

@@ -9,14 +9,14 @@ use http::{Method, StatusCode, header};
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{Label, QueueName};
+use plimsoll_node_kernel::http::remote_server::{Dialer, Keep, Unanswered, Url};
+use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_node_kernel::http::signature;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::message::{Message, VALIDATION_EVENTS};
-use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
-use crate::http::secret::Secret;
-use crate::http::signature;
 use crate::validation::setup::QueueSettings;
 
 const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_secs(60));

@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use plimsoll_domain::ledger::validation::Label;
+use plimsoll_node_kernel::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
 use plimsoll_store::options::WallClock;
 use serde::de::DeserializeOwned;
 
 use crate::forge_api::account::{Account, Sessions};
 use crate::forge_api::client::{self, Call, SendError, error_message, location};
 use crate::forge_api::link_header;
-use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
 use crate::validation::runner::RunnerError;
 
 pub(super) struct Client(client::Client);

@@ -2,10 +2,10 @@
 
 use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Mark, Run};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node_kernel::http::remote_server::Url;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::http::remote_server::Url;
 use crate::validation::runner::RunStatus;
 
 /// The answer to a dispatch, if it has a body.

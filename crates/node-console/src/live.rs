@@ -1,0 +1,267 @@
+//! Keeps an open page current: its own address is a stream of server-sent events, each with the whole page.
+//!
+//! The stream waits for the same signals as the feeds `/projections/changes` and `/events`, and for fetches. Then it renders the page
+//! again, and sends it if it differs. So a browser gets one event for a thousand posts, and the node decides how much time open pages take.
+
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::Response;
+use futures_util::future::OptionFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt as _, stream};
+use plimsoll_cluster::cluster::Cluster;
+use plimsoll_cluster::consensus::{Consensus, Progress as LedgerProgress};
+use plimsoll_cluster::status::Contacts;
+use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::http::app::stopped;
+use plimsoll_node_kernel::http::concurrency_limits::Permit;
+use plimsoll_node_kernel::http::response::event_stream;
+use plimsoll_node_kernel::http::scopes::Need;
+use plimsoll_store::Progress;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use crate::histories::Signal;
+use crate::view::View;
+use crate::visit::Visit;
+
+/// The script takes a node for gone if it misses two heartbeats.
+const HEARTBEAT: Duration = Duration::from_secs(3);
+
+/// No feed tells of members and their lag, so each page is rendered at least this often, and that of the cluster more often.
+const REFRESH: Duration = Duration::from_secs(5);
+const CLUSTER_REFRESH: Duration = Duration::from_secs(1);
+
+/// From this many writes a second, the node counts as busy.
+const BUSY_WRITES_PER_SECOND: u128 = 200;
+
+/// Fewer writes between two renderings are a burst, and no load.
+const BUSY_WRITES_MIN: u64 = 20;
+
+/// All open pages together take about a fiftieth of one core while the node is busy, and a quarter otherwise.
+const BUSY_PAUSE_FACTOR: u32 = 50;
+const PAUSE_FACTOR: u32 = 4;
+
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The stream of a page. A visitor who has to sign in, now or when the token ends, gets the form, and the end.
+pub(crate) async fn follow(visit: Visit) -> Response {
+    let (app, visit) = (visit.api.console.app.clone(), Arc::new(visit));
+    let admitted =
+        visit.admit().and_then(|caller| Ok((app.requests.limits.event_streams.acquire_as(&caller)?, caller)));
+    let follower = match admitted {
+        Ok((permit, caller)) => Follower::new(Arc::clone(&visit), &caller.tenant, permit),
+        // A script cannot see the status of a stream that fails.
+        Err(error) if matches!(error.problem.status, 429 | 503) => {
+            return event_stream("event: busy\ndata:\n\n".into());
+        }
+        Err(_) => return event_stream(last_page(visit).await.into()),
+    };
+    let pages = stream::unfold(follower, async |mut follower| Some((follower.next_page().await, follower)));
+    let heartbeats = stream::repeat(()).then(async |()| {
+        sleep(HEARTBEAT).await;
+        "event: heartbeat\ndata:\n\n".to_owned()
+    });
+    let mut stopping = app.stopping.clone();
+    let revoked = visit.api.console.sessions.revoked(&visit.api.headers, Need::READ_PROJECTIONS);
+    let events = stream::select(pages, heartbeats).take_until(revoked).chain(stream::once(last_page(visit)));
+    let events = events.take_until(async move { stopped(&mut stopping).await });
+    event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
+}
+
+async fn last_page(visit: Arc<Visit>) -> String {
+    format!("{}event: end\ndata:\n\n", page_event(&visit.render().await))
+}
+
+/// As a JSON string, the page is one line.
+fn page_event(page: &str) -> String {
+    format!("event: page\ndata: {}\n\n", serde_json::Value::from(page))
+}
+
+struct Follower {
+    visit: Arc<Visit>,
+    artifacts: watch::Receiver<Progress>,
+    ledger: Option<watch::Receiver<LedgerProgress>>,
+    histories: Vec<Box<dyn Signal>>,
+    /// It keeps the probes running.
+    contacts: Option<watch::Receiver<Contacts>>,
+    last: Option<Rendering>,
+    _permit: Permit,
+}
+
+#[derive(Clone, Copy)]
+struct Rendering {
+    begun: Instant,
+    took: Duration,
+    /// The lesser time of this rendering and the one before, and zero for the first: a cold cache or a descheduled thread must not hold
+    /// the page up.
+    cost: Duration,
+    /// The node's number of writes when it began.
+    writes: u64,
+    digest: blake3::Hash,
+}
+
+impl Rendering {
+    fn after(last: Option<Self>, begun: Instant, took: Duration, writes: u64, page: &str) -> Self {
+        let cost = last.map_or(Duration::ZERO, |last| last.took.min(took));
+        Self { begun, took, cost, writes, digest: digest(page) }
+    }
+}
+
+impl Follower {
+    fn new(visit: Arc<Visit>, tenant: &TenantId, permit: Permit) -> Self {
+        let app = &visit.api.console.app;
+        visit.api.console.live_pages.fetch_add(1, Ordering::Relaxed);
+        let (artifacts, ledger) =
+            (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
+        let histories = visit.api.console.histories.watch(tenant);
+        let contacts = app.cluster.as_ref().map(Cluster::probe);
+        Self { artifacts, ledger, histories, contacts, last: None, _permit: permit, visit }
+    }
+
+    /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
+    async fn next_page(&mut self) -> String {
+        loop {
+            if let Some(last) = self.last {
+                self.until_due(last).await;
+            }
+            self.contacts.iter_mut().for_each(watch::Receiver::mark_unchanged);
+            self.artifacts.mark_unchanged();
+            self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
+            self.histories.iter_mut().for_each(|history| history.mark_unchanged());
+            if self.last.is_none() && self.visit.is_behind_browser().await {
+                self.changed().await;
+                sleep(PAUSE_MIN).await;
+                continue;
+            }
+            let (begun, writes) = (Instant::now(), self.writes());
+            let (page, mut took) = with_busy_time(self.visit.render()).await;
+            if self.visit.view.compares() {
+                // The work of other threads shows only in the wall time, which the open pages share.
+                took = took.max(begun.elapsed() / self.visit.api.console.live_pages.load(Ordering::Relaxed));
+            }
+            let rendering = Rendering::after(self.last, begun, took, writes, &page);
+            if self.last.replace(rendering).is_none_or(|last| last.digest != rendering.digest) {
+                return page_event(&page);
+            }
+        }
+    }
+
+    /// A member that falls silent, or answers again, is shown at once, however busy the node is.
+    async fn until_due(&mut self, last: Rendering) {
+        let mut contacts = self.contacts.clone();
+        let contact_changed = OptionFuture::from(contacts.as_mut().map(watch::Receiver::changed));
+        let data_changed = async {
+            self.changed().await;
+            self.pause_after(last).await;
+        };
+        tokio::select! {
+            biased;
+            Some(Ok(())) = contact_changed => {}
+            () = data_changed => {}
+        }
+    }
+
+    /// Waits until the page may have changed.
+    async fn changed(&mut self) {
+        let view = self.visit.view;
+        let ledger = OptionFuture::from(self.ledger.as_mut().map(watch::Receiver::changed));
+        let mut histories: FuturesUnordered<_> = self.histories.iter_mut().map(|history| history.changed()).collect();
+        // The order does not matter: each branch has the same effect.
+        tokio::select! {
+            biased;
+            Ok(()) = self.artifacts.changed(), if view.shows_artifacts() => {}
+            Some(Ok(())) = ledger, if view.shows_ledger() => {}
+            Some(Ok(())) = histories.next(), if view.shows_history() => {}
+            () = sleep(if view == View::Cluster { CLUSTER_REFRESH } else { REFRESH }) => {}
+        }
+    }
+
+    /// Waits until the page is within its share of time. That is decided anew on the way, as a load may begin or end.
+    async fn pause_after(&self, last: Rendering) {
+        loop {
+            let (elapsed, pages) = (last.begun.elapsed(), self.visit.api.console.live_pages.load(Ordering::Relaxed));
+            let left =
+                pause(last.cost, pages, self.writes().saturating_sub(last.writes), elapsed).saturating_sub(elapsed);
+            if left.is_zero() {
+                return;
+            }
+            sleep(left.min(CLUSTER_REFRESH)).await;
+        }
+    }
+
+    /// Counts up with each transition, and with each entry of the ledger's log.
+    fn writes(&self) -> u64 {
+        let of_ledger = self.ledger.as_ref().map_or(0, |progress| progress.borrow().index);
+        self.visit.api.console.app.projections.position().sequence + of_ledger
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        self.visit.api.console.live_pages.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Runs a future, and adds up the time of its polls. Its wall time would include the work of all other pages that woke with it.
+async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output, Duration) {
+    let (mut future, mut busy) = (pin!(future), Duration::ZERO);
+    let output = poll_fn(|context| {
+        let begun = Instant::now();
+        let polled = future.as_mut().poll(context);
+        busy += begun.elapsed();
+        polled
+    });
+    (output.await, busy)
+}
+
+/// The time from one rendering of a page to the next, given the node's `writes` in the time that has `elapsed` since.
+fn pause(cost: Duration, pages: u32, writes: u64, elapsed: Duration) -> Duration {
+    let is_busy =
+        writes >= BUSY_WRITES_MIN && u128::from(writes) * 1_000 >= BUSY_WRITES_PER_SECOND * elapsed.as_millis();
+    let factor = if is_busy { BUSY_PAUSE_FACTOR } else { PAUSE_FACTOR };
+    cost.saturating_mul(pages).saturating_mul(factor).clamp(PAUSE_MIN, PAUSE_MAX)
+}
+
+/// Leaves out the tag `body`, which has the time.
+fn digest(page: &str) -> blake3::Hash {
+    blake3::hash(page.split_once("<header").map_or(page, |(_, content)| content).as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_time_that_a_rendering_waits_does_not_count() {
+        assert_eq!(with_busy_time(sleep(PAUSE_MAX)).await, ((), Duration::ZERO));
+    }
+
+    #[test]
+    fn a_page_is_throttled_only_after_two_slow_renderings_in_a_row() {
+        let mut last = None;
+        let costs = [300, 2, 2, 300, 2, 300, 300].map(|millis| {
+            let rendering = Rendering::after(last, Instant::now(), Duration::from_millis(millis), 0, "");
+            last = Some(rendering);
+            rendering.cost.as_millis()
+        });
+        assert_eq!(costs, [0, 2, 2, 2, 2, 2, 300]);
+    }
+
+    #[test]
+    fn pages_slow_down_under_a_load_of_writes_and_not_after_a_few() {
+        let millis = Duration::from_millis;
+        assert_eq!(pause(millis(1), 1, 1, millis(0)), PAUSE_MIN);
+        assert_eq!(pause(millis(1), 50, 19, millis(1)), millis(200));
+        assert_eq!(pause(millis(1), 50, 200, millis(1_000)), millis(2_500));
+        assert_eq!(pause(millis(1), 50, 200, millis(1_001)), millis(200));
+        assert_eq!(pause(millis(100), 50, 200, millis(1_000)), PAUSE_MAX);
+    }
+}

@@ -1,0 +1,259 @@
+//! One artifact: its time in each status, its conflicts, its pull requests, and its history. Of a retired one, its retirement and its history.
+
+use std::cmp::Reverse;
+
+use maud::{Markup, html};
+use plimsoll_domain::projection::REMOVED;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryEntry, HistoryPage, ProducedRef, Projection, Retirement};
+
+use super::stays;
+use crate::api::Read;
+use crate::context::{Context, date, happened_at, time_of};
+use crate::links::{self, Url};
+use crate::page::Page;
+use crate::{parts, words};
+
+const HISTORY_ROWS: usize = 30;
+
+/// The older refs are in the history.
+const REFS_MAX: usize = 10;
+const REFS_IN_ROW_MAX: usize = 3;
+const CONFLICTS_MAX: usize = 10;
+
+pub(super) fn api_url(id: &str) -> Url {
+    Url::new("/projections").name(id)
+}
+
+pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
+    let api = &context.api;
+    let Some(artifact) = api.find::<Projection>(api_url(id)).await? else { return absent(context, id).await };
+    let history: HistoryPage = api.get(history_url(context, id)).await?;
+    let conflicts: Conflicts = api.get(api_url(id).path("/conflicts")).await?;
+    // The picture ends at the present, also beside an older page of the history.
+    let latest = match context.query.get("page") {
+        Some(_) => api.get(api_url(id).path("/transitions").with("limit", HISTORY_ROWS)).await?,
+        None => history.clone(),
+    };
+    let since = artifact.since.as_ref().unwrap_or(&artifact.updated_at);
+    let lead = html! {
+        bdi.status { (artifact.status) } " for " (context.lasting(since)) " " span.soft.nowrap { "since " (date(since)) }
+    };
+    let url = artifact.url.as_deref().filter(|_| artifact.status != REMOVED);
+    let main = html! {
+        (head(id, artifact.title.as_deref(), url, &lead))
+        (stays::picture(context, &latest))
+        ol.rows {
+            @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
+            @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
+            @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, &artifact.produced_refs)) } }
+            (history_rows(context, id, &history))
+            @if !context.nodes.members.is_empty() {
+                @let replicas = Url::new(links::REPLICAS).with("id", id);
+                li #regions {
+                    h2.what { "Regions" }
+                    ol.lines data-src=(replicas) { li { span.fact { a href=(replicas) { "Ask the other regions" } } } }
+                }
+            }
+        }
+    };
+    Ok(Page::new(artifact.title.as_deref().unwrap_or(id), main))
+}
+
+fn history_url(context: &Context, id: &str) -> Url {
+    api_url(id).path("/transitions").with("limit", HISTORY_ROWS).with_some("page", context.query.get("page"))
+}
+
+/// Without a title, the id is the heading.
+fn head(id: &str, title: Option<&str>, url: Option<&str>, lead: &Markup) -> Markup {
+    let (folders, name) = split_path(id);
+    html! {
+        header.head.document {
+            p.path.soft {
+                a href=(links::ARTIFACTS) { "Artifacts" }
+                @for (prefix, name) in folders { " " (parts::link(&Url::new(links::ARTIFACTS).with("prefix", prefix), name)) }
+                @if title.is_some() { " " span { bdi { (name) } " " (parts::copy(id, "the id")) } }
+            }
+            h1 { bdi { (title.unwrap_or(id)) } @if title.is_none() { " " (parts::copy(id, "the id")) } }
+            p.lead { (lead) }
+            @if let Some(url) = url {
+                a.button.quiet href=(url) { "Open the document " bdi.soft { (links::host_of(url)) } (parts::icon("out")) }
+            }
+        }
+    }
+}
+
+/// The folders of an id, each with its prefix and its name, and the last part.
+pub(super) fn split_path(id: &str) -> (Vec<(&str, &str)>, &str) {
+    let (mut folders, mut start) = (Vec::new(), 0);
+    for (slash, _) in id.match_indices('/') {
+        if slash > start {
+            folders.push((&id[..=slash], &id[start..slash]));
+        }
+        start = slash + 1;
+    }
+    (folders, &id[start..])
+}
+
+/// ` in eu`, in a cluster.
+fn region(context: &Context, stamp: &str) -> Markup {
+    html! { @if let Some(region) = context.region_of(stamp).filter(|_| !context.nodes.members.is_empty()) { " in " (region) } }
+}
+
+/// The page of an artifact that is not projected. Only visitors with an API token learn that it is retired.
+async fn absent(context: &Context, id: &str) -> Read<Page> {
+    let (history, causes) = match context.api.find::<HistoryPage>(history_url(context, id).with("retired", true)).await
+    {
+        Err(problem) if problem.status == 401 => (None, "It was never posted, was retired, or has not arrived"),
+        history => (history?, "It was never posted, or has not arrived"),
+    };
+    if let Some(history @ HistoryPage { retirement: Some(retirement), .. }) = &history {
+        return Ok(retired(context, retirement, history));
+    }
+    let help =
+        html! { (causes) " from another region yet. " a href=(links::ARTIFACTS) { "Look through the artifacts" } };
+    Ok(Page::not_found(id, "There is no such artifact at this node.", &help))
+}
+
+fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Page {
+    let Retirement { artifact_id: id, retired_at, stamp, author, .. } = retirement;
+    let main = html! {
+        (head(id, history.items.iter().find_map(|entry| entry.title.as_deref()), None, &html! {
+            "Retired " (context.ago(retired_at)) (region(context, stamp))
+            @if let Some(author) = author { " by " bdi { (author) } }
+        }))
+        ol.rows {
+            @if history.items.is_empty() {
+                li #history { h2.what { "History" } p.fact { "Its transitions are purged. A new transition brings it back." } }
+            } @else {
+                li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(&undelete(id), "the command")) } }
+                (history_rows(context, id, history))
+            }
+        }
+    };
+    Page::new(id, main)
+}
+
+/// The command is pasted into a shell, so the id is one word whatever it contains, and never an option.
+fn undelete(id: &str) -> String {
+    if id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) && !id.starts_with('-') {
+        return format!("plimsoll artifacts undelete {id}");
+    }
+    format!("plimsoll artifacts undelete -- '{}'", id.replace('\'', r"'\''"))
+}
+
+/// Pending ones first, and then the newest.
+fn refs(context: &Context, all: &[ProducedRef]) -> Markup {
+    let mut refs: Vec<&ProducedRef> = all.iter().collect();
+    refs.sort_by_cached_key(|produced| created_at(produced).map(|time| Reverse(UnixNanos::from_rfc3339(time))));
+    html! {
+        ol.lines {
+            @for produced in refs.iter().take(REFS_MAX) {
+                li { (context.when(created_at(produced), None)) span.fact { (produced_ref(produced)) } }
+            }
+            @if all.len() > REFS_MAX { li { span.fact.soft { "and " (all.len() - REFS_MAX) " more, which are in the history" } } }
+        }
+    }
+}
+
+fn created_at(produced: &ProducedRef) -> Option<&str> {
+    match produced {
+        ProducedRef::Pending { .. } => None,
+        ProducedRef::Resolved { created_at, .. } => Some(created_at),
+    }
+}
+
+fn produced_ref(produced: &ProducedRef) -> Markup {
+    match produced {
+        ProducedRef::Pending { target_repo, .. } => html! { "a pending pull request in " bdi { (target_repo) } },
+        ProducedRef::Resolved { url, .. } => parts::pull_request(url),
+    }
+}
+
+/// A side of a conflict leads to its forge: this node no longer connects the replaced one with a change.
+fn disputed(produced: &ProducedRef) -> Markup {
+    if let ProducedRef::Resolved { url, .. } = produced { parts::at_forge(url) } else { produced_ref(produced) }
+}
+
+fn history_rows(context: &Context, id: &str, history: &HistoryPage) -> Markup {
+    html! {
+        li #history {
+            h2.what { "History" }
+            ol.lines {
+                @for entry in &history.items { (history_row(context, entry)) }
+                @if let Some(next) = &history.next {
+                    li { span.fact { a href=(links::artifact(id).with("page", next)) rel="next" { "Older transitions" } } }
+                }
+            }
+        }
+    }
+}
+
+fn history_row(context: &Context, entry: &HistoryEntry) -> Markup {
+    let refs = &entry.produced_refs;
+    let posted_at = entry.occurred_at.as_ref().and_then(|_| time_of(&entry.stamp));
+    html! {
+        li data-key=(entry.stamp) {
+            (context.when(happened_at(entry).as_deref(), context.region_of(&entry.stamp)))
+            span.fact {
+                @match (entry.callback, &entry.title, &entry.url) {
+                    (false, title, _) => { b { bdi { (entry.status) } } @if let Some(title) = title { ", titled " q { bdi { (title) } } } },
+                    (true, Some(title), _) => { "New title " q { bdi { (title) } } },
+                    (true, None, Some(_)) => "New link",
+                    (true, None, None) => "Callback",
+                }
+                @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() {
+                    @if place == 0 { ", with " } @else { ", " }
+                    (produced_ref(produced))
+                }
+                @if refs.len() > REFS_IN_ROW_MAX { " and " (refs.len() - REFS_IN_ROW_MAX) " more" }
+                @if let Some(time) = &posted_at { span.soft { " posted " (context.ago(time)) } }
+                (parts::author(entry.author.as_deref()))
+            }
+        }
+    }
+}
+
+fn conflict_row(context: &Context, conflict: &Conflict) -> Markup {
+    html! {
+        li {
+            h2.what.odd { (parts::icon("odd")) " Conflict" } " " (context.stamped(stamp_of(conflict)))
+            div.fact {
+                p { b { "It has " (kind_of(conflict)) } }
+                p { "Two nodes each accepted a write before they heard of the other. " (outcome(conflict)) }
+            }
+            @if let Conflict::ResolvedTwice { stands, stands_by, lost, lost_by } = conflict {
+                ol.lines {
+                    li { (context.stamped(&stands_by.stamp)) span.fact { (disputed(stands)) " counts" } }
+                    li { (context.stamped(&lost_by.stamp)) span.fact { (disputed(lost)) " was replaced. Close it if it is not needed." } }
+                }
+            }
+        }
+    }
+}
+
+/// The later stamp of a conflict.
+pub(super) fn stamp_of(conflict: &Conflict) -> &str {
+    match conflict {
+        Conflict::ResolvedTwice { stands_by, .. } => &stands_by.stamp,
+        Conflict::IdUsedTwice { lost_by, .. } => &lost_by.stamp,
+    }
+}
+
+pub(super) const fn kind_of(conflict: &Conflict) -> &'static str {
+    match conflict {
+        Conflict::ResolvedTwice { .. } => "two pull requests for the same change",
+        Conflict::IdUsedTwice { .. } => "two transitions with one id",
+    }
+}
+
+pub(super) fn outcome(conflict: &Conflict) -> Markup {
+    match conflict {
+        Conflict::ResolvedTwice { stands, lost, .. } => {
+            html! { (disputed(stands)) " came later, and replaces " (disputed(lost)) "." }
+        }
+        Conflict::IdUsedTwice { lost, .. } => html! {
+            "The later one with the id " code { (lost.transition_id) } " was dropped. Its status was " q { bdi { (lost.status) } } "."
+        },
+    }
+}

@@ -1,0 +1,93 @@
+//! The rows of the list.
+
+use std::time::Duration;
+
+use maud::{Markup, html};
+use plimsoll_domain::projection::REMOVED;
+use plimsoll_wire::http::v1::{ProjectionSummary, StatusGroups};
+
+use super::selection::{Order, Selection};
+use crate::context::Context;
+use crate::{links, parts, words};
+
+const DAY: Duration = Duration::from_hours(24);
+
+pub(super) fn table(
+    context: &Context,
+    selection: &Selection<'_>,
+    groups: &StatusGroups,
+    items: &[ProjectionSummary],
+) -> Markup {
+    let age = |item: &ProjectionSummary| context.since(since(item));
+    let period = |item: &ProjectionSummary| (selection.order == Order::NewestFirst).then(|| period_of(age(item)));
+    let longest = items.first().map(age).filter(|_| selection.order == Order::OldestFirst);
+    html! {
+        table.documents {
+            thead { (head(selection, groups)) }
+            // One body, so that a row keeps the focus when it moves to another period.
+            tbody {
+                @for rows in items.chunk_by(|one, next| period(one) == period(next)) {
+                    @if let Some(period) = period(&rows[0]) { tr.period data-key=(period) { th colspan="5" { (period) } } }
+                    @for item in rows { (row(context, item, longest)) }
+                }
+            }
+        }
+    }
+}
+
+fn head(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
+    let link = |order| Selection { order, ..*selection }.link();
+    // The newest first is the shortest time first.
+    let (sort, arrow, other, hint) = match selection.order {
+        Order::NewestFirst => (Some("ascending"), Some("up"), Order::OldestFirst, "Show the oldest first"),
+        Order::OldestFirst => (Some("descending"), Some("down"), Order::NewestFirst, "Show the newest first"),
+        Order::Id => (None, None, Order::NewestFirst, "Show the newest first"),
+    };
+    html! {
+        tr {
+            th scope="col" { "Title" }
+            @if selection.order == Order::Id { th.id scope="col" aria-sort="ascending" { "Id " (parts::icon("up")) } }
+            @else { th.id scope="col" { a href=(link(Order::Id)) { "Id" } } }
+            th.is scope="col" { "Status" }
+            th.since scope="col" aria-sort=[sort] {
+                @if groups.complete { a href=(link(other)) title=(hint) { "Time in status" @if let Some(arrow) = arrow { " " (parts::icon(arrow)) } } }
+                @else { "Time in status" }
+            }
+            th.source scope="col" { span.sr { "Document" } }
+        }
+    }
+}
+
+/// With `longest`, the row has a bar that compares its age with that.
+fn row(context: &Context, item: &ProjectionSummary, longest: Option<Duration>) -> Markup {
+    let id = &item.artifact_id;
+    let url = item.url.as_ref().filter(|_| item.group.as_deref() != Some(REMOVED));
+    html! {
+        tr data-key={ "id " (id) } {
+            th scope="row" { (parts::link(&links::artifact(id), item.title.as_ref().unwrap_or(id))) }
+            td.id { @if item.title.is_some() { bdi { (id) } } }
+            td.is { bdi.status { (item.status) } }
+            td.since {
+                @if let Some(longest) = longest { (parts::share(context.since(since(item)).as_secs(), longest.as_secs())) }
+                (context.lasting(since(item)))
+            }
+            td.source {
+                @if let Some(url) = url { a href=(url) aria-label={ "Open the document " (id) } title="Open the document" { (parts::icon("out")) } }
+            }
+        }
+    }
+}
+
+fn since(item: &ProjectionSummary) -> &str {
+    item.since.as_ref().unwrap_or(&item.updated_at)
+}
+
+fn period_of(age: Duration) -> &'static str {
+    if age < DAY {
+        "Last 24 hours"
+    } else if age < words::WEEK {
+        "Last 7 days"
+    } else {
+        "Earlier"
+    }
+}

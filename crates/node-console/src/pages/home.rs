@@ -1,0 +1,243 @@
+//! The first page: the search field, the environments, what needs attention, and what has happened lately.
+
+use futures_util::join;
+use maud::{Markup, Render, html};
+use plimsoll_wire::http::v1::{
+    ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, Repository, RepositoryPage, RepositoryState,
+    RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
+};
+
+use super::{artifact, builds, cards, lately};
+use crate::api::Read;
+use crate::context::Context;
+use crate::links::{self, Url};
+use crate::page::Page;
+use crate::parts;
+use crate::regions::{self, Health};
+
+const TITLE: &str = "Where is my change?";
+
+const CARDS_MAX: usize = 8;
+const LATELY_MAX: usize = 12;
+const RED_QUEUES_MAX: usize = 10;
+const FAILING_REPOSITORIES_MAX: usize = 10;
+const CONFLICTS_MAX: usize = 5;
+
+/// A conflict stays in the history, and a list that is never empty is not read.
+const CONFLICT_AGE_MS_MAX: u64 = 7 * 86_400_000;
+
+const FIRST_COMMANDS: [(&str, &str); 3] =
+    [("Artifact", parts::FIRST_POST), ("Directive", parts::FIRST_DIRECTIVE), ("Package", parts::FIRST_PUSH)];
+
+/// A part that cannot be read says so, and leaves the others in place.
+pub(crate) async fn page(context: &Context) -> Read<Page> {
+    let activity = context.api.get::<ActivityList>(Url::new("/activity").with("limit", LATELY_MAX));
+    let (activity, environments, attention) = join!(activity, environments(context), attention(context));
+    let activity = match activity {
+        Err(problem) if problem.status == 401 => return Err(problem),
+        activity => activity,
+    };
+    let main = html! {
+        form.find role="search" action=(links::WHERE) {
+            h1 { label for="q" { (TITLE) } }
+            p #q-help .soft {
+                "Enter a title, environment, commit, spec, package or pull request"
+                @if let Some(url) = activity.as_ref().ok().and_then(example) { ", such as " (parts::pull_request(url)) }
+            }
+            div {
+                input #q type="search" name="q" aria-describedby="q-help" aria-keyshortcuts="Control+K Meta+K" autocomplete="off"
+                    spellcheck="false" required;
+                button.button { "Find" }
+            }
+        }
+        (environments)
+        section #attention { h2 { "Needs attention" } (attention) }
+        section #lately {
+            @match &activity {
+                Ok(activity) if activity.items.is_empty() => (first_commands()),
+                Ok(activity) => { h2 { "Lately" } ol.rows.close { @for item in &activity.items { (lately::row(context, item)) } } },
+                Err(problem) => { h2 { "Lately" } p.nothing { (parts::detail(&problem.detail)) } },
+            }
+        }
+    };
+    Ok(Page::new(TITLE, main))
+}
+
+/// Empty if they cannot be read: the section below says what is wrong with the ledger.
+async fn environments(context: &Context) -> Markup {
+    let list: RolloutEnvironmentList =
+        context.api.get(cards::api_url().with("limit", CARDS_MAX)).await.unwrap_or_default();
+    html! {
+        @if !list.items.is_empty() {
+            section #environments {
+                (cards::list(context, &list.items))
+                @if list.total > CARDS_MAX as u64 { p.after { a href=(links::ENVIRONMENTS) { "All " (list.total) " environments" } } }
+            }
+        }
+    }
+}
+
+/// The pull request that was merged last.
+fn example(activity: &ActivityList) -> Option<&str> {
+    activity
+        .items
+        .iter()
+        .find(|item| item.kind() == ActivityKind::PullRequest && item.state() == ActivityState::Merged)
+        .map(|item| &*item.name)
+}
+
+fn first_commands() -> Markup {
+    html! {
+        h2 { "Nothing here yet" }
+        p { "Each of these commands adds some data:" }
+        ol.rows.commands {
+            @for (what, command) in FIRST_COMMANDS {
+                li { span.what { (what) } p.fact.command { (parts::command(command, &format!("the command: {what}"))) } }
+            }
+        }
+    }
+}
+
+async fn attention(context: &Context) -> Markup {
+    let regions = regions::of(&context.nodes);
+    let (mut rows, mut unknown) = (Vec::new(), Vec::new());
+    let queues = red_queues(context, &mut rows).await.unwrap_or_else(|problem| {
+        unknown.push(("Red queues", problem));
+        0
+    });
+    match failing_repositories(context).await {
+        Ok(failing) => rows.extend(failing),
+        Err(problem) => unknown.push(("Repositories", problem)),
+    }
+    rows.extend(cluster_troubles(context));
+    let recent =
+        Url::new("/conflicts").with("since", context.before(CONFLICT_AGE_MS_MAX)).with("limit", CONFLICTS_MAX + 1);
+    match context.api.get(recent).await {
+        Ok(list) => rows.extend(conflicts(context, &list)),
+        Err(problem) => unknown.push(("Conflicts", problem)),
+    }
+    html! {
+        @if !rows.is_empty() {
+            ol.rows { @for row in rows { (row) } }
+        } @else if unknown.is_empty() {
+            p.nothing {
+                span.good { (parts::icon("green")) } " Nothing."
+                @if queues > 0 { " No queue is red." }
+                @if !regions.is_empty() { " All regions are up to date." }
+            }
+        }
+        @for (what, problem) in unknown { p.nothing.soft { (what) " cannot be shown. " (parts::detail(&problem.detail)) } }
+    }
+}
+
+/// A node that is cut off says so in one row, in place of one for each region and one for the ledger.
+fn cluster_troubles(context: &Context) -> Vec<Markup> {
+    let nodes = &context.nodes;
+    let row = |what: &str, trouble: &dyn Render, consequence: Markup| {
+        html! {
+            li data-key=(what) {
+                span.what.odd { (parts::icon("odd")) " " (what) }
+                div.fact { p { a href=(links::CLUSTER) { (trouble) } } p { (consequence) } }
+            }
+        }
+    };
+    let mut rows = Vec::from_iter(
+        regions::node_trouble(nodes).map(|(trouble, consequence)| row("Node", &trouble, html! { (consequence) })),
+    );
+    let ledger = regions::ledger_trouble(nodes);
+    if regions::is_isolated(nodes)
+        && let Some(isolation) = regions::headline(context)
+    {
+        let consequence = html! {
+            "It answers from its own data. "
+            @if ledger.is_some() { (regions::ledger_consequence(context)) } @else { "Their latest changes may be missing here." }
+        };
+        rows.push(row("Cut off", &isolation, consequence));
+    } else {
+        rows.extend(ledger.map(|trouble| row("Ledger", &trouble, regions::ledger_consequence(context))));
+        let troubled = regions::of(nodes).into_iter().filter(|region| region.health != Health::UpToDate);
+        rows.extend(troubled.map(|region| region.attention(context)));
+    }
+    rows
+}
+
+/// Adds their rows, and returns the number of all queues.
+async fn red_queues(context: &Context, rows: &mut Vec<Markup>) -> Read<usize> {
+    let (mut queues, mut next) = (Vec::<ValidationQueue>::new(), None);
+    while context.nodes.ledger_state() != Some(LedgerState::None) {
+        let page: ValidationQueuePage =
+            context.api.get(Url::new(builds::QUEUES).with("limit", 1_000).with_some("page", next)).await?;
+        queues.extend(page.items);
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    let red: Vec<_> = queues.iter().filter(|queue| builds::is_red(queue)).collect();
+    for queue in red.iter().take(RED_QUEUES_MAX) {
+        let failed = builds::latest_failure(context, queue).await?;
+        rows.push(html! {
+            li {
+                span.what.bad { (parts::icon("red")) " Trunk" } " "
+                (context.recorded(&queue.name, failed.as_ref().map(|failed| &*failed.state_since)).await)
+                div.fact {
+                    p { a href=(links::queue(&queue.name)) { bdi { (queue.name) } " is red" } }
+                    p { @if let Some(failed) = &failed { (builds::failure(queue, failed)) " " } (builds::last_green(queue)) }
+                }
+            }
+        });
+    }
+    if red.len() > RED_QUEUES_MAX {
+        rows.push(html! { li { p.fact { a href=(links::TRUNK) { (red.len()) " red queues in total" } } } });
+    }
+    Ok(queues.len())
+}
+
+async fn failing_repositories(context: &Context) -> Read<Vec<Markup>> {
+    let (mut failing, mut next) = (Vec::<Repository>::new(), None);
+    while context.nodes.ledger_state() != Some(LedgerState::None) {
+        let page: RepositoryPage =
+            context.api.get(Url::new("/repositories").with("limit", 1_000).with_some("page", next)).await?;
+        failing.extend(page.items.into_iter().filter(|one| one.state() == RepositoryState::Failing));
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    let rows = failing.iter().take(FAILING_REPOSITORIES_MAX).map(|Repository { name, error, fetched_at, .. }| {
+        html! {
+            li {
+                span.what.odd { (parts::icon("odd")) " Git" } " "
+                div.fact {
+                    p { "This node cannot read " bdi { (name.as_deref().unwrap_or("the repository of a queue")) } }
+                    p {
+                        @if let Some(error) = error { bdi { (parts::detail(error)) } }
+                        @if let Some(at) = fetched_at { " The last fetch was " (context.ago(at)) "." }
+                    }
+                }
+            }
+        }
+    });
+    let more = html! {
+        li data-key="repositories" { p.fact { (failing.len()) " repositories cannot be read. " code { "plimsoll repositories" } " lists them." } }
+    };
+    Ok(rows.chain((failing.len() > FAILING_REPOSITORIES_MAX).then_some(more)).collect())
+}
+
+fn conflicts(context: &Context, list: &ConflictList) -> Vec<Markup> {
+    let rows = list.items.iter().take(CONFLICTS_MAX).filter_map(|item| {
+        let conflict = item.conflicts.iter().max_by_key(|conflict| artifact::stamp_of(conflict))?;
+        Some(html! {
+            li {
+                span.what.odd { (parts::icon("odd")) " Conflict" } " "
+                (context.stamped(artifact::stamp_of(conflict)))
+                div.fact {
+                    p { a href=(links::artifact(&item.artifact_id)) { bdi { (item.artifact_id) } " has " (artifact::kind_of(conflict)) } }
+                    p { (artifact::outcome(conflict)) }
+                }
+            }
+        })
+    });
+    let more = html! { li data-key="conflicts" { p.fact { "There are more conflicts. " code { "GET /conflicts" } " lists them." } } };
+    rows.chain((list.items.len() > CONFLICTS_MAX).then_some(more)).collect()
+}

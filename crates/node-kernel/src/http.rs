@@ -1,0 +1,50 @@
+//! What the routes of all products share. It names no product: the crate `node` mounts them.
+//!
+//! - [`app`] is the state that they share, and [`mounted`] pairs it with the state of a product.
+//! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones.
+//! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler. [`read_ahead`]: one before a handler that streams.
+//! - [`access`]: who may send a request, by an [`api_token`] or a JWT of one of the [`issuers`], and with which [`scopes`].
+//! - [`rate_limits`], [`body_memory`], [`concurrency_limits`]: how much a request may take.
+//! - [`extract`], [`page`], [`passive_reads`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
+//! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
+//! - [`probes`]: health checks. [`metrics`]: those of the kernel.
+//! - [`remote_server`]: requests that the node itself sends. [`proxy`]: those that it proxies to another member.
+//! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
+
+pub mod access;
+pub mod api_token;
+pub mod app;
+pub mod behind_mark;
+pub(crate) mod body_memory;
+pub mod concurrency_limits;
+pub mod cors;
+pub mod documented_problems;
+pub mod error;
+pub mod extract;
+pub mod freshness;
+pub mod https;
+pub mod idle_connections;
+pub mod issuers;
+pub mod metrics;
+pub mod middleware;
+pub mod mounted;
+pub mod page;
+pub mod passive_reads;
+pub mod probes;
+pub(crate) mod proxy;
+pub mod rate_limits;
+pub(crate) mod read_ahead;
+pub mod remote_server;
+pub mod response;
+pub mod response_memory;
+pub mod scopes;
+pub mod search_text;
+pub mod secret;
+pub mod server;
+pub mod signature;
+mod tally;
+#[cfg(test)]
+mod tests;
+pub mod trial;
+pub(crate) mod turns;
+pub(crate) mod unread_body;

@@ -1,0 +1,343 @@
+//! Authentication and authorization. A request has an API token, or a JWT of a configured issuer. Both give a tenant and scopes.
+//!
+//! The secret of an API token is hashed, and the digest is compared with every known one in constant time. So neither the time of an answer
+//! nor the node's memory tells anything about those secrets. Guessing is not slowed down: a secret is expected to be random.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use http::{HeaderMap, HeaderValue, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Actor;
+use plimsoll_wire::problem::Kind;
+use subtle::{Choice, ConditionallySelectable, ConstantTimeEq};
+use tokio::sync::watch;
+
+#[expect(deprecated, reason = "the name stays for programs that use it")]
+pub use super::api_token::Token;
+pub use super::api_token::{BearerToken, TOKENS_MAX};
+use super::error::ApiError;
+use super::issuers::Issuers;
+use super::issuers::refusal::Refusal;
+use super::scopes::{Grant, Need};
+pub use super::scopes::{SECRET_BYTES_MAX, Scope, Scopes, TokenRule};
+
+const INVALID_TOKEN: &str = "Bearer realm=\"plimsoll\", error=\"invalid_token\"";
+
+/// The sender of a request, for limits: a tenant's clients with a token share one part of each limit, anonymous clients another.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Caller {
+    /// The tenant that the request speaks for.
+    pub tenant: TenantId,
+    pub has_token: bool,
+}
+
+impl Caller {
+    pub(crate) fn with_token(tenant: &TenantId) -> Self {
+        Self { tenant: tenant.clone(), has_token: true }
+    }
+
+    pub fn without_token(tenant: &TenantId) -> Self {
+        Self { tenant: tenant.clone(), has_token: false }
+    }
+}
+
+impl From<Grant> for Caller {
+    fn from(grant: Grant) -> Self {
+        Self { tenant: grant.tenant, has_token: true }
+    }
+}
+
+/// The API tokens and issuers of a node, and the tenants that allow anonymous reads. Clones share the tokens.
+#[derive(Clone)]
+pub struct Access {
+    tokens: watch::Sender<Vec<BearerToken>>,
+    issuers: Arc<Issuers>,
+    anonymous: Option<TenantId>,
+    anonymous_projections: Option<TenantId>,
+    /// Whether it takes the secrets of sessions in place of those of tokens.
+    is_of_sessions: bool,
+}
+
+impl Access {
+    /// Knows the tokens; `anonymous` is the tenant that a read without a token sees, where that is allowed.
+    pub fn new(tokens: Vec<BearerToken>, anonymous: Option<TenantId>) -> Self {
+        let access = Self {
+            tokens: watch::Sender::default(),
+            issuers: Arc::default(),
+            anonymous,
+            anonymous_projections: None,
+            is_of_sessions: false,
+        };
+        access.set_tokens(tokens);
+        access
+    }
+
+    /// The same, where reads of projections without a token see this tenant, if no tenant is open as a whole.
+    pub fn with_open_projections(self, tenant: Option<TenantId>) -> Self {
+        Self { anonymous_projections: tenant, ..self }
+    }
+
+    /// The same, where the JWTs of these issuers count as tokens.
+    pub fn with_issuers(self, issuers: Arc<Issuers>) -> Self {
+        Self { issuers, ..self }
+    }
+
+    /// The access of the console: it takes the secrets of sessions in place of those of API tokens, and allows no write.
+    pub fn of_sessions(&self) -> Self {
+        Self { is_of_sessions: true, ..self.clone() }
+    }
+
+    /// Replaces the tokens. Returns whether they have changed.
+    pub fn set_tokens(&self, tokens: Vec<BearerToken>) -> bool {
+        assert!(tokens.len() <= TOKENS_MAX, "{} tokens are known; the configuration allows fewer", tokens.len());
+        self.tokens.send_if_modified(|known| std::mem::replace(known, tokens) != *known)
+    }
+
+    /// Returns once the token of a request has expired or lost its right, with the refusal that the request would get now. Streams end then.
+    pub fn revoked(&self, headers: &HeaderMap, need: Need) -> impl Future<Output = ApiError> + Send + use<> {
+        let access = self.clone();
+        let credentials = headers.get(header::AUTHORIZATION).cloned();
+        let admitted = self.grant(headers, need).map(|grant| grant.tenant);
+        let mut changes = self.tokens.subscribe();
+        async move {
+            // The settings that let in a request without a token do not change while the node runs.
+            let Some(credentials) = credentials else { return std::future::pending().await };
+            let headers = HeaderMap::from_iter([(header::AUTHORIZATION, credentials.clone())]);
+            loop {
+                match access.grant(&headers, need) {
+                    Ok(grant) if admitted.as_ref().is_ok_and(|tenant| *tenant == grant.tenant) => {}
+                    Ok(_) => return unauthenticated("the token now belongs to another tenant", INVALID_TOKEN),
+                    Err(refusal) => return refusal,
+                }
+                tokio::select! {
+                    biased;
+                    changed = changes.changed() => changed.expect("`access` is a sender"),
+                    () = access.issuers.may_have_ended(bearer(&credentials).unwrap_or_default()) => {}
+                }
+            }
+        }
+    }
+
+    /// If the request has a JWT whose key is being fetched, returns the wait for that.
+    pub fn awaited_keys(&self, headers: &HeaderMap) -> Option<impl Future<Output = ()> + Send + use<>> {
+        self.issuers.awaited_keys(bearer(headers.get(header::AUTHORIZATION)?)?)
+    }
+
+    pub fn issuers(&self) -> &Issuers {
+        &self.issuers
+    }
+
+    /// The tenants that a request can speak for.
+    pub fn tenants(&self) -> BTreeSet<TenantId> {
+        let tokens = self.tokens.borrow();
+        let of_tokens = tokens.iter().map(BearerToken::tenant).chain(self.issuers.rules().map(|rule| &rule.tenant));
+        of_tokens.chain(&self.anonymous).chain(&self.anonymous_projections).cloned().collect()
+    }
+
+    pub fn admits_guests(&self) -> bool {
+        self.guest().is_some()
+    }
+
+    /// The rights of requests that have no token.
+    fn guest(&self) -> Option<Grant> {
+        let tokens = self.tokens.borrow();
+        tokens.iter().find(|token| self.is_of_sessions && token.is_for_console_guests).map(|token| token.grant.clone())
+    }
+
+    /// Authorizes a request on the data of its tenant.
+    pub fn authorize(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<Caller, ApiError> {
+        let need = need.into();
+        let anonymous = if need.is_read() { self.anonymous.as_ref() } else { None };
+        self.unless_open(anonymous, headers, need)
+    }
+
+    /// Authorizes a request that reads only projections.
+    pub fn authorize_projections(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+        let open = self.anonymous.as_ref().or(self.anonymous_projections.as_ref());
+        self.unless_open(open, headers, Need::READ_PROJECTIONS)
+    }
+
+    /// A request with a token is always judged by that.
+    fn unless_open(&self, open: Option<&TenantId>, headers: &HeaderMap, need: Need) -> Result<Caller, ApiError> {
+        match open {
+            Some(tenant) if !headers.contains_key(header::AUTHORIZATION) => Ok(Caller::without_token(tenant)),
+            _ => self.grant(headers, need).map(Caller::from),
+        }
+    }
+
+    /// Returns the tenant and the holder of the request's token, if the token has a scope that is needed.
+    pub fn identify(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<(TenantId, Actor), ApiError> {
+        self.grant(headers, need.into()).map(|grant| (grant.tenant, grant.actor))
+    }
+
+    /// Finds the sender of a request, whatever the scopes of its token.
+    pub fn authenticate(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+        self.any_grant(headers).map(Caller::from)
+    }
+
+    /// Authorizes a request that reads the data of all tenants.
+    pub fn authorize_backup(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+        self.grant(headers, Need::BACKUP).map(Caller::from)
+    }
+
+    /// Authorizes a request for the metrics. They are open while no token and no rule has their scope.
+    pub fn authorize_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+        if self.has_open_metrics() { Ok(()) } else { self.grant(headers, Need::METRICS).map(drop) }
+    }
+
+    pub fn has_open_metrics(&self) -> bool {
+        let tokens = self.tokens.borrow();
+        let mut scopes =
+            tokens.iter().map(|token| token.grant.scopes).chain(self.issuers.rules().map(|rule| rule.scopes));
+        !scopes.any(|scopes| scopes.allow(Need::METRICS))
+    }
+
+    fn grant(&self, headers: &HeaderMap, need: Need) -> Result<Grant, ApiError> {
+        let grant = self.any_grant(headers)?;
+        let scopes = if self.is_of_sessions { grant.scopes.in_console() } else { grant.scopes };
+        if scopes.allow(need) { Ok(grant) } else { Err(forbidden(need)) }
+    }
+
+    fn any_grant(&self, headers: &HeaderMap) -> Result<Grant, ApiError> {
+        let Some(authorization) = headers.get(header::AUTHORIZATION) else {
+            let detail = "send a token: Authorization: Bearer <token>";
+            return self.guest().ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
+        };
+        let Some(token) = bearer(authorization) else {
+            let detail = "the header Authorization must be: Bearer <token>";
+            return Err(unauthenticated(detail, "Bearer realm=\"plimsoll\", error=\"invalid_request\""));
+        };
+        self.find_api_token(token).map_or_else(|| self.issuers.verify(token).map_err(ApiError::from), Ok)
+    }
+
+    /// Compares with every token, whether or not one was found already.
+    fn find_api_token(&self, secret: &[u8]) -> Option<Grant> {
+        if secret.len() > SECRET_BYTES_MAX {
+            return None;
+        }
+        let digest = blake3::hash(secret);
+        let tokens = self.tokens.borrow();
+        let mut found = 0_u32;
+        for (place, token) in (1_u32..).zip(tokens.iter()) {
+            let known = if self.is_of_sessions { &token.session_digest } else { &token.digest };
+            let equal: Choice = digest.as_bytes().ct_eq(known);
+            found.conditional_assign(&place, equal);
+        }
+        tokens.get(usize::try_from(found).ok()?.checked_sub(1)?).map(|token| token.grant.clone())
+    }
+}
+
+/// The token of an `Authorization` header of the `Bearer` scheme.
+fn bearer(authorization: &HeaderValue) -> Option<&[u8]> {
+    let (scheme, rest) = authorization.as_bytes().split_at_checked(7)?;
+    scheme.eq_ignore_ascii_case(b"bearer ").then(|| rest.trim_ascii())
+}
+
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        let error = match refusal {
+            Refusal::NoRule { .. } | Refusal::NoAuthor(_) => Self::new(Kind::Forbidden, refusal.to_string()),
+            // The token may be valid, and another node may know that.
+            Refusal::KeysPending(_) | Refusal::KeysUnavailable(_) => Self::not_ready(refusal.to_string()),
+            _ => unauthenticated(refusal.to_string(), INVALID_TOKEN),
+        };
+        error.because_of(refusal)
+    }
+}
+
+fn unauthenticated(detail: impl Into<String>, challenge: &'static str) -> ApiError {
+    ApiError::new(Kind::Unauthenticated, detail).header(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge))
+}
+
+fn forbidden(need: Need) -> ApiError {
+    let names: Vec<_> = need.names().collect();
+    // The scopes of a challenge are needed all together, so it names only the first.
+    let challenge = format!("Bearer realm=\"plimsoll\", error=\"insufficient_scope\", scope=\"{}\"", names[0]);
+    ApiError::new(Kind::Forbidden, format!("the token lacks the scope `{}`", names.join("` or `")))
+        .header(header::WWW_AUTHENTICATE, HeaderValue::try_from(challenge).expect("the names of scopes are ASCII"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn access(tokens: &str, anonymous: Option<&str>) -> Access {
+        let tokens = tokens.split(',').filter(|text| !text.is_empty()).map(|text| text.parse().unwrap()).collect();
+        Access::new(tokens, anonymous.map(|tenant| TenantId::parse(tenant).unwrap()))
+    }
+
+    fn ask(access: &Access, authorization: Option<&str>, scope: Scope) -> Result<String, u16> {
+        let mut headers = HeaderMap::new();
+        if let Some(authorization) = authorization {
+            headers.insert(header::AUTHORIZATION, authorization.parse().unwrap());
+        }
+        access.authorize(&headers, scope).map(|caller| caller.tenant.into()).map_err(|error| error.problem.status)
+    }
+
+    #[test]
+    fn a_missing_bearer_scheme_gets_a_hint() {
+        let access = access("a:one", None);
+        let detail = |authorization: &'static str| {
+            let headers = HeaderMap::from_iter([(header::AUTHORIZATION, HeaderValue::from_static(authorization))]);
+            access.authorize(&headers, Scope::Read).unwrap_err().problem.detail
+        };
+        for authorization in ["one", "Basic one", "Token one"] {
+            assert!(detail(authorization).contains("Bearer <token>"), "{authorization}");
+        }
+        assert!(detail("Bearer two").contains("does not know"));
+    }
+
+    #[test]
+    fn a_token_is_authorised_for_its_tenant_and_scopes_only() {
+        let access = access("a:one,a:two:read,b:three:write,b:four:read+admin", None);
+        let cases = [
+            ("Bearer one", [Ok("a"), Ok("a"), Err(403)]),
+            ("bearer two", [Ok("a"), Err(403), Err(403)]),
+            ("BEARER  three ", [Err(403), Ok("b"), Err(403)]),
+            ("Bearer four", [Ok("b"), Err(403), Ok("b")]),
+            ("Bearer five", [Err(401); 3]),
+            ("Bearer ", [Err(401); 3]),
+            ("Bearer", [Err(401); 3]),
+            ("Basic one", [Err(401); 3]),
+            ("one", [Err(401); 3]),
+        ];
+        for (authorization, expected) in cases {
+            let answers =
+                [Scope::Read, Scope::Write, Scope::Admin].map(|scope| ask(&access, Some(authorization), scope));
+            assert_eq!(answers, expected.map(|answer| answer.map(str::to_owned)), "{authorization}");
+        }
+        assert_eq!(ask(&access, None, Scope::Read), Err(401));
+    }
+
+    #[test]
+    fn without_a_token_one_may_at_most_read() {
+        let access = access("a:one", Some("public"));
+        assert_eq!(ask(&access, None, Scope::Read), Ok("public".to_owned()));
+        assert_eq!(ask(&access, None, Scope::Write), Err(401));
+        assert_eq!(ask(&access, None, Scope::Admin), Err(401));
+        assert_eq!(ask(&access, Some("Bearer wrong"), Scope::Read), Err(401), "a wrong token is not no token");
+        assert_eq!(ask(&access, Some("Bearer one"), Scope::Read), Ok("a".to_owned()));
+    }
+
+    #[test]
+    fn without_a_token_one_may_see_projections_alone() {
+        let access = access("a:one", None).with_open_projections(Some(TenantId::parse("public").unwrap()));
+        assert_eq!(ask(&access, None, Scope::Read), Err(401));
+        let ask = |authorization: &'static str| {
+            let headers = HeaderMap::from_iter([(header::AUTHORIZATION, HeaderValue::from_static(authorization))]);
+            access.authorize_projections(&headers).map(|caller| (caller.tenant.into(), caller.has_token)).ok()
+        };
+        assert_eq!(ask("Bearer one"), Some(("a".to_owned(), true)));
+        assert_eq!(ask("Bearer wrong"), None);
+        let caller = access.authorize_projections(&HeaderMap::new()).unwrap();
+        assert_eq!((caller.tenant.as_str(), caller.has_token), ("public", false));
+    }
+
+    #[test]
+    fn an_endless_secret_is_refused_unhashed() {
+        let access = access("a:one", None);
+        let long = format!("Bearer {}", "x".repeat(SECRET_BYTES_MAX + 1));
+        assert_eq!(ask(&access, Some(&long), Scope::Read), Err(401));
+    }
+}

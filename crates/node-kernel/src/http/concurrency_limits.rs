@@ -1,0 +1,166 @@
+//! Limits the number of concurrent long-running requests, in total and for each tenant.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use plimsoll_domain::id::TenantId;
+use plimsoll_wire::problem::Kind;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::access::Caller;
+use super::error::ApiError;
+use super::tally::Tally;
+
+/// Requests that wait. Each holds a timer and its connection: some kilobytes.
+const WAITS_MAX: usize = 10_000;
+
+/// Streams of events. Each reads the whole node's feed, so their number is the price of a write.
+const EVENT_STREAMS_MAX: usize = 1_024;
+
+/// Batches. Each may hold some megabytes.
+const BATCHES_MAX: usize = 64;
+
+/// Writes that wait for other members to say whether they know a ref.
+const QUESTIONS_MAX: usize = 512;
+
+/// Writes to the ledger. Each may hold a text of a megabyte, and waits for a majority.
+const LEDGER_WRITES_MAX: usize = 1_024;
+
+/// Comparisons of two texts. Each may hold some 200 MB.
+const COMPARISONS_MAX: usize = 4;
+
+/// Files that come in. Each holds a thread that hashes and writes, and a megabyte.
+const UPLOADS_MAX: usize = 128;
+
+/// The part of each bound that one tenant may have: half of it, so that no tenant can keep all others out. So may its readers without a token.
+const TENANT_PART: usize = 2;
+
+/// When one of many long answers is likely to have ended.
+const BOUND_RETRY: Duration = Duration::from_secs(5);
+
+/// One limit for each kind of request.
+pub struct ConcurrencyLimits {
+    pub waits: ConcurrencyLimit,
+    pub event_streams: ConcurrencyLimit,
+    pub batches: ConcurrencyLimit,
+    pub(crate) questions: ConcurrencyLimit,
+    pub ledger_writes: ConcurrencyLimit,
+    pub comparisons: ConcurrencyLimit,
+    pub uploads: ConcurrencyLimit,
+}
+
+impl Default for ConcurrencyLimits {
+    fn default() -> Self {
+        Self {
+            waits: ConcurrencyLimit::new("waiting requests", WAITS_MAX),
+            event_streams: ConcurrencyLimit::new("event streams", EVENT_STREAMS_MAX),
+            batches: ConcurrencyLimit::new("batches", BATCHES_MAX),
+            questions: ConcurrencyLimit::new("requests to other members", QUESTIONS_MAX),
+            ledger_writes: ConcurrencyLimit::new("writes to the ledger", LEDGER_WRITES_MAX),
+            comparisons: ConcurrencyLimit::new("comparisons of texts", COMPARISONS_MAX),
+            uploads: ConcurrencyLimit::new("incoming files", UPLOADS_MAX),
+        }
+    }
+}
+
+/// How many of one kind there may be.
+pub struct ConcurrencyLimit {
+    what: &'static str,
+    max: usize,
+    room: Arc<Semaphore>,
+    callers: Callers,
+}
+
+/// The number of permits of each caller that holds any.
+type Callers = Arc<Mutex<Tally<Caller>>>;
+
+/// Admits one request, until it is dropped.
+#[must_use]
+pub struct Permit {
+    caller: Caller,
+    callers: Callers,
+    _room: OwnedSemaphorePermit,
+}
+
+impl ConcurrencyLimit {
+    fn new(what: &'static str, max: usize) -> Self {
+        Self { what, max, room: Arc::new(Semaphore::new(max)), callers: Arc::default() }
+    }
+
+    pub(crate) fn in_use(&self) -> usize {
+        self.max - self.room.available_permits()
+    }
+
+    /// A permit, unless the node or the tenant has reached its limit.
+    pub fn acquire_for(&self, tenant: &TenantId) -> Result<Permit, ApiError> {
+        self.acquire_as(&Caller::with_token(tenant))
+    }
+
+    /// The same for a request that may have no token.
+    pub fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
+        let mut callers = self.callers.lock();
+        let most = self.max / TENANT_PART;
+        if callers.of(caller) >= most {
+            let who = if caller.has_token {
+                "the tenant has reached its limit of"
+            } else {
+                "clients without a token have reached their limit of"
+            };
+            let detail = format!("{who} {most} {} on this node", self.what);
+            return Err(ApiError::new(Kind::RateLimited, detail).retry_after(BOUND_RETRY));
+        }
+        let room = self.acquire()?;
+        callers.add(caller, 1);
+        Ok(Permit { caller: caller.clone(), callers: Arc::clone(&self.callers), _room: room })
+    }
+
+    /// A permit that counts only against the limit of the node.
+    pub fn acquire(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+        Arc::clone(&self.room).try_acquire_owned().map_err(|_| {
+            let detail = format!("this node has reached its limit of {} {}", self.max, self.what);
+            ApiError::new(Kind::Overloaded, detail).retry_after(BOUND_RETRY)
+        })
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        self.callers.lock().release(&self.caller, 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tenant(name: &str) -> TenantId {
+        TenantId::parse(name).unwrap()
+    }
+
+    #[test]
+    fn a_tenant_gets_at_most_half_of_the_permits() {
+        let bound = ConcurrencyLimit::new("things", 5);
+        let kind = |name: &str| bound.acquire_for(&tenant(name)).err().map(|error| error.kind());
+        let mut places = vec![bound.acquire_for(&tenant("a")).unwrap(), bound.acquire_for(&tenant("a")).unwrap()];
+        assert_eq!(kind("a"), Some(Kind::RateLimited));
+        places.extend([bound.acquire_for(&tenant("b")).unwrap(), bound.acquire_for(&tenant("b")).unwrap()]);
+        let last = bound.acquire_for(&tenant("c")).unwrap();
+        assert_eq!(kind("c"), Some(Kind::Overloaded));
+        assert_eq!(kind("a"), Some(Kind::RateLimited), "what the tenant itself can mend is told first");
+        drop(last);
+        drop(places.remove(0));
+        assert_eq!((kind("a"), kind("c")), (None, None));
+        drop(places);
+        assert!(bound.callers.lock().is_empty());
+    }
+
+    #[test]
+    fn anonymous_readers_do_not_use_up_the_permits_of_the_tenant() {
+        let bound = ConcurrencyLimit::new("things", 4);
+        let anonymous = Caller { tenant: tenant("a"), has_token: false };
+        let places: Vec<Permit> = std::iter::from_fn(|| bound.acquire_as(&anonymous).ok()).collect();
+        assert_eq!(places.len(), 2);
+        assert!(bound.acquire_for(&tenant("a")).is_ok());
+    }
+}

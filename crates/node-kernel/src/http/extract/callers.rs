@@ -1,0 +1,60 @@
+//! Extractors that authorize a request. They come first among the arguments of a handler, as extractors run in that order.
+
+use axum::extract::FromRequestParts;
+use http::request::Parts;
+use plimsoll_domain::id::TenantId;
+
+use crate::http::access::{Caller, Scope};
+use crate::http::error::ApiError;
+use crate::http::mounted::Mounted;
+use crate::http::scopes::Need;
+
+/// A caller who may read projections, which can be open to clients without a token.
+pub(crate) struct ProjectionReader(pub(crate) Caller);
+
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for ProjectionReader {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
+        let caller = app.authorize_projections(&head.headers)?;
+        app.require_cluster()?;
+        Ok(Self(caller))
+    }
+}
+
+/// A caller who may also read retired artifacts, which `anon_projections` does not open.
+pub(crate) struct RetirementReader(pub(crate) TenantId);
+
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for RetirementReader {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
+        let caller = app.authorize(&head.headers, Need::READ_PROJECTIONS)?;
+        app.require_cluster()?;
+        Ok(Self(caller.tenant))
+    }
+}
+
+/// A caller who may read all data of this tenant.
+pub struct TenantReader(pub TenantId);
+
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for TenantReader {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
+        let caller = app.authorize(&head.headers, Scope::Read)?;
+        app.require_cluster()?;
+        Ok(Self(caller.tenant))
+    }
+}
+
+/// A caller with the scope `admin`, and its tenant.
+pub struct Operator(pub TenantId);
+
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for Operator {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
+        app.authorize(&head.headers, Scope::Admin).map(|caller| Self(caller.tenant))
+    }
+}

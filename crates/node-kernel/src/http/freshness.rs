@@ -1,0 +1,60 @@
+//! The staleness headers of reads: this node may not have the latest writes of other nodes yet.
+
+use std::time::Duration;
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+use plimsoll_cluster::status::Freshness;
+
+use crate::http::app::App;
+
+/// The response includes everything that any member had this many milliseconds ago.
+pub const STALENESS_MS: HeaderName = HeaderName::from_static("plimsoll-staleness-ms");
+
+/// The regions from which nothing has come lately.
+pub(crate) const REGIONS_MISSING: HeaderName = HeaderName::from_static("plimsoll-regions-missing");
+
+/// Where some member has not been heard of since the node started.
+const UNKNOWN: HeaderValue = HeaderValue::from_static("unknown");
+
+/// A node alone is never behind.
+const NONE: HeaderValue = HeaderValue::from_static("0");
+
+/// The staleness of reads at the start of a request.
+pub(crate) enum Age {
+    /// A node alone is never behind.
+    Alone,
+    /// A node of a cluster: as it was when the request came, for what came later may not be in the answer.
+    Of(Freshness),
+}
+
+impl Age {
+    pub(crate) fn now(app: &App) -> Self {
+        match &app.cluster {
+            Some(cluster) => Self::Of(cluster.freshness()),
+            // A member that was started without its peer settings cannot know how stale it is.
+            None if app.lacks_peer_port => Self::Of(Freshness::default()),
+            None => Self::Alone,
+        }
+    }
+
+    /// Sets the staleness headers, adding the time that the request `took`.
+    pub(crate) fn set_headers(self, took: Duration, headers: &mut HeaderMap) {
+        let Self::Of(Freshness { staleness, regions_missing }) = self else {
+            headers.insert(STALENESS_MS, NONE);
+            return;
+        };
+        headers.insert(STALENESS_MS, staleness_header(staleness.map(|staleness| staleness + took)));
+        if !regions_missing.is_empty() {
+            let names: Vec<&str> = regions_missing.iter().map(|region| region.as_str()).collect();
+            let value = HeaderValue::try_from(names.join(", ")).expect("regions are of visible ASCII");
+            headers.insert(REGIONS_MISSING, value);
+        }
+    }
+}
+
+/// The value of [`STALENESS_MS`]. It is rounded up, as it is an upper bound.
+pub fn staleness_header(staleness: Option<Duration>) -> HeaderValue {
+    let Some(staleness) = staleness else { return UNKNOWN };
+    let millis = staleness.as_nanos().div_ceil(1_000_000);
+    HeaderValue::from(u64::try_from(millis).unwrap_or(u64::MAX))
+}

@@ -1,0 +1,189 @@
+//! What a token may do, and what a request needs.
+
+use std::fmt;
+use std::str::FromStr;
+
+use plimsoll_domain::id::{TenantId, TextRule};
+use plimsoll_domain::ledger::Actor;
+use thiserror::Error;
+
+/// The maximum length of a secret. Longer ones are not hashed.
+pub const SECRET_BYTES_MAX: usize = 256;
+
+const READ: u8 = Scope::Read as u8;
+const WRITE: u8 = Scope::Write as u8;
+const ADMIN: u8 = Scope::Admin as u8;
+const BACKUP: u8 = 8;
+const METRICS: u8 = 16;
+const PROJECTIONS_READ: u8 = 32;
+const PROJECTIONS_WRITE: u8 = 64;
+
+const NAMES: [(u8, &str); 7] = [
+    (READ, "read"),
+    (WRITE, "write"),
+    (ADMIN, "admin"),
+    (BACKUP, "backup"),
+    (METRICS, "metrics"),
+    (PROJECTIONS_READ, "projections:read"),
+    (PROJECTIONS_WRITE, "projections:write"),
+];
+
+fn names(bits: u8) -> impl Iterator<Item = &'static str> {
+    NAMES.into_iter().filter(move |(bit, _)| bits & bit != 0).map(|(_, name)| name)
+}
+
+/// A permission on all data of the token's tenant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Scope {
+    /// To read.
+    Read = 1,
+    /// To post transitions and to retire artifacts.
+    Write = 2,
+    /// To manage the cluster, and to delete packages.
+    Admin = 4,
+}
+
+impl Scope {
+    /// Its name in configuration and challenges.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Admin => "admin",
+        }
+    }
+}
+
+/// The permissions of a token. Besides each [`Scope`] there are `backup` and `metrics`, which are about all tenants, and
+/// `projections:read` and `projections:write`, which are parts of `read` and `write`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Scopes(u8);
+
+impl Scopes {
+    /// The default: to read and to write.
+    pub const READ_WRITE: Self = Self(READ | WRITE);
+
+    /// Whether a scope is among them.
+    #[must_use]
+    pub const fn contains(self, scope: Scope) -> bool {
+        self.0 & scope as u8 != 0
+    }
+
+    pub(crate) const fn allow(self, need: Need) -> bool {
+        self.0 & need.0 != 0
+    }
+
+    /// Whether one of them is about the token's own tenant.
+    const fn are_of_a_tenant(self) -> bool {
+        self.0 & !(BACKUP | METRICS) != 0
+    }
+
+    /// Those that count in the console, which writes nothing and shows more than projections.
+    pub(crate) const fn in_console(self) -> Self {
+        Self(self.0 & (READ | ADMIN))
+    }
+}
+
+impl fmt::Debug for Scopes {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_set().entries(names(self.0)).finish()
+    }
+}
+
+/// Names separated by `+`.
+impl FromStr for Scopes {
+    type Err = TokenRule;
+
+    fn from_str(text: &str) -> Result<Self, TokenRule> {
+        let mut bits = 0;
+        for name in text.split('+') {
+            let (bit, _) = NAMES.into_iter().find(|(_, known)| *known == name).ok_or(TokenRule::Scopes)?;
+            bits |= bit;
+        }
+        Ok(Self(bits))
+    }
+}
+
+/// The scopes that open a route. Any one of them is enough.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Need(u8);
+
+impl Need {
+    pub const READ_PROJECTIONS: Self = Self(READ | PROJECTIONS_READ);
+    pub(crate) const POST_TRANSITIONS: Self = Self(WRITE | PROJECTIONS_WRITE);
+    pub(crate) const BACKUP: Self = Self(BACKUP);
+    pub(crate) const METRICS: Self = Self(METRICS);
+    pub const DOWNLOAD_CLIENT: Self = Self(READ | WRITE | ADMIN | BACKUP | METRICS);
+
+    /// Whether `anon_read` opens the route.
+    pub(crate) const fn is_read(self) -> bool {
+        self.0 & READ != 0
+    }
+
+    pub(crate) fn names(self) -> impl Iterator<Item = &'static str> {
+        names(self.0)
+    }
+}
+
+impl From<Scope> for Need {
+    fn from(scope: Scope) -> Self {
+        Self(scope as u8)
+    }
+}
+
+/// What a valid token stands for, whether it is an API token or a JWT.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Grant {
+    pub(crate) tenant: TenantId,
+    /// The holder, who is recorded as the author of changes.
+    pub actor: Actor,
+    pub(crate) scopes: Scopes,
+}
+
+/// The tenant of some tokens, if they all have the same one. Those only for backups or metrics count if there is no other.
+pub fn only_tenant<'a>(tokens: impl Iterator<Item = (&'a TenantId, Scopes)>) -> Option<&'a TenantId> {
+    let (of_a_tenant, others): (Vec<_>, Vec<_>) = tokens.partition(|(_, scopes)| scopes.are_of_a_tenant());
+    let mut tenants = if of_a_tenant.is_empty() { others } else { of_a_tenant }.into_iter().map(|(tenant, _)| tenant);
+    tenants.next().filter(|first| tenants.all(|tenant| tenant == *first))
+}
+
+/// A rule that the text of a token breaks. It never repeats the text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum TokenRule {
+    /// It is not of the form `tenant:secret[:scopes[:name]]`.
+    #[error("must be tenant:secret, tenant:secret:scopes or tenant:secret:scopes:name")]
+    Form,
+    /// The tenant's name breaks a rule.
+    #[error("its tenant {0}")]
+    Tenant(TextRule),
+    /// The secret could not be sent as a bearer token (RFC 6750, section 2.1).
+    #[error("its secret must be 1 to {SECRET_BYTES_MAX} characters of A-Z a-z 0-9 - . _ ~ + /, then any number of =")]
+    Secret,
+    /// The name of the token's holder breaks a rule.
+    #[error("its name {0}")]
+    Name(TextRule),
+    /// A scope is unknown.
+    #[error(
+        "its scopes must be read, write, admin, backup, metrics, projections:read or projections:write, joined by +"
+    )]
+    Scopes,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_for_backups_or_metrics_is_no_second_tenant() {
+        let [operators, acme] = ["operators", "acme"].map(|name| TenantId::parse(name).unwrap());
+        let only = |tokens: &[(&TenantId, &str)]| {
+            only_tenant(tokens.iter().map(|(tenant, scopes)| (*tenant, scopes.parse().unwrap())))
+                .map(TenantId::to_string)
+        };
+        assert_eq!(only(&[(&operators, "backup+metrics"), (&acme, "projections:read")]).unwrap(), "acme");
+        assert_eq!(only(&[(&operators, "backup")]).unwrap(), "operators");
+        assert_eq!(only(&[(&operators, "admin"), (&acme, "read")]), None);
+    }
+}

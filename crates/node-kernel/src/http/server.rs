@@ -1,0 +1,145 @@
+//! The HTTP server: accepts connections up to a limit, closes idle ones, and shuts down gracefully.
+//!
+//! Bodies have deadlines of their own, in [`super::extract`].
+
+use std::convert::Infallible;
+use std::io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::Either;
+use http::{HeaderValue, Request, header};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use plimsoll_cluster::net::{Listener, Stream};
+use tokio::time;
+
+use super::idle_connections::{Activity, MonitoredStream};
+use super::middleware::Api;
+use super::probes;
+use crate::http::app::{App, stopped};
+use crate::tasks::connections::{Connections, Slot};
+
+/// Bytes of a connection's read buffer, which a head has to fit into: the longest URI and as much again for headers, or
+/// 431.
+const HEAD_BYTES_MAX: usize = 32 * 1024;
+
+/// The back-off after a failed accept, mostly for lack of file descriptors.
+const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
+/// Whether answers carry a `date`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DateHeader {
+    /// They do; the HTTP library reads it from the operating system's clock itself.
+    OfTheSystem,
+    /// They do not: what simulated time needs.
+    Absent,
+}
+
+/// What serves the connections of a node.
+pub struct Server {
+    pub api: Api,
+    pub app: App,
+    pub date_header: DateHeader,
+    /// How long requests may take to finish once the node stops.
+    pub grace: Duration,
+}
+
+/// Serves until the node stops and the last connection has ended, or the grace has.
+pub async fn serve(listener: Box<dyn Listener>, server: Server, connections_max: usize) {
+    let mut connections = Connections::new(connections_max);
+    accept("HTTP", listener, &mut connections, &server.app, |stream, room| server.connection(stream, room)).await;
+    let cut_off = connections.finish(server.grace).await;
+    if cut_off > 0 {
+        tracing::warn!(cut_off, "closed connections with unfinished requests: shutdown_grace_s is over");
+    }
+}
+
+/// Accepts connections while there is room for them, and closes the listener when the node stops.
+pub async fn accept<Serving: Future<Output = ()> + Send + 'static>(
+    protocol: &str,
+    mut listener: Box<dyn Listener>,
+    connections: &mut Connections,
+    app: &App,
+    serve: impl Fn(Box<dyn Stream>, Slot) -> Serving,
+) {
+    let mut stopping = app.stopping.clone();
+    loop {
+        // Stopping comes first: a busy listener must not keep the node from it.
+        let (room, accepted) = tokio::select! {
+            biased;
+            () = stopped(&mut stopping) => return,
+            next = async { (connections.room().await, listener.accept().await) } => next,
+        };
+        match accepted {
+            Ok(stream) => connections.spawn(room.clone(), serve(stream, room)),
+            // These concern only one connection.
+            Err(error) if matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset) => {}
+            Err(error) => {
+                tracing::error!(protocol, %error, "cannot accept connections");
+                time::sleep(ACCEPT_RETRY).await;
+            }
+        }
+    }
+}
+
+impl Server {
+    fn connection(&self, stream: Box<dyn Stream>, room: Slot) -> impl Future<Output = ()> + Send + use<> {
+        let open = self.app.metrics.connection();
+        let mut stopping = self.app.stopping.clone();
+        let activity = Arc::new(Activity::default());
+        let api = self.api.on(Arc::clone(&activity));
+        let asked = Arc::clone(&activity);
+        let service = service_fn(move |request: Request<Incoming>| {
+            let (request, answering) = asked.asked(request);
+            let answer = if room.is_regular() || probes::is_probe(request.uri().path()) {
+                Either::Left(api.call(request))
+            } else {
+                let api = api.clone();
+                let room = room.clone();
+                Either::Right(async move {
+                    if room.upgrade().await {
+                        api.call(request).await
+                    } else {
+                        Ok(api.reject_overloaded(request, room.is_patient()).await)
+                    }
+                })
+            };
+            let room = room.clone();
+            async move {
+                let Ok(mut response) = answer.await;
+                if !room.is_regular() {
+                    // Free the slot for the next probe.
+                    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+                }
+                Ok::<_, Infallible>(response.map(|body| answering.with(body)))
+            }
+        });
+        // The library's bound of 100 headers stands: setting one makes it fill a table for each request.
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(None)
+            .max_buf_size(HEAD_BYTES_MAX)
+            .auto_date_header(self.date_header == DateHeader::OfTheSystem)
+            .serve_connection(TokioIo::new(MonitoredStream::new(stream, Arc::clone(&activity))), service);
+        async move {
+            let _open = open;
+            let mut connection = std::pin::pin!(connection);
+            // The connection comes first: what it has done is not lost to a deadline of the same moment.
+            let served = tokio::select! {
+                biased;
+                served = connection.as_mut() => served,
+                () = stopped(&mut stopping) => {
+                    connection.as_mut().graceful_shutdown();
+                    connection.await
+                }
+                () = activity.lost() => return,
+            };
+            if let Err(error) = served {
+                tracing::debug!(%error, "a connection was interrupted");
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! The index of one tenant's artifacts. Each part has a bound.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use plimsoll_domain::id::{ArtifactId, Status};
+use plimsoll_domain::projection::{Fact, Transition};
+use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
+
+use super::generations::{Generations, hash};
+
+/// A generation of this many refs takes about 20 MiB.
+const PULL_REQUESTS_MAX: usize = 250_000;
+
+/// A conflict is found if fewer refs were resolved between its two sides. A generation takes about 4 MiB.
+const RESOLUTIONS_MAX: usize = 100_000;
+
+/// The most statuses, latest transitions, and conflicts.
+const LIST_MAX: usize = 1_000;
+
+#[derive(Default)]
+pub struct TenantIndex {
+    /// Artifacts by the name of a pull request.
+    pull_requests: Generations<ArtifactId, PULL_REQUESTS_MAX>,
+    /// The hashes of resolutions, by artifact and ref.
+    resolutions: Generations<u64, RESOLUTIONS_MAX>,
+    /// The statuses that transitions have set.
+    pub(crate) statuses: BTreeSet<Status>,
+    /// The artifacts of the latest transitions and retirements, by stamp.
+    pub changed: BTreeMap<Timestamp, ArtifactId>,
+    /// The artifacts that may have a ref with two resolutions, by the stamp of the one that arrived later.
+    pub(crate) conflicts: BTreeMap<Timestamp, ArtifactId>,
+}
+
+impl TenantIndex {
+    pub(super) fn insert(&mut self, fact: &Fact) {
+        if fact.transition().is_some_and(Transition::has_only_metadata) {
+            return;
+        }
+        let stamp = fact.first;
+        let artifact = fact.artifact();
+        insert_newest(&mut self.changed, stamp, artifact);
+        let Some(transition) = fact.transition() else { return };
+        if self.statuses.len() < LIST_MAX {
+            self.statuses.extend(transition.status.clone());
+        }
+        for produced in transition.refs() {
+            let key = &produced.key;
+            let Some(resolution) = &produced.resolution else { continue };
+            let name = PullRequestName { repository: RepositoryName::new(&key.target_repo), number: resolution.number };
+            self.pull_requests.insert(hash(name), artifact.clone());
+
+            let key = hash((artifact, &key.target_repo, &key.idempotency_key));
+            let resolution = hash((resolution.number, &resolution.url));
+            if self.resolutions.get(key).any(|other| *other != resolution) {
+                insert_newest(&mut self.conflicts, stamp, artifact);
+            }
+            self.resolutions.insert(key, resolution);
+        }
+    }
+
+    /// The artifacts that may have a ref to a pull request.
+    pub fn artifacts_of(&self, name: &PullRequestName) -> BTreeSet<ArtifactId> {
+        self.pull_requests.get(hash(name)).cloned().collect()
+    }
+}
+
+fn insert_newest(newest: &mut BTreeMap<Timestamp, ArtifactId>, stamp: Timestamp, artifact: &ArtifactId) {
+    newest.insert(stamp, artifact.clone());
+    if newest.len() > LIST_MAX {
+        newest.pop_first();
+    }
+}

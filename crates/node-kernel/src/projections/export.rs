@@ -1,0 +1,349 @@
+//! Exports the transitions of a stopped node as files for `plimsoll artifacts import`, to move them to another cluster, engine or product.
+//!
+//! An import stamps anew, in the order of its lines. So they are in the order of their stamps, whatever the order in which this node got
+//! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired transitions are left out,
+//! and a list for each tenant names the retired artifacts.
+//!
+//! If a transition of an artifact has an `occurred_at`, all of that artifact get one: a new stamp would put the others after it.
+
+mod artifact;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread;
+
+use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
+use plimsoll_store::StoredIdentity;
+use plimsoll_store::directory::{Directory, DirectoryError, EngineKind};
+use plimsoll_store::engine::EngineOptions;
+use plimsoll_store::error::ReadError;
+use plimsoll_store::format::FormatError;
+use plimsoll_store::options::Options;
+use plimsoll_store::projection::{Position, Projections};
+use plimsoll_wire::http::v1::NewTransition;
+use plimsoll_wire::record::RecordError;
+use plimsoll_wire::record::v1::{StoredFact, decode_fact};
+use thiserror::Error;
+
+use self::artifact::Artifact;
+use crate::system_clock::system_time;
+
+/// Most reads are sequential.
+const CACHE_BYTES: u64 = 16 << 20;
+
+/// The approximate size of a page of facts. Several pages are cached, because facts of partitioned nodes are far apart in the log.
+const PAGE_BYTES: usize = 64 << 10;
+const PAGES_MAX: usize = 32;
+
+/// The maximum number of open files.
+const OPEN_MAX: usize = 64;
+
+/// The folder of an export that is not complete, in that of the export.
+const UNFINISHED: &str = "unfinished";
+
+/// The extensions of a tenant's transitions, and of its list of retired artifacts.
+const TRANSITIONS: &str = "ndjson";
+const RETIRED: &str = "retired";
+
+/// What was exported.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Exported {
+    /// How many transitions there are in the files.
+    pub transitions: u64,
+    /// The files, one for each tenant.
+    pub files: Vec<PathBuf>,
+}
+
+/// The lists of retired artifacts in the folder of an export, one for each tenant that has any. Each line is an id.
+///
+/// # Errors
+/// The folder cannot be read.
+pub fn lists_of_retired(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path()));
+    let paths = paths.collect::<io::Result<BTreeSet<_>>>()?;
+    Ok(paths.into_iter().filter(|path| has_extension(path, RETIRED)).collect())
+}
+
+fn has_extension(path: &Path, wanted: &str) -> bool {
+    path.extension().is_some_and(|extension| extension == wanted)
+}
+
+/// A data directory was not exported. It is as it was.
+#[derive(Debug, Error)]
+pub enum ExportError {
+    /// There is no store.
+    #[error("{} has no store", path.display())]
+    NoStore {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The directory cannot be opened.
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    /// The store is not one of this version.
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    /// The store cannot be read.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// The store cannot be read.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// The files cannot be written.
+    #[error("{} cannot be written: {source}", path.display())]
+    Write {
+        /// The folder.
+        path: PathBuf,
+        /// What the operating system said.
+        #[source]
+        source: io::Error,
+    },
+}
+
+/// Writes the visible transitions of a data directory to a folder that holds no export yet, a file for each tenant. The directory has
+/// to be of the engine, where one is given.
+pub async fn export(path: &Path, engine: Option<EngineKind>, folder: &Path) -> Result<Exported, ExportError> {
+    if Directory::kind_of(path).is_none() {
+        return Err(ExportError::NoStore { path: path.to_path_buf() });
+    }
+    let (_directory, engine) = Directory::open(path, engine, EngineOptions { cache_bytes: CACHE_BYTES })?;
+    // A store that has data has a name.
+    let nobody = StoredIdentity { node: NodeId::new(0), incarnation: 0 };
+    let (projections, writer) = Projections::open(engine, nobody, &Options::unlimited(Arc::new(system_time)))?;
+    let writing = thread::spawn(|| writer.run());
+    let exported = write(&projections, folder).await;
+    drop(projections);
+    // The writer got no work, and logs its own errors.
+    drop(writing.join());
+    exported
+}
+
+async fn write(projections: &Projections, folder: &Path) -> Result<Exported, ExportError> {
+    let failed = |source| ExportError::Write { path: folder.to_path_buf(), source };
+    let unfinished = folder.join(UNFINISHED);
+    match fs::remove_dir_all(&unfinished) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(error)),
+        _ => {}
+    }
+    fs::create_dir_all(&unfinished).map_err(failed)?;
+    if fs::read_dir(folder).map_err(failed)?.count() > 1 {
+        return Err(failed(io::Error::new(io::ErrorKind::AlreadyExists, "the folder is not empty")));
+    }
+    let mut reader = Reader { projections, pages: VecDeque::new() };
+    let mut order = Vec::new();
+    let mut artifacts = BTreeMap::<(TenantId, ArtifactId), Artifact>::new();
+    let mut at = 0;
+    while let Some((sequence, StoredFact { tenant, fact })) = reader.next(at).await? {
+        at = sequence;
+        order.push((fact.first, sequence));
+        artifacts.entry((tenant, fact.artifact().clone())).or_default().observe(&fact);
+    }
+    order.sort_unstable();
+    let mut files = Files::new(&unfinished);
+    let mut transitions = 0;
+    for (_, sequence) in order {
+        let Some((_, StoredFact { tenant, fact })) = reader.next(sequence - 1).await? else { continue };
+        let Some(artifact) = artifacts.get_mut(&(tenant.clone(), fact.artifact().clone())) else { continue };
+        for line in artifact.lines(&fact) {
+            files.write(&tenant, &line).map_err(failed)?;
+            transitions += 1;
+        }
+    }
+    for (tenant, id) in artifacts.iter().filter(|(_, artifact)| artifact.is_retired()).map(|(key, _)| key) {
+        files.file(tenant, RETIRED).and_then(|file| writeln!(file, "{id}")).map_err(failed)?;
+    }
+    let mut paths = Vec::new();
+    for file in files.close().map_err(failed)? {
+        let path = folder.join(file.file_name().expect("it is a file"));
+        fs::rename(file, &path).map_err(failed)?;
+        paths.push(path);
+    }
+    fs::remove_dir(&unfinished).and_then(|()| sync_folder(folder)).map_err(failed)?;
+    paths.retain(|path| has_extension(path, TRANSITIONS));
+    Ok(Exported { transitions, files: paths })
+}
+
+/// Reads facts by sequence, with read-ahead.
+struct Reader<'a> {
+    projections: &'a Projections,
+    pages: VecDeque<Page>,
+}
+
+/// The facts after a sequence.
+struct Page {
+    after: u64,
+    facts: Vec<(u64, Vec<u8>)>,
+}
+
+impl Page {
+    fn has_next(&self, after: u64) -> bool {
+        after >= self.after && self.facts.last().is_some_and(|(last, _)| *last > after)
+    }
+}
+
+impl Reader<'_> {
+    /// The first fact after a sequence.
+    async fn next(&mut self, after: u64) -> Result<Option<(u64, StoredFact)>, ExportError> {
+        if !self.pages.iter().any(|page| page.has_next(after)) {
+            let facts = self.read(after).await?;
+            self.pages.truncate(PAGES_MAX - 1);
+            self.pages.push_front(Page { after, facts });
+        }
+        let page = self.pages.iter().find(|page| page.has_next(after));
+        let fact = page.and_then(|page| page.facts.get(page.facts.partition_point(|(sequence, _)| *sequence <= after)));
+        fact.map(|(sequence, record)| Ok((*sequence, decode_fact(record)?))).transpose()
+    }
+
+    async fn read(&self, after: u64) -> Result<Vec<(u64, Vec<u8>)>, ExportError> {
+        let mut at = Position { sequence: after, ..self.projections.position() };
+        while let Some(page) = self.projections.facts(at, PAGE_BYTES, |_, _| true).await? {
+            if !page.facts.is_empty() || page.up_to <= at.sequence {
+                return Ok(page.facts);
+            }
+            at.sequence = page.up_to;
+        }
+        Ok(Vec::new())
+    }
+}
+
+fn sync_folder(folder: &Path) -> io::Result<()> {
+    File::open(folder)?.sync_all()
+}
+
+/// The files of an export, in a folder that has none yet: for each tenant what it posted.
+struct Files<'a> {
+    folder: &'a Path,
+    all: BTreeSet<PathBuf>,
+    open: BTreeMap<PathBuf, BufWriter<File>>,
+}
+
+impl<'a> Files<'a> {
+    const fn new(folder: &'a Path) -> Self {
+        Self { folder, all: BTreeSet::new(), open: BTreeMap::new() }
+    }
+
+    fn write(&mut self, tenant: &TenantId, line: &NewTransition) -> io::Result<()> {
+        let file = self.file(tenant, TRANSITIONS)?;
+        serde_json::to_writer(&mut *file, line)?;
+        writeln!(file)
+    }
+
+    fn file(&mut self, tenant: &TenantId, extension: &str) -> io::Result<&mut BufWriter<File>> {
+        let path = self.folder.join(format!("{tenant}.{extension}"));
+        if !self.open.contains_key(&path) {
+            if self.open.len() == OPEN_MAX {
+                self.close_open()?;
+            }
+            fs::create_dir_all(self.folder)?;
+            let file = File::options().create(true).append(true).open(&path)?;
+            self.all.insert(path.clone());
+            self.open.insert(path.clone(), BufWriter::new(file));
+        }
+        Ok(self.open.get_mut(&path).expect("it was opened"))
+    }
+
+    fn close_open(&mut self) -> io::Result<()> {
+        for mut file in std::mem::take(&mut self.open).into_values() {
+            file.flush()?;
+            file.get_ref().sync_all()?;
+        }
+        Ok(())
+    }
+
+    /// Syncs all files, and returns their paths.
+    fn close(mut self) -> io::Result<BTreeSet<PathBuf>> {
+        self.close_open()?;
+        // The names of the files, and of the folders they are in.
+        self.folder.ancestors().take(4).filter(|folder| folder.exists()).try_for_each(sync_folder)?;
+        Ok(self.all)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use plimsoll_domain::projection::{Body, Fact, RefDraft, Submission, Transition};
+    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+    use plimsoll_store::engine::memory::Memory;
+    use plimsoll_wire::http::v1::ProducedRef;
+
+    use super::*;
+
+    fn stored(body: Body, time: u64) -> StoredFact {
+        let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(7) };
+        StoredFact { tenant: TenantId::parse("acme").unwrap(), fact: Fact::new(body, stamp) }
+    }
+
+    fn transition(artifact: &str, id: &str, time: u64) -> StoredFact {
+        let transition = Transition::parse(artifact.into(), id.into(), "x".into(), Vec::new());
+        stored(Body::Transition(transition.unwrap()), time)
+    }
+
+    #[tokio::test]
+    async fn an_export_is_in_stamp_order_and_omits_retired_transitions() {
+        let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
+        let (projections, writer) =
+            Projections::open(Arc::new(Memory::new()), fresh, &Options::unlimited(Arc::new(system_time))).unwrap();
+        thread::spawn(|| writer.run());
+        let retired = stored(Body::Tombstone(ArtifactId::parse("b").unwrap()), 30);
+        // As they come where nodes were apart for a while.
+        let facts = [
+            transition("a", "third", 40),
+            transition("b", "back", 50),
+            retired,
+            transition("a", "first", 10),
+            transition("b", "gone", 20),
+            transition("c", "second", 25),
+            transition("d", "withdrawn", 26),
+            stored(Body::Tombstone(ArtifactId::parse("d").unwrap()), 27),
+        ];
+        for fact in facts {
+            projections.absorb(vec![fact]).await.unwrap().remove(0).unwrap();
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let exported = write(&projections, folder.path()).await.unwrap();
+        let file = folder.path().join("acme.ndjson");
+        assert_eq!(exported, Exported { transitions: 4, files: vec![file.clone()] });
+        let retired = lists_of_retired(folder.path()).unwrap();
+        assert_eq!(retired, [folder.path().join("acme.retired")]);
+        assert_eq!(fs::read_to_string(&retired[0]).unwrap(), "d\n");
+        let lines = fs::read_to_string(file).unwrap();
+        let posts = lines.lines().map(|line| serde_json::from_str::<NewTransition>(line).unwrap().transition_id);
+        assert_eq!(posts.collect::<Vec<_>>(), ["first", "second", "third", "back"]);
+        assert!(
+            matches!(write(&projections, folder.path()).await, Err(ExportError::Write { .. })),
+            "nothing is overwritten"
+        );
+    }
+
+    /// The callback was accepted in a region that had not heard of the retirement.
+    #[test]
+    fn a_callback_whose_ref_was_opened_before_a_retirement_can_be_imported() {
+        let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
+        let refs = vec![RefDraft { target_repo: "r".into(), idempotency_key: "k".into(), resolution }];
+        let callback = Transition::parse_any("a".into(), "callback".into(), None, refs).unwrap();
+        let facts = [
+            stored(Body::Tombstone(ArtifactId::parse("a").unwrap()), 10),
+            stored(Body::Transition(callback), 20),
+            transition("a", "back", 30),
+        ];
+        let mut artifact = Artifact::default();
+        facts.iter().for_each(|stored| artifact.observe(&stored.fact));
+        let lines: Vec<_> = facts.iter().flat_map(|stored| artifact.lines(&stored.fact)).collect();
+        let [opening, callback, back] = &lines[..] else { panic!("{lines:?}") };
+        assert!(matches!(opening.produced_refs[..], [ProducedRef::Pending { .. }]));
+        assert_eq!(opening.occurred_at, Some(UnixNanos::new(10).to_text()), "it must not win");
+        assert_eq!((&callback.status, back.transition_id.as_str()), (&None, "back"));
+        assert!(lines.into_iter().all(|line| Submission::parse(line.into()).is_ok()));
+    }
+
+    #[tokio::test]
+    async fn exporting_a_missing_store_fails_and_creates_nothing() {
+        let parent = tempfile::tempdir().unwrap();
+        let path = parent.path().join("none");
+        assert!(matches!(export(&path, None, &path).await, Err(ExportError::NoStore { .. })));
+        assert!(!path.exists());
+    }
+}

@@ -1,0 +1,97 @@
+//! The state of the routes of projections, and the start of their tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::HeaderMap;
+use plimsoll_domain::id::{Author, TenantId};
+use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
+
+use super::artifact_index::ArtifactIndex;
+use super::metrics::{self, WriteCounters};
+use super::purging;
+use crate::http::app::App;
+use crate::http::error::ApiError;
+use crate::http::scopes::Need;
+use crate::tasks::health::Product;
+use crate::tasks::supervisor::Supervisor;
+
+/// The tasks that no post and no cursor waits for.
+const HOUSEKEEPING: Product = "housekeeping";
+
+pub struct ProjectionPlane {
+    pub(super) app: App,
+    pub index: Arc<ArtifactIndex>,
+    pub(super) writes: WriteCounters,
+    pub(super) settings: ProjectionSettings,
+}
+
+#[derive(Default)]
+pub struct ProjectionSettings {
+    /// How long a write waits for other members' disks.
+    pub ack_timeout: Duration,
+    /// How long retired artifacts are kept.
+    pub retention: Duration,
+    /// For a member without its peer port: whether a member had a release without times, when it last heard of them.
+    pub had_member_without_places: bool,
+    /// The same for titles.
+    pub had_member_without_titles: bool,
+}
+
+impl ProjectionPlane {
+    pub fn start(app: &App, supervisor: &mut Supervisor, settings: ProjectionSettings) -> Arc<Self> {
+        let plane =
+            Arc::new(Self { app: app.clone(), index: Arc::default(), writes: WriteCounters::default(), settings });
+        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| {
+            Arc::clone(&plane.index).follow(plane.app.projections.clone())
+        });
+        // A member without its peer port is cut off: it cannot confirm a purge.
+        if !app.lacks_peer_port {
+            let retention = plane.settings.retention;
+            supervisor.spawn(HOUSEKEEPING, app.clone(), move |app| {
+                purging::run(app.projections.clone(), app.cluster.clone(), app.clock.as_wall_clock(), retention)
+            });
+        }
+        plane
+    }
+
+    pub fn render_metrics(&self, text: &mut String) {
+        metrics::render(&self.app, &self.writes, &self.index, text);
+    }
+
+    /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
+    /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
+    pub(super) fn authorize_write(&self, headers: &HeaderMap, need: Need) -> Result<(TenantId, Author), ApiError> {
+        let (tenant, actor) = self.app.identify(headers, need)?;
+        self.app.require_cluster()?;
+        if self.app.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
+            let detail = "the node is new, and has not reached the members of its cluster yet";
+            return Err(ApiError::not_ready(detail));
+        }
+        Ok((tenant, actor.into()))
+    }
+
+    /// Call this before a write of projections: see [`clock_checked`](plimsoll_cluster::cluster::Cluster::clock_checked).
+    pub(super) async fn clock_checked(&self) {
+        if let Some(cluster) = &self.app.cluster {
+            cluster.clock_checked().await;
+        }
+    }
+
+    /// The author to store with a write: none while a member has an earlier release, which could not read it.
+    pub(super) fn storable(&self, author: &Author) -> Option<Author> {
+        let is_unknown_to_a_member = match &self.app.cluster {
+            Some(cluster) => cluster.has_member_before(HAS_PLACES),
+            None => self.settings.had_member_without_places,
+        };
+        (!is_unknown_to_a_member).then(|| author.clone())
+    }
+
+    /// Whether all members can read a transition with a title or a URL.
+    pub(super) fn members_know_titles(&self) -> bool {
+        match &self.app.cluster {
+            Some(cluster) => !cluster.has_member_before(HAS_TITLES),
+            None => !self.settings.had_member_without_titles,
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The routes of the projection plane, with one module for each.
+
+mod accepted_write;
+mod artifact_path;
+mod batch;
+mod changes;
+mod conflicts;
+pub mod cursor;
+mod cursors;
+mod explanation;
+mod history;
+mod listing;
+mod position;
+mod projection;
+mod reader_progress;
+mod retirement;
+mod submitting;
+#[cfg(test)]
+mod tests;
+mod transition;
+
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::http::mounted::Mounted;
+use crate::projections::plane::ProjectionPlane;
+
+pub fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
+    OpenApiRouter::new()
+        .routes(routes!(transition::post_transition))
+        .routes(routes!(batch::post_batch))
+        .routes(routes!(listing::list_projections))
+        .routes(routes!(listing::list_statuses))
+        .routes(routes!(listing::list_status_groups))
+        .routes(routes!(changes::get_changes))
+        .routes(routes!(cursors::post_cursors))
+        .routes(routes!(projection::get_projection, retirement::delete_projection))
+        .routes(routes!(retirement::list_retirements))
+        .routes(routes!(cursor::get_cursor))
+        .routes(routes!(history::get_history))
+        .routes(routes!(conflicts::get_conflicts))
+        .routes(routes!(conflicts::list_conflicts))
+        .routes(routes!(explanation::get_explanation))
+}

@@ -1,0 +1,108 @@
+//! `GET /projections/{artifact_id}/explanation`: why an artifact is what it is.
+
+use axum::response::Response;
+use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, explain};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::PAGE_ROWS_MAX;
+use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
+
+use super::artifact_path::ArtifactPath;
+use crate::http::access::Caller;
+use crate::http::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{NoQuery, ProjectionReader};
+use crate::http::response::cacheable_json;
+use crate::problems;
+
+problems! {
+    pub(super) OfArtifact: NoSuchRoute, NotProjected, InvalidField;
+}
+
+/// Explain the status and refs of an artifact
+///
+/// Shows the transition that decided each field on this node, and why, and the members that have another version at this moment.
+#[utoipa::path(
+    get,
+    path = "/projections/{artifact_id}/explanation",
+    tag = "projections",
+    params(ArtifactPath),
+    responses((status = 200, description = "The explanation.", body = Explained), OfArtifact),
+)]
+pub(super) async fn get_explanation(
+    app: App,
+    ProjectionReader(caller): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let tenant = &caller.tenant;
+    app.projections.cursor(tenant, &artifact).await?.ok_or_else(ApiError::not_projected)?;
+    // The members are asked first, so that no explanation is in memory while they answer.
+    let members = match &app.cluster {
+        None => Vec::new(),
+        Some(cluster) => {
+            let _permit = app.requests.limits.questions.acquire_as(&caller)?;
+            cluster.tokens(tenant, &artifact).await
+        }
+    };
+    let explained = app.requests.turns.projections.run(&caller, || explanation(&app, tenant, &artifact)).await??;
+    let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
+    let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
+    Ok(cacheable_json(&Explained {
+        artifact_id: artifact.to_string(),
+        committed_version: token.to_text(),
+        status: status.to_string(),
+        status_by: said(&by, &caller),
+        title: explanation.title.as_ref().map(|(title, _)| title.to_string()),
+        title_by: explanation.title.as_ref().map(|(_, by)| said(by, &caller)),
+        url: explanation.url.as_ref().map(|(url, _)| url.to_string()),
+        url_by: explanation.url.as_ref().map(|(_, by)| said(by, &caller)),
+        produced_refs: explanation.refs.iter().map(|decided| explained_ref(decided, &caller)).collect(),
+        members: members.iter().map(|there| member(there, token)).collect(),
+    }))
+}
+
+/// The token of an artifact, and why it is what it is; `None` where it is not projected here. The two are of one moment
+/// unless a write came between, and then the explanation is the newer one.
+pub(super) async fn explanation(
+    app: &App,
+    tenant: &TenantId,
+    artifact: &ArtifactId,
+) -> Result<Option<(Token, Explanation)>, ApiError> {
+    let Some(cursor) = app.projections.cursor(tenant, artifact).await? else { return Ok(None) };
+    let facts = app.projections.visible_facts(tenant, artifact, PAGE_ROWS_MAX, |_| true).await?;
+    Ok(Some((cursor.token, explain(&facts))))
+}
+
+/// A transition as a caller may see it: authors are for callers with an API token.
+pub(super) fn said(by: &Decider, caller: &Caller) -> Said {
+    Said {
+        transition_id: by.transition.to_string(),
+        stamp: by.place.stamp().to_string(),
+        occurred_at: by.place.occurred_at().map(UnixNanos::to_text),
+        author: if caller.has_token { by.author.as_ref().map(ToString::to_string) } else { None },
+    }
+}
+
+fn explained_ref(decided: &DecidedRef, caller: &Caller) -> ExplainedRef {
+    let why = match decided.why {
+        Why::Alone => RefReason::Alone,
+        Why::Resolved => RefReason::Resolved,
+        Why::Later => RefReason::Later,
+    };
+    ExplainedRef { stands: stands(decided), by: said(&decided.by, caller), why: why.to_string() }
+}
+
+pub(super) fn stands(decided: &DecidedRef) -> ProducedRef {
+    ProducedRef::from_parts(&decided.key, decided.resolution.as_ref())
+}
+
+fn member(there: &TokenThere, here: Token) -> MemberToken {
+    MemberToken {
+        node_id: there.node.to_string(),
+        region: there.region.to_string(),
+        committed_version: there.token.flatten().map(|token| token.to_text()),
+        same: there.token.map(|token| token == Some(here)),
+    }
+}

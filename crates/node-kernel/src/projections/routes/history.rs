@@ -1,0 +1,112 @@
+//! `GET /projections/{artifact_id}/transitions`.
+
+use axum::response::Response;
+use http::HeaderMap;
+use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::projection::{Decider, Metadata, Place};
+use plimsoll_store::projection::Past;
+use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, Said};
+
+use super::artifact_path::ArtifactPath;
+use super::cursor::not_found;
+use super::explanation::said;
+use super::position::{AtLeast, PreferWait};
+use super::projection;
+use super::retirement::retirement;
+use crate::http::access::{Caller, Scope};
+use crate::http::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{ProjectionReader, Query, true_or_false};
+use crate::http::page::{self, List, Paging};
+use crate::http::response::cacheable_json;
+use crate::parameters;
+use crate::projections::routes::cursor::OfCursor;
+
+const HISTORY_LIST: List = List::with_letter(b'h');
+
+parameters! {
+    pub(super) struct Reach in Query {
+        /// With `true`, a retired artifact is answered too: with its `retirement`, and its transitions until they are purged. The setting
+        /// `anon_projections` does not allow this without an API token.
+        retired: Option<bool> = true_or_false,
+        /// Like `retired`, and an artifact that has come back is also answered with its latest `retirement` and what that has hidden.
+        hidden: Option<bool> = true_or_false,
+    }
+}
+
+/// Read the history of an artifact
+///
+/// The transition that happened last comes first: by `occurred_at`, or else by the time of its first acceptance. A page can have fewer than
+/// `limit` items and still have a next one.
+#[utoipa::path(
+    get,
+    path = "/projections/{artifact_id}/transitions",
+    tag = "projections",
+    params(
+        ArtifactPath,
+        Reach,
+        Paging,
+        AtLeast,
+        PreferWait,
+    ),
+    responses((status = 200, description = "A page of the history.", body = HistoryPage), OfCursor),
+)]
+pub(super) async fn get_history(
+    app: App,
+    ProjectionReader(caller): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    Query(((reach, paging), at_least)): Query<((Reach, Paging), AtLeast)>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let reading = read(&app, (&caller, &headers), artifact, reach, paging);
+    at_least.then(&app, (&caller, &headers), reading).await
+}
+
+async fn read(
+    app: &App,
+    (caller, headers): (&Caller, &HeaderMap),
+    artifact: ArtifactId,
+    Reach { retired, hidden }: Reach,
+    paging: Paging,
+) -> Result<Response, ApiError> {
+    let tenant = &caller.tenant;
+    let limit = paging.limit();
+    let before = paging.after(HISTORY_LIST, Place::parse)?;
+    let turns = &app.requests.turns.projections;
+    let mut of_retired = None;
+    if retired == Some(true) || hidden == Some(true) {
+        if !caller.has_token {
+            app.authorize(headers, Scope::Read)?;
+        }
+        of_retired = turns.run(caller, || app.projections.hidden_history(tenant, &artifact, before, limit)).await??;
+        of_retired.take_if(|(latest, _)| latest.is_revived && hidden != Some(true));
+    }
+    let (retirement, page) = match of_retired {
+        Some((latest, page)) => (Some(retirement(&latest)), Some(page)),
+        None => (None, turns.run(caller, || app.projections.history(tenant, &artifact, before, limit)).await??),
+    };
+    let Some(page) = page else { return Err(not_found(app, tenant, &artifact).await) };
+    Ok(cacheable_json(&HistoryPage {
+        items: page.items.iter().filter_map(|past| entry(past, caller)).collect(),
+        next: page.next.map(|place| page::encode(HISTORY_LIST, &place.to_string())),
+        retirement,
+    }))
+}
+
+fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> {
+    let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
+    let produced_refs = projection::produced_refs(fact.refs());
+    let callback = fact.transition()?.status.is_none();
+    let Metadata { title, url } = fact.transition()?.metadata.clone();
+    Some(HistoryEntry {
+        transition_id,
+        status: status.to_string(),
+        title: title.map(String::from),
+        url: url.map(String::from),
+        produced_refs,
+        stamp,
+        occurred_at,
+        author,
+        callback,
+    })
+}

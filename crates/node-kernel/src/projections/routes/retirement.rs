@@ -1,0 +1,136 @@
+//! `DELETE /projections/{artifact_id}` and `GET /retirements`.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use http::StatusCode;
+use http::request::Parts;
+use plimsoll_cluster::projection::acknowledging::Ack;
+use plimsoll_domain::id::{ArtifactId, Author, TenantId};
+use plimsoll_domain::projection::{Expectation, FactKey};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::error::WriteError;
+use plimsoll_store::projection::Retirement;
+use plimsoll_wire::http::v1::{self, RetirementPage};
+
+use super::accepted_write::{self, Replication, Written};
+use super::artifact_path::ArtifactPath;
+use crate::http::access::{Caller, Scope};
+use crate::http::app::App;
+use crate::http::documented_problems::OfListing;
+use crate::http::error::ApiError;
+use crate::http::extract::{NoQuery, Query, RetirementReader, expectation, path, time, wanted_ack};
+use crate::http::page::{self, List, Paging};
+use crate::http::response::cacheable_json;
+use crate::parameters;
+use crate::problems;
+use crate::projections::plane::ProjectionPlane;
+
+const RETIREMENTS_LIST: List = List::with_letter(b'b');
+
+problems! {
+    OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, MigrationPending, ClockFenced, UnderReplicated, DiskFull;
+}
+
+/// Retire an artifact
+///
+/// A tombstone hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
+/// another tombstone: send `If-Match` if a retry must not retire newer transitions.
+///
+/// An artifact that is already retired gets 404. With `Plimsoll-Ack`, that response also waits until the retirement is on enough disks.
+#[utoipa::path(
+    delete,
+    path = "/projections/{artifact_id}",
+    tag = "projections",
+    params(
+        ArtifactPath,
+        ("If-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
+            description = "Retire the artifact only if it has one of these versions on this node, each in double quotes."),
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the retirement must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
+    ),
+    responses((status = 204, description = "The artifact is retired, and the tombstone is on the disk of this node."), OfRetirement),
+)]
+pub(super) async fn delete_projection(
+    State(plane): State<Arc<ProjectionPlane>>,
+    head: Parts,
+) -> Result<StatusCode, ApiError> {
+    let read = read(&plane, &head).inspect_err(|error| plane.writes.refused(&error.problem))?;
+    let Intent { tenant, author, artifact, expectation, ack } = read;
+    let replication = Replication::begin(&plane, ack, Written::Retirement);
+    let key = || FactKey::of_tombstone(&tenant, &artifact);
+    plane.clock_checked().await;
+    let outcome = plane.app.projections.retire(&tenant, artifact.clone(), expectation, plane.storable(&author)).await;
+    // A client that repeats a retirement after a 504 takes the 404 for a success.
+    let may_be_repeat = !ack.is_local() && matches!(outcome, Err(WriteError::NotProjected));
+    if may_be_repeat && plane.app.projections.retirement(&tenant, &artifact).await?.is_some() {
+        replication.of_facts(&[key()]).await.into_iter().collect::<Result<(), _>>()?;
+    }
+    let accepted = accepted_write::count_outcome(&plane, outcome)?;
+    replication.of_write(&accepted, key).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// A request that was read, and may be put to the store.
+struct Intent {
+    tenant: TenantId,
+    author: Author,
+    artifact: ArtifactId,
+    expectation: Expectation,
+    ack: Ack,
+}
+
+fn read(plane: &ProjectionPlane, head: &Parts) -> Result<Intent, ApiError> {
+    let (tenant, author) = plane.authorize_write(&head.headers, Scope::Write.into())?;
+    let ArtifactPath { artifact_id: artifact } = path(head)?;
+    NoQuery::of(&head.uri)?;
+    Ok(Intent { tenant, author, artifact, expectation: expectation(&head.headers)?, ack: wanted_ack(&head.headers)? })
+}
+
+parameters! {
+    pub(super) struct Filters in Query {
+        /// Only artifacts that were retired at this time or later.
+        #[param(value_type = Option<String>, format = DateTime)]
+        since: Option<UnixNanos> = time,
+        /// Only artifacts that the API token with this name has retired.
+        #[param(value_type = Option<String>, min_length = 1, max_length = 256)]
+        author: Option<Author> = Author::parse,
+    }
+}
+
+/// List retirements
+///
+/// The latest retirement of each artifact, also of one that has come back, sorted by the bytes of their ids. A page can have fewer than
+/// `limit` items, or none, and still have a next one.
+#[utoipa::path(
+    get,
+    path = "/retirements",
+    tag = "projections",
+    params(Filters, Paging),
+    responses((status = 200, description = "A page of the list.", body = RetirementPage), OfListing),
+)]
+pub(super) async fn list_retirements(
+    app: App,
+    RetirementReader(tenant): RetirementReader,
+    Query((Filters { since, author }, paging)): Query<(Filters, Paging)>,
+) -> Result<Response, ApiError> {
+    let after = paging.after(RETIREMENTS_LIST, |name| ArtifactId::parse(name).ok())?;
+    let read = || app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit());
+    let page = app.requests.turns.projections.run(&Caller::with_token(&tenant), read).await??;
+    let is_wanted = |one: &&Retirement| author.is_none() || one.tombstone.author() == author.as_ref();
+    Ok(cacheable_json(&RetirementPage {
+        items: page.items.iter().filter(is_wanted).map(retirement).collect(),
+        next: page.next.map(|artifact| page::encode(RETIREMENTS_LIST, artifact.as_str())),
+    }))
+}
+
+pub(super) fn retirement(Retirement { tombstone, is_revived }: &Retirement) -> v1::Retirement {
+    v1::Retirement {
+        revived: *is_revived,
+        artifact_id: tombstone.artifact().to_string(),
+        retired_at: tombstone.first.time.to_text(),
+        stamp: tombstone.first.to_string(),
+        author: tombstone.author().map(Author::to_string),
+    }
+}

@@ -1,0 +1,100 @@
+//! `POST /projections/transitions`.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use http::{StatusCode, header};
+use plimsoll_cluster::projection::acknowledging::Ack;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::projection::FactKey;
+use plimsoll_store::projection::Post;
+use plimsoll_wire::http::v1::{Accepted, NewTransition};
+
+use super::accepted_write::{self, Replication, Written};
+use super::submitting;
+use crate::http::error::ApiError;
+use crate::http::extract::{NoQuery, expectation, read_whole, submission, wanted_ack};
+use crate::http::response::{entity_tag, json};
+use crate::http::scopes::Need;
+use crate::problems;
+use crate::projections::plane::ProjectionPlane;
+
+problems! {
+    OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved, MigrationPending,
+        ClockFenced, AheadOfClock, UnverifiableRef, UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
+}
+
+/// Post a transition
+///
+/// Sets the status of an artifact, and adds its pull requests and issues. The response comes when the transition is on the disk of this
+/// node. A retry has the same `transition_id` and the same content: it changes nothing and gets 200, also at another node. The order of
+/// `produced_refs` does not matter.
+///
+/// With `occurred_at`, the order of the posts does not matter either: the transition that happened last gives the status. A repeat with an
+/// earlier time moves its transition back to that time.
+///
+/// A callback resolves refs and leaves the status as it is. It has a new `transition_id` and no `status`, or it is an earlier transition
+/// again, with pending refs now resolved.
+///
+/// The `title` and the `url` of an artifact each come from the transition that happened last and has one. A transition can have them
+/// without a status. It is then accepted for an unknown or retired artifact too, and does not make it exist.
+#[utoipa::path(
+    post,
+    path = "/projections/transitions",
+    tag = "transitions",
+    params(
+        ("If-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
+            description = "Accept only if the artifact has one of these versions on this node, each in double quotes, or exists here, for `*`."),
+        ("If-None-Match" = Option<String>, Header, pattern = "^\\*$",
+            description = "Only `*` is supported: accept only if this node does not have the artifact."),
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the transition must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
+    ),
+    request_body(content = NewTransition, content_type = "application/json", description = "At most 1 MiB."),
+    responses(
+        (status = 201, description = "The transition is accepted, and on the disk of this node.", body = Accepted,
+            headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
+        (status = 200, description = "The transition was accepted before. Only an earlier `occurred_at` changes anything.", body = Accepted,
+            headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
+        OfTransition,
+    ),
+)]
+pub(super) async fn post_transition(
+    State(plane): State<Arc<ProjectionPlane>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let read = read(&plane, request).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
+    let Intent { tenant, ack, post } = read;
+    let artifact = post.submission.transition.artifact.clone();
+    let transition = post.submission.transition.id.clone();
+    let replication = Replication::begin(&plane, ack, Written::Transition);
+    let outcome =
+        submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
+    let accepted = accepted_write::count_outcome(&plane, outcome)?;
+    replication.of_write(&accepted, || FactKey::of_transition(&tenant, &transition)).await?;
+    let body = accepted_write::body(&artifact, &transition, &accepted);
+    let entity_tag = entity_tag(&body.committed_version);
+    let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");
+    Ok((status, [(header::ETAG, entity_tag)], json(&body)).into_response())
+}
+
+/// A request that was read, and may be put to the store.
+struct Intent {
+    tenant: TenantId,
+    ack: Ack,
+    post: Post,
+}
+
+async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiError> {
+    let (head, body) = request.into_parts();
+    let (tenant, author) = plane.authorize_write(&head.headers, Need::POST_TRANSITIONS)?;
+    NoQuery::of(&head.uri)?;
+    let ack = wanted_ack(&head.headers)?;
+    let expectation = expectation(&head.headers)?;
+    let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
+    let submission = submission(&text)?;
+    let author = plane.storable(&author);
+    let members_know_titles = plane.members_know_titles();
+    Ok(Intent { tenant, ack, post: Post { submission, expectation, author, members_know_titles } })
+}

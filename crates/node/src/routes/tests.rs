@@ -1,0 +1,4 @@
+//! Tests that need the routes of all products.
+
+mod description;
+mod issuers;
