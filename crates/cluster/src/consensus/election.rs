@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::planted::{self, Bug};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::peer_status::{self, PeerStatus, log_rank};
 use super::seat::Seat;
@@ -29,7 +29,11 @@ const LEARNER_PATIENCE: Duration = Duration::from_secs(3);
 /// The limit of the back-off after failed elections, before jitter.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
+/// How often a leader without any other seat checks that it is still fit. It has no heartbeats to send.
+const ALONE_INTERVAL: Duration = Duration::from_secs(1);
+
 pub(super) async fn run(shared: Arc<Shared>) {
+    let mut progress = shared.progress.subscribe();
     let mut timer_started = Instant::now();
     let mut last_heartbeat = Instant::now();
     let mut jitter = shared.random.draw();
@@ -39,7 +43,11 @@ pub(super) async fn run(shared: Arc<Shared>) {
     loop {
         // An election begins exactly when it is due: on a common tick, two voters would often split the vote.
         sleep(std::mem::replace(&mut due_in, Duration::MAX).min(shared.timing().heartbeat / 2)).await;
-        let Some(seat) = shared.seat.get() else { continue };
+        progress.mark_unchanged();
+        let seat = shared.seat.get();
+        let led_term = if shared.leads() { seat.as_ref().map(|seat| seat.metrics().current_term) } else { None };
+        shared.publish_led_term(led_term);
+        let Some(seat) = seat else { continue };
         if let Some(leader) = seat.leader().filter(|leader| logged_leader != Some(*leader)) {
             tracing::info!(%leader, "the ledger has a leader");
             logged_leader = Some(leader);
@@ -53,6 +61,10 @@ pub(super) async fn run(shared: Arc<Shared>) {
             if last_heartbeat.elapsed() >= interval && shared.may_lead() {
                 drop(seat.raft.trigger().heartbeat().await);
                 last_heartbeat = timer_started;
+            }
+            if led_term.is_some() && seat.seats().len() == 1 {
+                // Another seat is added by an entry of the log, which ends this wait.
+                let _has_applied = timeout(ALONE_INTERVAL, progress.changed()).await;
             }
             continue;
         }
@@ -68,12 +80,12 @@ pub(super) async fn run(shared: Arc<Shared>) {
         if since_contact.is_some() {
             attempts = 0;
         }
-        let timeout = election_timeout(shared.timing(), attempts, jitter);
+        let wait_max = election_timeout(shared.timing(), attempts, jitter);
         // A sole voter campaigns at once. It waits before a retry, because a slow disk may still be writing its vote.
         let skips_timeout = attempts == 0 && seat.other_voters().is_empty();
         let waited = since_contact.unwrap_or_else(|| timer_started.elapsed());
-        if !skips_timeout && waited < timeout {
-            due_in = timeout.saturating_sub(waited);
+        if !skips_timeout && waited < wait_max {
+            due_in = wait_max.saturating_sub(waited);
             continue;
         }
         if !shared.may_lead() {

@@ -75,6 +75,7 @@ impl Consensus {
             seat: CurrentSeat::default(),
             progress: watch::Sender::new(progress),
             contact: LeaderContact::new(),
+            led_term: watch::Sender::default(),
             log_writes: Arc::default(),
             formation: Formation::default(),
             reported_seats: ReportedSeats::default(),
@@ -153,6 +154,12 @@ impl Consensus {
     /// Whether this node is the leader, and has recently heard from a quorum.
     pub fn leads(&self) -> bool {
         self.shared.leads()
+    }
+
+    /// The term in which this node [leads](Consensus::leads), or `None` while it does not. It follows within a heartbeat, and within a
+    /// second in a ledger of one node.
+    pub fn watch_led_term(&self) -> watch::Receiver<Option<u64>> {
+        self.shared.led_term.subscribe()
     }
 
     pub async fn answer(&self, asker: NodeId, question: Question) -> Result<Answer, AnswerError> {

@@ -28,6 +28,9 @@ async fn watch_entries(shared: &Shared) {
     let mut waiting: Option<(u64, Instant)> = None;
     let mut was_stalled = false;
     loop {
+        if waiting.is_none() {
+            shared.contact.leading_others().await;
+        }
         sleep(shared.timing().heartbeat).await;
         let applied = shared.progress.borrow().index;
         let seat = shared.seat.get().filter(|seat| seat.is_leader() && !seat.leads_alone());

@@ -48,6 +48,8 @@ pub(super) struct Shared {
     pub(super) progress: watch::Sender<Progress>,
     /// Changed by `raft_handlers` and `snapshot_transfer` on a follower, and by `election` and `leadership`.
     pub(super) contact: LeaderContact,
+    /// The term in which this node [leads](Shared::leads), if it does. Published by `election`.
+    pub(super) led_term: watch::Sender<Option<u64>>,
     pub(super) log_writes: Arc<LogWrites>,
     /// Changed by `bootstrap`.
     pub(super) formation: Formation,
@@ -160,6 +162,11 @@ impl Shared {
         self.seat.get().is_some_and(|seat| seat.is_leader()) && self.state() == LedgerState::Ready
     }
 
+    /// Tells the tasks of the leader if this node has begun or ceased to lead.
+    pub(super) fn publish_led_term(&self, term: Option<u64>) {
+        self.led_term.send_if_modified(|published| std::mem::replace(published, term) != term);
+    }
+
     pub(super) fn state(&self) -> LedgerState {
         let Some(seat) = self.seat.get() else { return LedgerState::None };
         let knows_leader = seat.metrics().current_leader.is_some();
@@ -241,7 +248,7 @@ impl CurrentSeat {
 /// The inputs of the election timer and of check-quorum.
 pub(super) struct LeaderContact {
     last_heard: Mutex<Option<Instant>>,
-    leading_since: Mutex<Option<Instant>>,
+    leading_since: watch::Sender<Option<Instant>>,
     /// When a poll last showed a leader that it has a quorum, or a follower that the leader lives.
     polled: Mutex<Option<Instant>>,
     awaits_commit_since: Mutex<Option<Instant>>,
@@ -256,7 +263,7 @@ impl LeaderContact {
         let rpc_permits = Arc::new(Semaphore::new(Self::RPC_PERMITS));
         Self {
             last_heard: Mutex::default(),
-            leading_since: Mutex::default(),
+            leading_since: watch::Sender::default(),
             polled: Mutex::default(),
             awaits_commit_since: Mutex::default(),
             rpc_permits,
@@ -282,12 +289,17 @@ impl LeaderContact {
 
     /// Records since when this node has been the leader of other voters.
     pub(super) fn observe_role(&self, seat: &Seat) {
-        let mut since = lock(&self.leading_since);
-        if seat.is_leader() && !seat.leads_alone() {
-            since.get_or_insert_with(Instant::now);
-        } else {
-            *since = None;
+        let leads_others = seat.is_leader() && !seat.leads_alone();
+        let has_led_others = self.leading_since.borrow().is_some();
+        if leads_others != has_led_others {
+            self.leading_since.send_replace(leads_others.then(Instant::now));
         }
+    }
+
+    /// Waits until this node is the leader of other voters.
+    pub(super) async fn leading_others(&self) {
+        // `self` holds the sender, so the channel cannot close.
+        drop(self.leading_since.subscribe().wait_for(Option::is_some).await);
     }
 
     pub(super) fn record_poll(&self) {
@@ -308,7 +320,7 @@ impl LeaderContact {
     }
 
     fn led_for(&self) -> Option<Duration> {
-        lock(&self.leading_since).map(|since| since.elapsed())
+        self.leading_since.borrow().map(|since| since.elapsed())
     }
 }
 

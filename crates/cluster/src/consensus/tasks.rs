@@ -58,6 +58,8 @@ impl Consensus {
         self.shared.failed_tasks.fetch_and(!bit, Ordering::Relaxed);
         if let Err(panic) = AssertUnwindSafe(running).catch_unwind().await {
             self.shared.failed_tasks.fetch_or(bit, Ordering::Relaxed);
+            // The task that has failed may be the one that would publish this.
+            self.shared.publish_led_term(None);
             resume_unwind(panic);
         }
     }

@@ -25,7 +25,7 @@ use crate::http::error::ApiError;
 /// How long a request for an overview waits for the index. People look at those, so an early message is better than a late answer.
 pub const LIST_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The feed is read in batches this far apart. A request reads the rest itself.
+/// The feed is read in batches at least this far apart. A request reads the rest itself.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// The pause after the feed could not be read.
@@ -45,13 +45,18 @@ impl ArtifactIndex {
     /// Follows the feed until it is dropped.
     pub(crate) async fn follow(self: Arc<Self>, projections: Projections) {
         let mut was_readable = true;
+        let mut progress = projections.watch_progress();
         loop {
+            progress.mark_unchanged();
             let caught_up = self.catch_up(&projections).await;
             if was_readable && let Err(error) = &caught_up {
                 tracing::warn!(%error, "cannot index the artifacts");
             }
             was_readable = caught_up.is_ok();
             sleep(if was_readable { INTERVAL } else { RETRY_PAUSE }).await;
+            if was_readable && progress.changed().await.is_err() {
+                return;
+            }
         }
     }
 

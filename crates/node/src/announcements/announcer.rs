@@ -29,8 +29,8 @@ use crate::forges::state::Forges;
 use crate::ledger::leader::while_leading;
 use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 
-/// How often an announcer looks for new events.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// New events are read in batches at least this far apart.
+const BATCH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The pause after the ledger has failed.
 const RESTART_PAUSE: Duration = Duration::from_secs(2);
@@ -123,7 +123,9 @@ impl Announcer {
         let mut cursor = self.cursor().await?;
         let mut read_up_to = cursor.up_to;
         self.context.succeeded();
+        let mut progress = ledger.watch_progress();
         loop {
+            progress.mark_unchanged();
             let page = ledger
                 .ledger()
                 .events(tenant, read_up_to, PAGE_MAX, |event| event.kind.subject_kind == "environment")?;
@@ -140,7 +142,9 @@ impl Announcer {
                 cursor = self.store(Advance { cursor: Cursor { up_to: page.up_to, ..cursor }, baseline: None }).await?;
             }
             if page.up_to == read_up_to {
-                sleep(LOOK_EVERY).await;
+                sleep(BATCH_INTERVAL).await;
+                // `ledger` holds the sender, so the channel cannot close.
+                let _has_applied = progress.changed().await;
             }
             read_up_to = page.up_to;
             yield_now().await;

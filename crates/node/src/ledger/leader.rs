@@ -10,25 +10,23 @@ use futures_util::FutureExt as _;
 use plimsoll_cluster::consensus::Consensus;
 use tokio::time::sleep;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// The pause after a leader could not confirm its lead.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Starts the task when this node leads, and has applied everything that earlier leaders committed. A leader that loses its quorum for a
 /// moment drops the task, and starts it again within the same term.
 pub(crate) async fn while_leading<Task: Future<Output = ()>>(ledger: &Consensus, mut start: impl FnMut() -> Task) {
-    loop {
-        let term = ledger.term();
-        if ledger.leads() && ledger.catch_up_with_latest().await.is_ok() {
-            let term_ended = async {
-                while ledger.leads() && ledger.term() == term {
-                    sleep(CHECK_INTERVAL).await;
-                }
-            };
-            tokio::select! {
-                biased;
-                () = term_ended => {}
-                () = start().then(|()| pending()) => {}
-            }
+    let mut led_term = ledger.watch_led_term();
+    // `ledger` holds the sender, so the channel cannot close.
+    while led_term.wait_for(Option::is_some).await.is_ok() {
+        if ledger.catch_up_with_latest().await.is_err() {
+            sleep(RETRY_PAUSE).await;
+            continue;
         }
-        sleep(CHECK_INTERVAL).await;
+        tokio::select! {
+            biased;
+            _ended = led_term.changed() => {}
+            () = async { start().await }.then(|()| pending()) => {}
+        }
     }
 }
