@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{FactKey, RefKey};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -51,33 +52,37 @@ impl fmt::Debug for Cluster {
 
 impl Cluster {
     /// Starts the tasks of the cluster. The peer port is served when this returns. `seed` must differ from start to start.
-    pub async fn start(
+    pub fn start(
         options: ClusterOptions,
         bootstrap: Bootstrap,
         projections: Projections,
         network: Network,
         clock: NodeClock,
         seed: u64,
-    ) -> Result<(Self, ClusterTasks), ClusterError> {
-        let (context, tasks) = start::start(options, bootstrap, projections, network, clock, seed).await?;
-        Ok((Self { context }, tasks))
+    ) -> BoxFuture<'static, Result<(Self, ClusterTasks), ClusterError>> {
+        Box::pin(async move {
+            let (context, tasks) = start::start(options, bootstrap, projections, network, clock, seed).await?;
+            Ok((Self { context }, tasks))
+        })
     }
 
     /// Starts Raft on this node. `seed` must differ from start to start.
-    pub async fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> Result<Consensus, consensus::StartError> {
-        let context = &self.context;
-        let options = ConsensusOptions {
-            node: context.node(),
-            disk,
-            peers: Arc::new(LedgerLinks::new(Arc::clone(context))),
-            clock: context.clock.clone(),
-            forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
-            seed,
-        };
-        let consensus = Consensus::start(options).await?;
-        // A node starts its ledger only once.
-        let _ = context.ledger.set(consensus.downgrade());
-        Ok(consensus)
+    pub fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
+        Box::pin(async move {
+            let context = &self.context;
+            let options = ConsensusOptions {
+                node: context.node(),
+                disk,
+                peers: Arc::new(LedgerLinks::new(Arc::clone(context))),
+                clock: context.clock.clone(),
+                forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
+                seed,
+            };
+            let consensus = Consensus::start(options).await?;
+            // A node starts its ledger only once.
+            let _ = context.ledger.set(consensus.downgrade());
+            Ok(consensus)
+        })
     }
 
     /// Tells the members that ask that this node starts no ledger, so that they do not wait for it to join.
@@ -143,8 +148,11 @@ impl Cluster {
     }
 
     /// Proxies a client's request to another member, and returns its response.
-    pub async fn proxy_request(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>, Unanswered> {
-        proxy::proxy_request(&self.context, request).await
+    pub fn proxy_request(
+        &self,
+        request: http::Request<Bytes>,
+    ) -> BoxFuture<'_, Result<http::Response<Bytes>, Unanswered>> {
+        Box::pin(proxy::proxy_request(&self.context, request))
     }
 
     /// The requests that other members proxy to this node. A node calls this once.
@@ -196,13 +204,13 @@ impl Cluster {
     }
 
     /// Hands this node's data and vote over to other members, and leaves. It can come back only as a new node.
-    pub async fn leave(&self, time_max: Duration) -> Result<(), LeaveError> {
-        leaving::leave(&self.context, time_max).await
+    pub fn leave(&self, time_max: Duration) -> BoxFuture<'_, Result<(), LeaveError>> {
+        Box::pin(leaving::leave(&self.context, time_max))
     }
 
     /// Removes a dead member. It can come back only as a new node.
-    pub async fn forget(&self, node: NodeId) -> Result<(), LeaveError> {
-        leaving::forget(&self.context, node).await
+    pub fn forget(&self, node: NodeId) -> BoxFuture<'_, Result<(), LeaveError>> {
+        Box::pin(leaving::forget(&self.context, node))
     }
 
     /// Reloads the certificate files now.

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::LocalBoxFuture;
 use futures_util::future::{OptionFuture, join as join_pair};
 use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::clock::NodeClock;
@@ -69,7 +70,7 @@ impl Node {
         validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
         let is_restored = platform.ledger.as_ref().is_some_and(|ledger| ledger.is_restored);
-        start(options, platform, validation, Mode { runs_only_projections: false, is_restored }).await
+        boxed_start(options, platform, validation, Mode { runs_only_projections: false, is_restored }).await
     }
 
     /// Starts a node that runs the projection store and nothing else. All other routes answer 503.
@@ -85,13 +86,23 @@ impl Node {
         let platform = Platform { ledger: None, blobs: None, bucket: None, ..platform };
         let ValidationSetup { issuers, bootstrap, commit, .. } = setup;
         let setup = ValidationSetup { issuers, bootstrap, commit, ..ValidationSetup::default() };
-        start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
+        boxed_start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
     }
 }
 
 struct Mode {
     runs_only_projections: bool,
     is_restored: bool,
+}
+
+/// Without the box, each program that starts a node would compile all that [`start`] calls.
+fn boxed_start(
+    options: NodeOptions,
+    platform: Platform,
+    validation: ValidationSetup,
+    mode: Mode,
+) -> LocalBoxFuture<'static, Result<RunningNode, StartError>> {
+    Box::pin(start(options, platform, validation, mode))
 }
 
 async fn start(

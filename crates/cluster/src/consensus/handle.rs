@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use plimsoll_domain::id::{LedgerId, NodeId};
 use plimsoll_domain::ledger::packages::{PackageId, UploadId};
 use plimsoll_domain::ledger::validation::Mark;
@@ -56,47 +57,49 @@ impl fmt::Debug for Consensus {
 
 impl Consensus {
     /// Starts the Raft server, if this node has a seat or forms a ledger alone. The caller has to [run](Consensus::run) each task.
-    pub async fn start(options: ConsensusOptions) -> Result<Self, StartError> {
-        let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
-        let mut progress = Progress::default();
-        progress.reset_to(&disk.ledger().applied()?);
-        let seat = disk.ledger().seat()?;
-        let served_before_start = disk.ledger().shown_up_to()?;
-        let shared = Arc::new(Shared {
-            node,
-            disk,
-            peers,
-            ledger_clock: without_jumps(clock.as_wall_clock()),
-            clock,
-            served_before_start,
-            random: SplitMix64::new(seed),
-            to_decide: CommandQueue::new(),
-            to_forward: CommandQueue::new(),
-            seat: CurrentSeat::default(),
-            progress: watch::Sender::new(progress),
-            contact: LeaderContact::new(),
-            led_term: watch::Sender::default(),
-            log_writes: Arc::default(),
-            formation: Formation::default(),
-            reported_seats: ReportedSeats::default(),
-            divergence: Divergence::default(),
-            freshness: Freshness::default(),
-            leases: Leases::default(),
-            verifying: Arc::default(),
-            failed_tasks: AtomicU8::new(0),
-            declines_lead: AtomicBool::new(false),
-        });
-        if let Some(seat) = seat {
-            bootstrap::start_raft(&shared, seat).await?;
-        } else if forms_alone && shared.other_members().is_empty() {
-            bootstrap::create_ledger(&shared, LedgerId::new(shared.random.draw())).await?;
-        }
-        Ok(Self { shared })
+    pub fn start(options: ConsensusOptions) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(async move {
+            let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
+            let mut progress = Progress::default();
+            progress.reset_to(&disk.ledger().applied()?);
+            let seat = disk.ledger().seat()?;
+            let served_before_start = disk.ledger().shown_up_to()?;
+            let shared = Arc::new(Shared {
+                node,
+                disk,
+                peers,
+                ledger_clock: without_jumps(clock.as_wall_clock()),
+                clock,
+                served_before_start,
+                random: SplitMix64::new(seed),
+                to_decide: CommandQueue::new(),
+                to_forward: CommandQueue::new(),
+                seat: CurrentSeat::default(),
+                progress: watch::Sender::new(progress),
+                contact: LeaderContact::new(),
+                led_term: watch::Sender::default(),
+                log_writes: Arc::default(),
+                formation: Formation::default(),
+                reported_seats: ReportedSeats::default(),
+                divergence: Divergence::default(),
+                freshness: Freshness::default(),
+                leases: Leases::default(),
+                verifying: Arc::default(),
+                failed_tasks: AtomicU8::new(0),
+                declines_lead: AtomicBool::new(false),
+            });
+            if let Some(seat) = seat {
+                bootstrap::start_raft(&shared, seat).await?;
+            } else if forms_alone && shared.other_members().is_empty() {
+                bootstrap::create_ledger(&shared, LedgerId::new(shared.random.draw())).await?;
+            }
+            Ok(Self { shared })
+        })
     }
 
     /// Prepares for a stop: a leader hands over its lead. The tasks must still run, and this node still takes requests afterwards.
-    pub async fn hand_over(&self) {
-        hand_over::run(&self.shared).await;
+    pub fn hand_over(&self) -> BoxFuture<'_, ()> {
+        Box::pin(hand_over::run(&self.shared))
     }
 
     /// Stops the Raft server, once the owner has dropped the tasks. Pending commands get no decision.
@@ -105,8 +108,8 @@ impl Consensus {
     }
 
     /// Executes a command. Returns the sequence number of the event that answers it, once this node has applied that event.
-    pub async fn submit(&self, command: Command) -> Result<Sequence, SubmitError> {
-        submitting::submit(&self.shared, command).await
+    pub fn submit(&self, command: Command) -> BoxFuture<'_, Result<Sequence, SubmitError>> {
+        Box::pin(submitting::submit(&self.shared, command))
     }
 
     /// Whether all members speak this version of the protocol, and so know its commands.
@@ -115,8 +118,8 @@ impl Consensus {
     }
 
     /// Waits until this replica has all writes that any node acknowledged before the call. That needs a quorum.
-    pub async fn catch_up_with_latest(&self) -> Result<(), SubmitError> {
-        read_index::catch_up(&self.shared).await
+    pub fn catch_up_with_latest(&self) -> BoxFuture<'_, Result<(), SubmitError>> {
+        Box::pin(read_index::catch_up(&self.shared))
     }
 
     /// Makes the local replica safe to read: checks it, and catches up if the client wants that, or if this node may have served newer
@@ -170,13 +173,13 @@ impl Consensus {
     ///
     /// # Errors
     /// After [`FormError::NotJoined`] the ledger exists, and another call continues to wait. After other errors nothing has changed.
-    pub async fn form(&self) -> Result<LedgerId, FormError> {
-        bootstrap::form(&self.shared).await
+    pub fn form(&self) -> BoxFuture<'_, Result<LedgerId, FormError>> {
+        Box::pin(bootstrap::form(&self.shared))
     }
 
     /// Starts a new ledger from this node's replica of one that has permanently lost its quorum.
-    pub async fn recover(&self) -> Result<LedgerId, RecoverError> {
-        quorum_recovery::recover(&self.shared).await
+    pub fn recover(&self) -> BoxFuture<'_, Result<LedgerId, RecoverError>> {
+        Box::pin(quorum_recovery::recover(&self.shared))
     }
 
     /// Folds all events of this replica again and compares the result with its state. Fails if an event or a text is damaged or missing.
@@ -200,8 +203,8 @@ impl Consensus {
     }
 
     /// Why a rollout must not go on after this node has started, if there is a reason. Asks the other members.
-    pub async fn rollout_obstacle(&self) -> Option<String> {
-        rejoining::obstacle(&self.shared).await
+    pub fn rollout_obstacle(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(rejoining::obstacle(&self.shared))
     }
 
     /// Whether the disk of the local replica hangs. The replica can be read, but falls behind.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 
 use super::handle::Consensus;
 use super::{bootstrap, deciding, election, forwarding, leadership, read_index, state_machine, voters};
@@ -40,27 +41,29 @@ impl ConsensusTask {
 
 impl Consensus {
     /// Runs a task until it is dropped. After a panic, this node does not lead until the task runs again.
-    pub async fn run(self, task: ConsensusTask) {
-        let shared = Arc::clone(&self.shared);
-        let running = match task {
-            ConsensusTask::Bootstrap => bootstrap::run(shared).boxed(),
-            ConsensusTask::Election => election::run(shared).boxed(),
-            ConsensusTask::Leadership => leadership::run(shared).boxed(),
-            ConsensusTask::Voters => voters::run(shared).boxed(),
-            ConsensusTask::ReadIndex => read_index::run(shared).boxed(),
-            ConsensusTask::StateMachine => {
-                state_machine::sync_applied(shared.disk.clone(), shared.progress.clone()).boxed()
+    pub fn run(self, task: ConsensusTask) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let shared = Arc::clone(&self.shared);
+            let running = match task {
+                ConsensusTask::Bootstrap => bootstrap::run(shared).boxed(),
+                ConsensusTask::Election => election::run(shared).boxed(),
+                ConsensusTask::Leadership => leadership::run(shared).boxed(),
+                ConsensusTask::Voters => voters::run(shared).boxed(),
+                ConsensusTask::ReadIndex => read_index::run(shared).boxed(),
+                ConsensusTask::StateMachine => {
+                    state_machine::sync_applied(shared.disk.clone(), shared.progress.clone()).boxed()
+                }
+                ConsensusTask::Forwarding => forwarding::run(shared).boxed(),
+                ConsensusTask::Deciding => deciding::run(shared).boxed(),
+            };
+            let bit = 1 << task as u8;
+            self.shared.failed_tasks.fetch_and(!bit, Ordering::Relaxed);
+            if let Err(panic) = AssertUnwindSafe(running).catch_unwind().await {
+                self.shared.failed_tasks.fetch_or(bit, Ordering::Relaxed);
+                // The task that has failed may be the one that would publish this.
+                self.shared.publish_led_term(None);
+                resume_unwind(panic);
             }
-            ConsensusTask::Forwarding => forwarding::run(shared).boxed(),
-            ConsensusTask::Deciding => deciding::run(shared).boxed(),
-        };
-        let bit = 1 << task as u8;
-        self.shared.failed_tasks.fetch_and(!bit, Ordering::Relaxed);
-        if let Err(panic) = AssertUnwindSafe(running).catch_unwind().await {
-            self.shared.failed_tasks.fetch_or(bit, Ordering::Relaxed);
-            // The task that has failed may be the one that would publish this.
-            self.shared.publish_led_term(None);
-            resume_unwind(panic);
-        }
+        })
     }
 }

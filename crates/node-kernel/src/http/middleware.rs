@@ -21,6 +21,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
 use plimsoll_cluster::members::proxy::ProxiedRequest;
@@ -227,24 +228,26 @@ impl Api {
     }
 
     /// Answers the requests that other members proxy, until they stop. A node whose disk is full, or whose ledger is down, declines them.
-    pub async fn serve_proxied(self, mut requests: mpsc::Receiver<ProxiedRequest>) {
-        let answer = async |ProxiedRequest { request, mut reply }: ProxiedRequest| {
-            let app = &self.observer.app;
-            if proxy::is_needed(app) || app.ledger.is_none() || app.require(&[LEDGER]).is_err() {
-                return drop(reply.send(None));
-            }
-            let answering = async {
-                let Ok(response) = self.on(Arc::default()).call(request.map(axum::body::Body::from)).await;
-                let (head, body) = response.into_parts();
-                http::Response::from_parts(head, axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default())
+    pub fn serve_proxied(self, mut requests: mpsc::Receiver<ProxiedRequest>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let answer = async |ProxiedRequest { request, mut reply }: ProxiedRequest| {
+                let app = &self.observer.app;
+                if proxy::is_needed(app) || app.ledger.is_none() || app.require(&[LEDGER]).is_err() {
+                    return drop(reply.send(None));
+                }
+                let answering = async {
+                    let Ok(response) = self.on(Arc::default()).call(request.map(axum::body::Body::from)).await;
+                    let (head, body) = response.into_parts();
+                    http::Response::from_parts(head, axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default())
+                };
+                tokio::select! {
+                    biased;
+                    response = answering => drop(reply.send(Some(response))),
+                    () = reply.closed() => {}
+                }
             };
-            tokio::select! {
-                biased;
-                response = answering => drop(reply.send(Some(response))),
-                () = reply.closed() => {}
-            }
-        };
-        stream::poll_fn(|task| requests.poll_recv(task)).for_each_concurrent(None, answer).await;
+            stream::poll_fn(|task| requests.poll_recv(task)).for_each_concurrent(None, answer).await;
+        })
     }
 
     /// Rejects a request beyond `connections_max`. Its body is drained if `is_patient`.

@@ -7,6 +7,7 @@ use std::io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::future::Either;
 use http::{HeaderValue, Request, header};
 use hyper::body::Incoming;
@@ -48,13 +49,17 @@ pub struct Server {
 }
 
 /// Serves until the node stops and the last connection has ended, or the grace has.
-pub async fn serve(listener: Box<dyn Listener>, server: Server, connections_max: usize) {
-    let mut connections = Connections::new(connections_max);
-    accept("HTTP", listener, &mut connections, &server.app, |stream, room| server.connection(stream, room)).await;
-    let cut_off = connections.finish(server.grace).await;
-    if cut_off > 0 {
-        tracing::warn!(cut_off, "closed connections with unfinished requests: shutdown_grace_s is over");
-    }
+///
+/// The box keeps the code of a connection in this crate, which is optimised for speed. The caller's is optimised for size.
+pub fn serve(listener: Box<dyn Listener>, server: Server, connections_max: usize) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut connections = Connections::new(connections_max);
+        accept("HTTP", listener, &mut connections, &server.app, |stream, room| server.connection(stream, room)).await;
+        let cut_off = connections.finish(server.grace).await;
+        if cut_off > 0 {
+            tracing::warn!(cut_off, "closed connections with unfinished requests: shutdown_grace_s is over");
+        }
+    })
 }
 
 /// Accepts connections while there is room for them, and closes the listener when the node stops.

@@ -25,8 +25,16 @@ pub fn from_json<T: DeserializeOwned>(text: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(text).map_err(|_| explain::<T>(text))
 }
 
-/// Why a text is not a `T`. What is not JSON at all is said to be that, whatever else is wrong before.
+/// Reads a text as a `T` again, and notes the path to the field that fails.
 fn explain<T: DeserializeOwned>(text: &[u8]) -> ApiError {
+    problem_with(text, |json| serde_path_to_error::deserialize::<_, T>(json).err())
+}
+
+type Json<'a> = serde_json::Deserializer<serde_json::de::SliceRead<'a>>;
+type ErrorAtPath = serde_path_to_error::Error<serde_json::Error>;
+
+/// Why `read` refuses a text. What is not JSON at all is said to be that, whatever else is wrong before.
+fn problem_with(text: &[u8], read: fn(&mut Json<'_>) -> Option<ErrorAtPath>) -> ApiError {
     if let Err(error) = std::str::from_utf8(text) {
         let detail =
             format!("the body is not UTF-8 from byte {} on: save or send it as UTF-8", error.valid_up_to() + 1);
@@ -38,9 +46,8 @@ fn explain<T: DeserializeOwned>(text: &[u8]) -> ApiError {
     if text.trim_ascii_start().first() != Some(&b'{') {
         return ApiError::new(Kind::InvalidField, "the body must be a JSON object");
     }
-    let mut deserializer = serde_json::Deserializer::from_slice(text);
-    match serde_path_to_error::deserialize::<_, T>(&mut deserializer) {
-        Err(error) if error.inner().is_data() => {
+    match read(&mut Json::from_slice(text)) {
+        Some(error) if error.inner().is_data() => {
             let message = error.inner().to_string();
             let message = message.rsplit_once(" at line ").map_or(&*message, |(message, _)| message);
             let field = field(&error.path().to_string(), message);
@@ -48,8 +55,8 @@ fn explain<T: DeserializeOwned>(text: &[u8]) -> ApiError {
             let detail = if names_it { message.to_owned() } else { format!("{field}: {message}") };
             ApiError::new(Kind::InvalidField, shorten(&detail)).in_field(shorten(&field))
         }
-        Err(error) => not_json(error.inner()),
-        Ok(_) => ApiError::new(Kind::NotJson, "the body is not one JSON text"),
+        Some(error) => not_json(error.inner()),
+        None => ApiError::new(Kind::NotJson, "the body is not one JSON text"),
     }
 }
 

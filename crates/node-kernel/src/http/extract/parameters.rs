@@ -105,25 +105,28 @@ impl<Known: Parameters> Query<Known> {
     pub fn of(uri: &Uri) -> Result<Self, ApiError> {
         let mut known = Vec::new();
         Known::names(&mut known);
-        let mut texts = Texts { place: Place::Query, named: Vec::new(), prefixed: Vec::new() };
-        for pair in uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty()) {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let name = decode(name, Plus::IsSpace).map_err(|rule| bad_query(&format!("a name {rule}")))?;
-            let value = decode(value, Plus::IsSpace).map_err(|rule| ApiError::bad_request(&name, rule));
-            if let Some(rest) =
-                Known::PREFIX.and_then(|prefix| name.strip_prefix(prefix)).filter(|rest| !rest.is_empty())
-            {
-                texts.prefixed.push((rest.to_owned(), value?.into_owned()));
-                continue;
-            }
-            let name = known.iter().find(|known| **known == name).ok_or_else(|| unknown(&name, &known))?;
-            if texts.get(name).is_some() {
-                return Err(ApiError::bad_request(name, "stands in the query more than once"));
-            }
-            texts.named.push((name, value?));
-        }
-        Known::read(&texts).map(Self)
+        Known::read(&query_texts(uri, &known, Known::PREFIX)?).map(Self)
     }
+}
+
+/// Decodes a query. Each name must be `known`, or begin with `prefix`.
+fn query_texts<'a>(uri: &'a Uri, known: &[&'static str], prefix: Option<&str>) -> Result<Texts<'a>, ApiError> {
+    let mut texts = Texts { place: Place::Query, named: Vec::new(), prefixed: Vec::new() };
+    for pair in uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty()) {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        let name = decode(name, Plus::IsSpace).map_err(|rule| bad_query(&format!("a name {rule}")))?;
+        let value = decode(value, Plus::IsSpace).map_err(|rule| ApiError::bad_request(&name, rule));
+        if let Some(rest) = prefix.and_then(|prefix| name.strip_prefix(prefix)).filter(|rest| !rest.is_empty()) {
+            texts.prefixed.push((rest.to_owned(), value?.into_owned()));
+            continue;
+        }
+        let name = known.iter().find(|known| **known == name).ok_or_else(|| unknown(&name, known))?;
+        if texts.get(name).is_some() {
+            return Err(ApiError::bad_request(name, "stands in the query more than once"));
+        }
+        texts.named.push((name, value?));
+    }
+    Ok(texts)
 }
 
 impl<Known: Parameters, State: Sync> FromRequestParts<State> for Query<Known> {

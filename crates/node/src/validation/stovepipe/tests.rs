@@ -29,10 +29,10 @@ use super::proto::*;
 use crate::config::{Config, Sources};
 use crate::node::{Node, RunningNode};
 use crate::platform::fixture::in_memory;
-use plimsoll_node_kernel::fixture::Handed;
 use crate::platform::{Platform, Writing};
 use crate::validation::options::RunnerOptions;
 use crate::validation::{FakeRunner, QueueSetup, ValidationSetup};
+use plimsoll_node_kernel::fixture::Handed;
 
 /// An hour after the first commit of a fake repository.
 const START_S: u64 = 1_700_003_600;
