@@ -7,6 +7,7 @@ use axum::Router;
 use plimsoll_node_kernel::http::access::Access;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::turns::Turns;
 use plimsoll_wire::problem::Kind;
 
 use crate::histories::Histories;
@@ -19,6 +20,7 @@ pub(crate) struct Console {
     pub(crate) api: Router,
     /// How many pages follow their changes.
     pub(crate) live_pages: AtomicU32,
+    pub(crate) turns: Turns,
 }
 
 impl Console {
@@ -28,6 +30,6 @@ impl Console {
         let incomplete =
             async || ApiError::new(Kind::BadRequest, "the address is incomplete: it lacks the name of what to show");
         let api = api(&app.for_console(Arc::clone(&sessions))).fallback(incomplete);
-        Self { app: app.clone(), histories, sessions, api, live_pages: AtomicU32::new(0) }
+        Self { app: app.clone(), histories, sessions, api, live_pages: AtomicU32::new(0), turns: Turns::default() }
     }
 }

@@ -126,7 +126,7 @@ impl Visit {
     async fn page(&self, context: &Context) -> Page {
         let version = self.artifact_version().await;
         let render = || Box::pin(self.view.page(context));
-        let page = async { self.api.console.app.requests.turns.console.run(&self.caller()?, render).await };
+        let page = async { self.api.console.turns.run(&self.caller()?, render).await };
         let page =
             page.await.unwrap_or_else(|error| Err(error.problem)).unwrap_or_else(|problem| self.page_of(&problem));
         let main = html! { (page.main) @if let Some(version) = version { span hidden data-version=(version) {} } };

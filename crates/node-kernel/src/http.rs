@@ -46,5 +46,5 @@ mod tally;
 #[cfg(test)]
 mod tests;
 pub mod trial;
-pub(crate) mod turns;
+pub mod turns;
 pub(crate) mod unread_body;

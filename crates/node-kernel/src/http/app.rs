@@ -23,7 +23,7 @@ use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::scopes::Need;
 use super::trial::Trial;
-use super::turns::AllTurns;
+use super::turns::Turns;
 use crate::metrics::Metrics;
 use crate::tasks::health::{Health, Product};
 
@@ -75,7 +75,8 @@ pub struct RequestState {
     pub limits: ConcurrencyLimits,
     pub body_memory: BodyMemory,
     pub response_memory: ResponseMemory,
-    pub turns: AllTurns,
+    /// For the reads of projections.
+    pub(crate) turns: Turns,
     /// Set by the owner of the node, if requests must name a loopback host.
     pub is_loopback_only: AtomicBool,
     /// Set by the owner of the node, if visitors of the console may try a partition.

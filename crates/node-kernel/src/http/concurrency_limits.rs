@@ -27,27 +27,19 @@ const QUESTIONS_MAX: usize = 512;
 /// Writes to the ledger. Each may hold a text of a megabyte, and waits for a majority.
 const LEDGER_WRITES_MAX: usize = 1_024;
 
-/// Comparisons of two texts. Each may hold some 200 MB.
-const COMPARISONS_MAX: usize = 4;
-
-/// Files that come in. Each holds a thread that hashes and writes, and a megabyte.
-const UPLOADS_MAX: usize = 128;
-
 /// The part of each bound that one tenant may have: half of it, so that no tenant can keep all others out. So may its readers without a token.
 const TENANT_PART: usize = 2;
 
 /// When one of many long answers is likely to have ended.
 const BOUND_RETRY: Duration = Duration::from_secs(5);
 
-/// One limit for each kind of request.
+/// The limits of the kernel, and those that products share. A product keeps a limit of its own in its state.
 pub struct ConcurrencyLimits {
     pub waits: ConcurrencyLimit,
     pub event_streams: ConcurrencyLimit,
     pub batches: ConcurrencyLimit,
     pub(crate) questions: ConcurrencyLimit,
     pub ledger_writes: ConcurrencyLimit,
-    pub comparisons: ConcurrencyLimit,
-    pub uploads: ConcurrencyLimit,
 }
 
 impl Default for ConcurrencyLimits {
@@ -58,8 +50,6 @@ impl Default for ConcurrencyLimits {
             batches: ConcurrencyLimit::new("batches", BATCHES_MAX),
             questions: ConcurrencyLimit::new("requests to other members", QUESTIONS_MAX),
             ledger_writes: ConcurrencyLimit::new("writes to the ledger", LEDGER_WRITES_MAX),
-            comparisons: ConcurrencyLimit::new("comparisons of texts", COMPARISONS_MAX),
-            uploads: ConcurrencyLimit::new("incoming files", UPLOADS_MAX),
         }
     }
 }
@@ -84,7 +74,8 @@ pub struct Permit {
 }
 
 impl ConcurrencyLimit {
-    fn new(what: &'static str, max: usize) -> Self {
+    /// `what` is a plural for the messages, such as "batches".
+    pub fn new(what: &'static str, max: usize) -> Self {
         Self { what, max, room: Arc::new(Semaphore::new(max)), callers: Arc::default() }
     }
 

@@ -28,14 +28,7 @@ const CALLER_TURNS_MAX: usize = TURNS_MAX / 2;
 /// Longer than it takes to notice a disk that hangs, which ends the reads that have the turns.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The turns of each kind of read. They wait for different things, so none holds up another kind.
-#[derive(Default)]
-pub struct AllTurns {
-    pub(crate) projections: Turns,
-    pub backups: Turns,
-    pub console: Turns,
-}
-
+/// The turns of one kind of read. Kinds wait for different things, so each has its own turns and holds up no other.
 pub struct Turns {
     all: Semaphore,
     /// Callers come from the settings, so they are few.

@@ -161,11 +161,12 @@ parameters! {
 )]
 async fn get_backup_facts(
     app: App,
+    State(packages): State<Arc<Packages>>,
     BackupReader(caller): BackupReader,
     Query((FactsAtPoint { position: end }, AfterCursor { after: sequence })): Query<(FactsAtPoint, AfterCursor)>,
 ) -> Result<Response, ApiError> {
     let read = || app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true);
-    let page = app.requests.turns.backups.run(&caller, read).await??;
+    let page = packages.backup_turns.run(&caller, read).await??;
     let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
         ApiError::new(
             Kind::PositionGone,
@@ -281,7 +282,7 @@ async fn get_backup_piece(
             .map_err(blob_error)?;
         Ok(binary(read_to_end(reader).await.map_err(blob_error)?))
     };
-    app.requests.turns.backups.run(&caller, read).await?
+    packages.backup_turns.run(&caller, read).await?
 }
 
 /// Report a verified backup

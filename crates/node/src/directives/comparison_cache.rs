@@ -3,6 +3,7 @@
 use axum::body::Bytes;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
+use plimsoll_node_kernel::http::concurrency_limits::ConcurrencyLimit;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 
@@ -11,6 +12,9 @@ const BYTES_MAX: u64 = 16 << 20;
 
 /// With this few, the library keeps one shard, whose size bounds that of an entry.
 const USUAL_ENTRIES: usize = 32;
+
+/// Comparisons that are computed at the same time. Each may hold some 200 MB.
+const COMPARISONS_MAX: usize = 4;
 
 /// The name and the digest of each text.
 pub(super) type Compared = (TenantId, [(String, Digest); 2]);
@@ -32,11 +36,18 @@ impl Weighter<Compared, CachedComparison> for Weight {
     }
 }
 
-pub(crate) struct ComparisonCache(Cache<Compared, CachedComparison, Weight>);
+pub(crate) struct ComparisonCache {
+    cache: Cache<Compared, CachedComparison, Weight>,
+    /// Limits the comparisons that are being computed.
+    pub(super) limit: ConcurrencyLimit,
+}
 
 impl Default for ComparisonCache {
     fn default() -> Self {
-        Self(Cache::with_weighter(USUAL_ENTRIES, BYTES_MAX, Weight))
+        Self {
+            cache: Cache::with_weighter(USUAL_ENTRIES, BYTES_MAX, Weight),
+            limit: ConcurrencyLimit::new("comparisons of texts", COMPARISONS_MAX),
+        }
     }
 }
 
@@ -47,6 +58,6 @@ impl ComparisonCache {
         texts: &Compared,
         compare: impl Future<Output = Result<CachedComparison, Error>>,
     ) -> Result<CachedComparison, Error> {
-        self.0.get_or_insert_async(texts, compare).await
+        self.cache.get_or_insert_async(texts, compare).await
     }
 }

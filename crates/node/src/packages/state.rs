@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use plimsoll_cluster::blobs::{BlobStore, Bucket};
 use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::concurrency_limits::ConcurrencyLimit;
 use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::turns::Turns;
 use plimsoll_node_kernel::metrics::text_format::counter;
 use plimsoll_node_kernel::tasks::health::Product;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
@@ -20,12 +22,18 @@ use super::upload_leases::UploadLeases;
 
 pub(crate) const PACKAGES: Product = "packages";
 
+/// Files that come in. Each holds a thread that hashes and writes, and a megabyte.
+const UPLOADS_MAX: usize = 128;
+
 pub(crate) struct Packages {
     pub(super) app: App,
     pub(super) options: PackageOptions,
     /// The bytes of files, replicated in a cluster; `None` if this node keeps none.
     pub(crate) blobs: Option<BlobStore>,
     pub(crate) index: Arc<PackageIndex>,
+    /// For the reads of a backup, whose routes share this state.
+    pub(crate) backup_turns: Turns,
+    pub(super) upload_limit: ConcurrencyLimit,
     pub(super) upload_leases: UploadLeases,
     pub(super) upload_joins: UploadJoins,
     pub(super) file_quota: Arc<FileQuota>,
@@ -70,6 +78,8 @@ impl Packages {
             options,
             blobs,
             index: Arc::default(),
+            backup_turns: Turns::default(),
+            upload_limit: ConcurrencyLimit::new("incoming files", UPLOADS_MAX),
             upload_leases: UploadLeases::default(),
             upload_joins: UploadJoins::default(),
             file_quota: Arc::default(),

@@ -45,7 +45,7 @@ pub(super) async fn get_conflicts(
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let items = app.requests.turns.projections.run(&caller, || conflicts_of(&app, &caller, &artifact)).await??;
+    let items = app.requests.turns.run(&caller, || conflicts_of(&app, &caller, &artifact)).await??;
     if items.is_empty() && app.projections.cursor(&caller.tenant, &artifact).await?.is_none() {
         return Err(ApiError::not_projected());
     }
@@ -83,7 +83,7 @@ pub(super) async fn list_conflicts(
     // After a start the index takes a while, and that wait needs no turn.
     plane.index.read(&app.projections, &caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
     let read = || recent_conflicts(&app, &plane.index, &caller, since, Limit::or_default(limit));
-    let items = app.requests.turns.projections.run(&caller, read).await??;
+    let items = app.requests.turns.run(&caller, read).await??;
     Ok(cacheable_json(&ConflictList { items }))
 }
 

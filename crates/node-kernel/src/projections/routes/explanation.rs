@@ -46,7 +46,7 @@ pub(super) async fn get_explanation(
             cluster.tokens(tenant, &artifact).await
         }
     };
-    let explained = app.requests.turns.projections.run(&caller, || explanation(&app, tenant, &artifact)).await??;
+    let explained = app.requests.turns.run(&caller, || explanation(&app, tenant, &artifact)).await??;
     let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
     let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
     Ok(cacheable_json(&Explained {

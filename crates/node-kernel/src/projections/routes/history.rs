@@ -72,7 +72,7 @@ async fn read(
     let tenant = &caller.tenant;
     let limit = paging.limit();
     let before = paging.after(HISTORY_LIST, Place::parse)?;
-    let turns = &app.requests.turns.projections;
+    let turns = &app.requests.turns;
     let mut of_retired = None;
     if retired == Some(true) || hidden == Some(true) {
         if !caller.has_token {

@@ -165,7 +165,7 @@ impl Listing<'_> {
         let after = paging.after(PROJECTIONS_LIST, |name| ArtifactId::parse(name).ok())?;
         let matches = |id: &str| search.matches(id);
         let read = || app.projections.list(&caller.tenant, *filter, matches, after.as_ref(), paging.limit());
-        let page = app.requests.turns.projections.run(caller, read).await??;
+        let page = app.requests.turns.run(caller, read).await??;
         Ok(ProjectionPage {
             items: page.items.into_iter().map(summary).collect(),
             next: page.next.map(|artifact| page::encode(PROJECTIONS_LIST, artifact.as_str())),
@@ -185,7 +185,7 @@ impl Listing<'_> {
         let matches = |id: &str| search.matches(id);
         let start = (order, after.as_ref());
         let read = || app.projections.list_by_since(&caller.tenant, *filter, matches, start, paging.limit());
-        let page = app.requests.turns.projections.run(caller, read).await??;
+        let page = app.requests.turns.run(caller, read).await??;
         let page = page.ok_or_else(|| ApiError::bad_request("order", TOO_MANY))?;
         Ok(ProjectionPage {
             items: page.items.into_iter().map(summary).collect(),
@@ -213,7 +213,7 @@ pub(super) async fn list_status_groups(
     let prefix = prefix.unwrap_or_default();
     let filter = ListFilter { prefix: &prefix, text: text.as_ref(), ..ListFilter::default() };
     let read = || app.projections.census(&caller.tenant, filter);
-    let census = app.requests.turns.projections.run(&caller, read).await??;
+    let census = app.requests.turns.run(&caller, read).await??;
     let (folders, deepest_folders) = census.folders.into_iter().map(|folder| (folder.path, folder.deepest)).unzip();
     let item = |GroupCount { group, count, oldest, spellings }| StatusGroup {
         group,

@@ -61,7 +61,7 @@ async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &Header
         return Ok(cursor::not_modified(&cursor.text));
     }
     let read = || app.projections.projection(tenant, &artifact);
-    let Some(whole) = app.requests.turns.projections.run(caller, read).await?? else {
+    let Some(whole) = app.requests.turns.run(caller, read).await?? else {
         return Err(cursor::not_found(app, tenant, &artifact).await);
     };
     let token = whole.token.to_text();

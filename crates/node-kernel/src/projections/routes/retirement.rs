@@ -117,7 +117,7 @@ pub(super) async fn list_retirements(
 ) -> Result<Response, ApiError> {
     let after = paging.after(RETIREMENTS_LIST, |name| ArtifactId::parse(name).ok())?;
     let read = || app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit());
-    let page = app.requests.turns.projections.run(&Caller::with_token(&tenant), read).await??;
+    let page = app.requests.turns.run(&Caller::with_token(&tenant), read).await??;
     let is_wanted = |one: &&Retirement| author.is_none() || one.tombstone.author() == author.as_ref();
     Ok(cacheable_json(&RetirementPage {
         items: page.items.iter().filter(is_wanted).map(retirement).collect(),

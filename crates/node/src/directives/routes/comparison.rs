@@ -9,7 +9,6 @@ use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_domain::ledger::{Digest, Text};
-use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::{NoQuery, accepted, any_text};
 use plimsoll_node_kernel::http::freshness::STALENESS_MS;
@@ -65,7 +64,6 @@ parameters! {
     ),
 )]
 pub(super) async fn compare(
-    app: App,
     State(cache): State<Arc<ComparisonCache>>,
     reading: Reading,
     DirectivePath { id }: DirectivePath,
@@ -83,7 +81,7 @@ pub(super) async fn compare(
     let from = from.map_err(|error| reading.aged(error))?;
     let to = text(ledger, &reading.tenant, &id, to).map_err(|error| reading.aged(error))?;
     let key = (reading.tenant.clone(), [&from, &to].map(|(name, text)| (name.clone(), digest(text))));
-    let compared = cache.get(&key, compute(&app, &reading, from, to)).await?;
+    let compared = cache.get(&key, compute(&cache, &reading, from, to)).await?;
     if accepted(&headers).first().is_none_or(|range| range != "text/plain") {
         return Ok(reading.answer_ready(compared.json));
     }
@@ -92,10 +90,16 @@ pub(super) async fn compare(
     Ok((headers, compared.unified).into_response())
 }
 
-async fn compute(app: &App, reading: &Reading, from: NamedText, to: NamedText) -> Result<CachedComparison, ApiError> {
-    let permit = app.requests.limits.comparisons.acquire()?;
+async fn compute(
+    cache: &ComparisonCache,
+    reading: &Reading,
+    from: NamedText,
+    to: NamedText,
+) -> Result<CachedComparison, ApiError> {
+    let permit = cache.limit.acquire()?;
     let read = |(name, text): NamedText| reading.ledger.ledger().text(&reading.tenant, &text).map(|text| (name, text));
-    let (from, to) = (read(from)?, read(to)?);
+    let from = read(from)?;
+    let to = read(to)?;
     let comparing = tokio::task::spawn_blocking(move || {
         // The work holds the permit, because the client may disconnect meanwhile.
         let compared = comparison(from, to);
@@ -147,7 +151,7 @@ fn comparison((from, old): (String, Arc<str>), (to, new): (String, Arc<str>)) ->
             return None;
         }
         let first = group.first()?;
-        let changes = group.iter().flat_map(|permit| differences.iter_inline_changes_deadline(permit, Some(deadline)));
+        let changes = group.iter().flat_map(|change| differences.iter_inline_changes_deadline(change, Some(deadline)));
         let lines = changes.map(|change| HunkLine {
             change: match change.tag() {
                 ChangeTag::Equal => "same",

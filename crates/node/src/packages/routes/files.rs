@@ -234,7 +234,7 @@ async fn uploaded(
     boundary: &str,
 ) -> Result<(NewFile, Sequence, Reservation), ApiError> {
     let blobs = packages.blob_store()?;
-    let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
+    let _permit = packages.upload_limit.acquire_for(&writing.tenant)?;
     let announced = announced_bytes(request.headers()).unwrap_or_default();
     blobs.check_room(announced).map_err(blob_error)?;
     let fields = ["relative_path", "media_type", "content_address", "executable"];

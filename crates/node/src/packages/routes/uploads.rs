@@ -256,7 +256,7 @@ pub(super) async fn patch_upload(
     {
         return Err(invalid("content-range", format!("does not fit an upload of {length} bytes")));
     }
-    let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
+    let _permit = packages.upload_limit.acquire_for(&writing.tenant)?;
     packages.blob_store()?.check_room(range.to - range.from).map_err(blob_error)?;
     let reserved = packages.file_quota.begin(&writing.tenant, None);
     reserved.add(range.to - range.from);

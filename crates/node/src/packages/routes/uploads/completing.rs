@@ -185,7 +185,8 @@ async fn whole(packages: Arc<Packages>, (tenant, id, _): upload_joins::Name) -> 
     if let [(_, only)] = parts[..] {
         return Ok(Joined { blob: only, kept_since: Sequence::default(), is_stored_apart: false });
     }
-    let (blobs, _permit) = (packages.blob_store()?, packages.app.requests.limits.uploads.acquire_for(&tenant)?);
+    let blobs = packages.blob_store()?;
+    let _permit = packages.upload_limit.acquire_for(&tenant)?;
     let joining = blobs.join(&tenant, parts.into_iter().map(|(_, part)| part));
     let mut stopping = packages.app.stopping.clone();
     let joined = tokio::select! {
