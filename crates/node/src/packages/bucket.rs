@@ -1,16 +1,20 @@
 //! The settings and the HTTP client of an S3-compatible bucket, which stores the files of packages for all members.
 
+use std::error::Error as _;
+use std::io;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
-use std::{fmt, io};
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use futures_util::stream;
-use http::{HeaderValue, header};
+use http::Uri;
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
+use hyper_util::client::legacy::connect::{Connected, Connection};
+use hyper_util::client::legacy::{self, Client};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::client::{
     ClientOptions, HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
@@ -18,13 +22,12 @@ use object_store::client::{
 };
 use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
-use parking_lot::Mutex;
-use plimsoll_cluster::net::{Connector, Tcp};
+use plimsoll_cluster::net::{Connector, Stream, Tcp};
 use plimsoll_dial::https::Https;
 use plimsoll_node_kernel::http::remote_server::{connect, plain_address};
 use plimsoll_node_kernel::http::secret::Secret;
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 /// How long a connection may take, and an answer once a request is on its way.
 const CONNECTING_TIME_MAX: Duration = Duration::from_secs(10);
@@ -157,7 +160,7 @@ impl BucketOptions {
             .with_retry(retry)
             // Not all servers know requests that delete many objects, and one goes at a time here.
             .with_disable_bulk_delete(true)
-            .with_http_connector(ConnectionPool { connector, https, kept: Arc::default() });
+            .with_http_connector(ConnectionPool::new(Dialer { connector, https }));
         if let Some(token) = token {
             storage = storage.with_token(token);
         }
@@ -213,80 +216,71 @@ fn secret_and_token(text: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Makes requests, over connections that are kept.
+/// Opens the connections to the server of a bucket.
 #[derive(Clone)]
-struct ConnectionPool {
+struct Dialer {
     connector: Arc<dyn Connector>,
     https: Option<Https>,
-    kept: Arc<Mutex<Vec<PooledConnection>>>,
 }
 
-/// A connection, and when it was used last.
-struct PooledConnection {
-    connection: SendRequest<HttpRequestBody>,
-    used: Instant,
-}
+/// The pool asks for a trait that only a type of this crate can be given.
+trait PooledStream: Stream {}
 
-impl fmt::Debug for ConnectionPool {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Requests").field("https", &self.https).finish_non_exhaustive()
+impl PooledStream for Box<dyn Stream> {}
+
+impl Connection for Box<dyn PooledStream> {
+    fn connected(&self) -> Connected {
+        Connected::new()
     }
 }
 
-fn failed(kind: HttpErrorKind) -> impl Fn(io::Error) -> HttpError {
-    move |error| HttpError::new(kind, error)
+impl tower::Service<Uri> for Dialer {
+    type Response = TokioIo<Box<dyn PooledStream>>;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Self::Response>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        let Self { connector, https } = self.clone();
+        Box::pin(async move {
+            let host = uri.host().ok_or(io::ErrorKind::InvalidInput)?;
+            let port = uri.port_u16().unwrap_or(if https.is_some() { 443 } else { 80 });
+            let stream = timeout(CONNECTING_TIME_MAX, connect(&*connector, https.as_ref(), (host, port))).await??;
+            let stream: Box<dyn PooledStream> = Box::new(stream);
+            Ok(TokioIo::new(stream))
+        })
+    }
+}
+
+/// Makes requests, over connections that are kept.
+#[derive(Debug, Clone)]
+struct ConnectionPool(Client<Dialer, HttpRequestBody>);
+
+impl ConnectionPool {
+    fn new(dialer: Dialer) -> Self {
+        let mut pool = Client::builder(TokioExecutor::new());
+        pool.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_MAX).pool_max_idle_per_host(KEPT_MAX);
+        Self(pool.build(dialer))
+    }
 }
 
 fn timed_out(_: Elapsed) -> HttpError {
-    failed(HttpErrorKind::Timeout)(io::ErrorKind::TimedOut.into())
+    HttpError::new(HttpErrorKind::Timeout, io::Error::from(io::ErrorKind::TimedOut))
+}
+
+/// `object_store` retries both kinds: a server may close a kept connection at any time.
+fn unanswered(error: legacy::Error) -> HttpError {
+    let kind = if error.is_connect() { HttpErrorKind::Connect } else { HttpErrorKind::Request };
+    // The error itself says only "client error".
+    let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
+    HttpError::new(kind, io::Error::other(cause))
 }
 
 fn broken(error: hyper::Error) -> HttpError {
-    // The server closes a connection that was kept when it likes.
     HttpError::new(HttpErrorKind::Request, error)
-}
-
-impl ConnectionPool {
-    /// A connection that is free, or a new one.
-    async fn connection(&self, host: &str, port: u16) -> Result<SendRequest<HttpRequestBody>, HttpError> {
-        let free = || {
-            let mut kept = self.kept.lock();
-            kept.retain(|kept| !kept.connection.is_closed() && kept.used.elapsed() < IDLE_MAX);
-            let place = kept.iter().position(|kept| kept.connection.is_ready())?;
-            Some(kept.swap_remove(place).connection)
-        };
-        if let Some(free) = free() {
-            return Ok(free);
-        }
-        let connecting = connect(&*self.connector, self.https.as_ref(), (host, port));
-        let late = |_| Err(io::ErrorKind::TimedOut.into());
-        let stream = timeout(CONNECTING_TIME_MAX, connecting).await.unwrap_or_else(late);
-        let stream = stream.map_err(failed(HttpErrorKind::Connect))?;
-        let (requests, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-        // The task ends with the connection, and the pending request reports its error.
-        tokio::spawn(connection);
-        Ok(requests)
-    }
-
-    async fn exchange(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let uri = request.uri().clone();
-        let no_host = || failed(HttpErrorKind::Unknown)(io::ErrorKind::InvalidInput.into());
-        let authority = uri.authority().ok_or_else(no_host)?;
-        let port = authority.port_u16().unwrap_or(if self.https.is_some() { 443 } else { 80 });
-        let host = HeaderValue::from_str(authority.as_str()).map_err(|_| no_host())?;
-        request.headers_mut().insert(header::HOST, host);
-        let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        *request.uri_mut() = path.parse().map_err(|_| no_host())?;
-        let mut requests = self.connection(authority.host(), port).await?;
-        requests.ready().await.map_err(broken)?;
-        let answer = requests.send_request(request).await.map_err(broken)?;
-        let mut kept = self.kept.lock();
-        if kept.len() < KEPT_MAX {
-            // It is free once the answer was read.
-            kept.push(PooledConnection { connection: requests, used: Instant::now() });
-        }
-        Ok(answer.map(with_pause_limit))
-    }
 }
 
 /// The body of an answer, which ends with an error if it pauses for too long.
@@ -301,7 +295,8 @@ fn with_pause_limit(body: Incoming) -> HttpResponseBody {
 #[async_trait]
 impl HttpService for ConnectionPool {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        timeout(ANSWER_TIME_MAX, self.exchange(request)).await.map_err(timed_out)?
+        let answer = timeout(ANSWER_TIME_MAX, self.0.request(request)).await.map_err(timed_out)?;
+        Ok(answer.map_err(unanswered)?.map(with_pause_limit))
     }
 }
 
