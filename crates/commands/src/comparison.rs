@@ -14,6 +14,7 @@ use plimsoll_node::platform::system_time;
 use crate::checkout::resolved;
 use crate::failure::Failure;
 use crate::options::ConsistencyArguments;
+use crate::printer::age::age;
 use crate::printer::table::{short, table};
 use crate::printer::{Lines, Printer, one_line};
 use crate::whereabouts::{or_local, trouble};
@@ -215,15 +216,6 @@ fn detail(change: &ComparedChange, now: UnixNanos) -> String {
         .flatten()
         .collect::<Vec<_>>()
         .join(", ")
-}
-
-fn age(age: Duration) -> String {
-    match age.as_secs() {
-        seconds @ ..60 => format!("{seconds} s"),
-        seconds @ 60..3_600 => format!("{} min", seconds / 60),
-        seconds @ 3_600..172_800 => format!("{} h", seconds / 3_600),
-        seconds => format!("{} days", seconds / 86_400),
-    }
 }
 
 /// A forge links the numbers and the commits by itself.

@@ -3,6 +3,7 @@
 //! A pipe whose reader has left ends a command quietly: `plimsoll list --all | head` is not an error. Text from users is shown with escapes
 //! for control characters, so that it cannot steer a terminal: see [`lines`].
 
+pub(crate) mod age;
 mod lines;
 pub(crate) mod pagination;
 pub(crate) mod table;

@@ -15,6 +15,7 @@ use crate::checkout::resolved;
 use crate::failure::Failure;
 use crate::gate::{self, Gate, parse_timeout};
 use crate::options::ConsistencyArguments;
+use crate::printer::age::age;
 use crate::printer::table::{table, to_the_second};
 use crate::printer::{Lines, Printer, one_line, shell_word};
 
@@ -166,7 +167,9 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
         let age = staleness_ms.map_or_else(|| "of any age".to_owned(), |age| format!("{} s old", age.div_ceil(1_000)));
         lines.push(format!("This node is cut off from the quorum: what it shows may be {age}."));
     }
-    lines.extend(answer.stale_history.iter().map(|stale| one_line(&format!("{}. {}.", trouble(stale), age(stale)))));
+    lines.extend(
+        answer.stale_history.iter().map(|stale| one_line(&format!("{}. {}.", trouble(stale), staleness(stale)))),
+    );
     lines.join("\n")
 }
 
@@ -190,14 +193,11 @@ pub(crate) fn trouble(StaleHistory { repository, error, .. }: &StaleHistory) -> 
     }
 }
 
-fn age(stale: &StaleHistory) -> String {
-    let age = match stale.age_ms.map(|age| age.div_ceil(1_000)) {
-        None => return "Commits and tags may be missing from this answer".to_owned(),
-        Some(seconds @ ..120) => format!("{seconds} s"),
-        Some(seconds @ ..7_200) => format!("{} min", seconds / 60),
-        Some(seconds) => format!("{} h", seconds / 3_600),
-    };
-    format!("The history in this answer is {age} old")
+fn staleness(stale: &StaleHistory) -> String {
+    match stale.age_ms.map(Duration::from_millis) {
+        Some(old) => format!("The history in this answer is {} old", age(old)),
+        None => "Commits and tags may be missing from this answer".to_owned(),
+    }
 }
 
 fn label(step: &WhereStep) -> String {

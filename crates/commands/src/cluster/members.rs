@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::{reports, tokens};
 use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
+use crate::printer::age::age;
 use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
 
@@ -206,18 +207,9 @@ fn state(member: &ClusterMember) -> &str {
 /// How much of a member is not here yet, and how long ago all of it was.
 fn behind(member: &ClusterMember) -> String {
     let facts = member.lag_facts.map(|facts| format!("{facts} facts"));
-    let age = member.lag_ms.map(age);
+    let age = member.lag_ms.map(Duration::from_millis).map(age);
     let parts: Vec<String> = [facts, age].into_iter().flatten().collect();
     if parts.is_empty() { NOTHING.to_owned() } else { parts.join(", ") }
-}
-
-fn age(millis: u64) -> String {
-    match millis {
-        0..1_000 => format!("{millis} ms"),
-        1_000..60_000 => format!("{}.{} s", millis / 1_000, millis % 1_000 / 100),
-        60_000..3_600_000 => format!("{} min", millis / 60_000),
-        _ => format!("{} h", millis / 3_600_000),
-    }
 }
 
 /// How far a clock is ahead.
@@ -317,8 +309,10 @@ fn summary(status: &ClusterStatus, differences: &Differences) -> String {
 /// What is wrong with a member, by name; `None` if all is well.
 fn what_is_wrong(member: &ClusterMember, status: &ClusterStatus, differences: &Differences) -> Option<String> {
     let presence = match (member.state(), member.silent_ms) {
-        (MemberState::Down, Some(silent_ms)) => Some(format!("is down: no contact for {}", age(silent_ms))),
-        (_, Some(silent_ms)) => Some(format!("is silent: no contact for {}", age(silent_ms))),
+        (MemberState::Down, Some(silent_ms)) => {
+            Some(format!("is down: no contact for {}", age(Duration::from_millis(silent_ms))))
+        }
+        (_, Some(silent_ms)) => Some(format!("is silent: no contact for {}", age(Duration::from_millis(silent_ms)))),
         (MemberState::Alive, None) if member.connected => None,
         (MemberState::Alive, None) => Some("is not connected".to_owned()),
         (_, None) => Some(format!("is {}", member.state)),
