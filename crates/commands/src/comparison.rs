@@ -1,7 +1,5 @@
 //! `plimsoll compare`.
 
-use std::time::Duration;
-
 use clap::Args;
 use plimsoll_client::wire::http::v1::{ComparedChange, Comparison, ComparisonSide, Direction, SideKind};
 use plimsoll_client::wire::problem::Kind;

@@ -19,14 +19,14 @@ pub(crate) async fn post(State(console): State<Arc<Console>>, head: Parts, body:
         return Err(ApiError::new(Kind::NoSuchRoute, "only the nodes of `plimsoll dev` let you try a partition"));
     };
     let form = session::read_form(&head, body).await?;
-    let sides = trial.sides().await.map_err(ApiError::not_ready)?;
+    let sides = trial.sides().await.map_err(|failed| ApiError::not_ready(failed.reason))?;
     let action = action(&form, &sides).ok_or_else(|| {
         ApiError::new(
             Kind::BadRequest,
             "the form must name a region of this cluster, and a status that the page offers",
         )
     })?;
-    trial.act(action).await.map_err(ApiError::not_ready)?;
+    trial.act(action).await.map_err(|failed| ApiError::not_ready(failed.reason))?;
     Ok(Redirect::to(&format!("{}#trial", links::CLUSTER)))
 }
 

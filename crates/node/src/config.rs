@@ -28,6 +28,7 @@ pub use plimsoll_node_kernel::http::cors::CorsOrigins;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 use plimsoll_node_kernel::http::rate_limits::Rate;
 use plimsoll_node_kernel::http::scopes::{Scopes, only_tenant};
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_store::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::SPOKEN;
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
@@ -123,11 +124,17 @@ pub type Setting = crate::settings::Setting<Config>;
 
 impl Setting {
     fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
-        (self.set)(config, text).map_err(|rule| self.broken(rule, origin))
+        (self.set)(config, text).map_err(|rule| self.broken(&rule, origin))
     }
 
-    fn broken(&self, rule: String, origin: &Origin) -> ConfigError {
-        ConfigError::Invalid { setting: self.key, origin: origin.clone(), rule }
+    fn broken(&self, rule: &BrokenRule, origin: &Origin) -> ConfigError {
+        ConfigError::of_rule(self.key, origin.clone(), rule)
+    }
+}
+
+impl ConfigError {
+    fn of_rule(setting: &'static str, origin: Origin, rule: &BrokenRule) -> Self {
+        Self::Invalid { setting, origin, rule: rule.to_string() }
     }
 }
 
@@ -391,15 +398,15 @@ impl Config {
         Some(Rate { per_second, burst: NonZeroU32::new(self.rate_burst).unwrap_or(per_second) })
     }
 
-    fn set_tokens(&mut self, tokens: Vec<BearerToken>) -> Result<(), String> {
+    fn set_tokens(&mut self, tokens: Vec<BearerToken>) -> Result<(), BrokenRule> {
         if tokens.len() > TOKENS_MAX {
-            return Err(format!("must be at most {TOKENS_MAX} tokens, and is {}", tokens.len()));
+            return Err(format!("must be at most {TOKENS_MAX} tokens, and is {}", tokens.len()).into());
         }
         let places = 1..=tokens.len();
         for (place, token) in places.zip(&tokens) {
             if let Some(before) = tokens[..place - 1].iter().position(|other| other.has_secret_of(token)) {
                 // The tenant of a request would be ambiguous.
-                return Err(format!("tokens {} and {place} must not have the same secret", before + 1));
+                return Err(format!("tokens {} and {place} must not have the same secret", before + 1).into());
             }
         }
         self.tokens = tokens;

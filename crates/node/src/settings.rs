@@ -4,6 +4,8 @@
 
 pub(crate) mod git;
 
+use plimsoll_node_kernel::settings::BrokenRule;
+
 /// The prefix of the environment variables of settings.
 pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";
 
@@ -42,7 +44,7 @@ pub struct Setting<Config> {
     pub meaning: &'static str,
     /// Whether it may stand on a command line, which every user of the machine can read.
     pub has_flag: bool,
-    pub(crate) set: fn(&mut Config, &str) -> Result<(), String>,
+    pub(crate) set: fn(&mut Config, &str) -> Result<(), BrokenRule>,
 }
 
 impl<Config> Clone for Setting<Config> {

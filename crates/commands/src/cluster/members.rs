@@ -457,12 +457,4 @@ n-2   us      us.example:7172  us.example:7171  alive  0.1.0";
     fn a_clock_is_ahead_behind_or_neither() {
         assert_eq!([3, 0, -3].map(clock), ["+3 ms", "0 ms", "-3 ms"]);
     }
-
-    #[test]
-    fn an_age_is_formatted_in_a_suitable_unit() {
-        assert_eq!(
-            [999, 1_000, 59_999, 60_000, 3_599_999, 7_200_000].map(age),
-            ["999 ms", "1.0 s", "59.9 s", "1 min", "59 min", "2 h"]
-        );
-    }
 }

@@ -9,7 +9,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _};
 use plimsoll_client::wire::http::v1::{ClusterStatus, HistoryEntry, MemberState, NewTransition};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, PostOptions, RetryPolicy};
-use plimsoll_node::trial::{Action, SAMPLE_ID, Side, Trial};
+use plimsoll_node::trial::{Action, SAMPLE_ID, Side, Trial, TrialFailed};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -187,11 +187,11 @@ impl Region {
 }
 
 impl Trial for Regions {
-    fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, String>> {
-        self.read_sides().map_err(|failure| failure.summary()).boxed()
+    fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, TrialFailed>> {
+        self.read_sides().map_err(|failure| TrialFailed { reason: failure.summary() }).boxed()
     }
 
-    fn act(&self, action: Action) -> BoxFuture<'_, Result<(), String>> {
+    fn act(&self, action: Action) -> BoxFuture<'_, Result<(), TrialFailed>> {
         let acting = async move {
             match action {
                 Action::Cut(region) => self.cut(&region).await.map(drop),
@@ -199,7 +199,7 @@ impl Trial for Regions {
                 Action::Set { region, status } => self.set_status(&region, status).await,
             }
         };
-        acting.map_err(|failure| failure.summary()).boxed()
+        acting.map_err(|failure| TrialFailed { reason: failure.summary() }).boxed()
     }
 }
 

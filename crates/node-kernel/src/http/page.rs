@@ -28,12 +28,16 @@ impl List {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limit(usize);
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("must be 1 to {LIMIT_MAX}")]
+pub struct InvalidLimit;
+
 impl Limit {
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, InvalidLimit> {
         let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
         match digits.and_then(|digits| digits.parse().ok()) {
             Some(limit @ 1..=LIMIT_MAX) => Ok(Self(limit)),
-            _ => Err(format!("must be 1 to {LIMIT_MAX}")),
+            _ => Err(InvalidLimit),
         }
     }
 

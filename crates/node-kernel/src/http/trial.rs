@@ -12,13 +12,21 @@ pub const SAMPLE_TITLE: &str = "Gift wrapping";
 /// The statuses that the panel offers. The spec begins with the first.
 pub const STATUSES: [&str; 3] = ["Draft", "Accepted", "Rejected"];
 
-/// Reaches every node of the cluster at its HTTP port, which a cut leaves open. Errors are sentences for the visitor.
+/// Reaches every node of the cluster at its HTTP port, which a cut leaves open.
 pub trait Trial: Send + Sync {
     /// The sample spec as each region has it.
-    fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, String>>;
+    fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, TrialFailed>>;
 
     /// Carries an action out, and returns when it has taken effect.
-    fn act(&self, action: Action) -> BoxFuture<'_, Result<(), String>>;
+    fn act(&self, action: Action) -> BoxFuture<'_, Result<(), TrialFailed>>;
+}
+
+/// Why the panel cannot show the regions, or carry an action out.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{reason}")]
+pub struct TrialFailed {
+    /// A sentence for the visitor.
+    pub reason: String,
 }
 
 /// One region.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use plimsoll_node_kernel::http::access::{BearerToken, Scopes, TokenRule};
 use plimsoll_node_kernel::http::issuers;
+use plimsoll_node_kernel::settings::BrokenRule;
 use toml::{Table, Value};
 
 use super::settings::SETTINGS;
@@ -35,7 +36,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
         environments: table.remove(environments::settings::KEY),
     };
     if let Some(list) = table.remove(issuers::options::KEY) {
-        let invalid = |rule| ConfigError::Invalid { setting: issuers::options::KEY, origin: origin.clone(), rule };
+        let invalid = |rule| ConfigError::of_rule(issuers::options::KEY, origin.clone(), &rule);
         config.validation.issuers = issuers::options::parse(&list).map_err(invalid)?;
     }
     for (key, value) in table {
@@ -43,9 +44,9 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
             return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key });
         };
         match tables(setting, &value) {
-            Some(tables) => set_tokens(config, tables).map_err(|rule| setting.broken(rule, &origin))?,
+            Some(tables) => set_tokens(config, tables).map_err(|rule| setting.broken(&rule, &origin))?,
             None => {
-                let text = text_of(&value).map_err(|rule| setting.broken(rule, &origin))?;
+                let text = text_of(&value).map_err(|rule| setting.broken(&rule, &origin))?;
                 setting.apply(config, &text, &origin)?;
             }
         }
@@ -75,7 +76,7 @@ fn tables<'a>(setting: &Setting, value: &'a Value) -> Option<&'a [Value]> {
 }
 
 /// A value as a variable would have it.
-fn text_of(value: &Value) -> Result<String, String> {
+fn text_of(value: &Value) -> Result<String, BrokenRule> {
     match value {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
@@ -88,23 +89,23 @@ fn text_of(value: &Value) -> Result<String, String> {
             Ok(texts.collect::<Result<Vec<_>, _>>()?.join(","))
         }
         Value::Float(_) | Value::Datetime(_) | Value::Table(_) => {
-            Err("must be a text, a whole number, true, false, or a list of texts".to_owned())
+            Err("must be a text, a whole number, true, false, or a list of texts".into())
         }
     }
 }
 
-fn set_tokens(config: &mut Config, tables: &[Value]) -> Result<(), String> {
+fn set_tokens(config: &mut Config, tables: &[Value]) -> Result<(), BrokenRule> {
     let tables = tables.iter().filter_map(Value::as_table);
-    let tokens = (1..).zip(tables).map(|(place, table)| token(table).map_err(|rule| format!("token {place}: {rule}")));
+    let tokens = (1..).zip(tables).map(|(place, table)| token(table).map_err(|rule| rule.at(format!("token {place}"))));
     let tokens = tokens.collect::<Result<_, _>>()?;
     config.set_tokens(tokens)
 }
 
 /// One of `[[tokens]]`. Its fields are read by hand: a derived reader's errors quote what they did not expect, and that
 /// may be the secret, even as the name of a field.
-fn token(table: &Table) -> Result<BearerToken, String> {
+fn token(table: &Table) -> Result<BearerToken, BrokenRule> {
     if !table.keys().all(|key| TOKEN_KEYS.contains(&key.as_str())) {
-        return Err(format!("must have no keys but {}", TOKEN_KEYS.join(", ")));
+        return Err(format!("must have no keys but {}", TOKEN_KEYS.join(", ")).into());
     }
     let [tenant, secret] = ["tenant", "secret"].map(|key| match table.get(key) {
         Some(Value::String(text)) => Ok(text),
@@ -119,16 +120,16 @@ fn token(table: &Table) -> Result<BearerToken, String> {
     let named = match table.get("name") {
         None => token,
         Some(Value::String(name)) => token.and_then(|token| token.named(name)),
-        Some(_) => return Err("its name must be a text".to_owned()),
+        Some(_) => return Err("its name must be a text".into()),
     };
-    named.map_err(|rule| rule.to_string())
+    named.map_err(BrokenRule::new)
 }
 
 /// The keys of `[[tokens]]`.
 const TOKEN_KEYS: [&str; 4] = ["tenant", "secret", "scopes", "name"];
 
 /// Scopes as a line of tokens has them.
-fn scopes_text(value: &Value) -> Result<String, String> {
+fn scopes_text(value: &Value) -> Result<String, BrokenRule> {
     let texts = value.as_array().and_then(|values| values.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
-    texts.map(|texts| texts.join("+")).ok_or_else(|| "its scopes must be a list of texts".to_owned())
+    texts.map(|texts| texts.join("+")).ok_or_else(|| "its scopes must be a list of texts".into())
 }

@@ -76,13 +76,13 @@ impl Config {
         }
         let locations = &config.validation.repository_locations;
         let entries = repositories::settings::of_locations(locations, config.tenant_of_repositories().as_ref());
-        let invalid = |rule| ConfigError::Invalid { setting: REPOSITORY, origin: sources.origin_of(REPOSITORY), rule };
+        let invalid = |rule| ConfigError::of_rule(REPOSITORY, sources.origin_of(REPOSITORY), &rule);
         config.validation.repositories.extend(entries.map_err(invalid)?);
         Ok(config)
     }
 
     fn apply_deferred(&mut self, path: &Path, deferred: &file::Deferred) -> Result<(), ConfigError> {
-        let invalid = |setting, rule| ConfigError::Invalid { setting, origin: Origin::File(path.to_path_buf()), rule };
+        let invalid = |setting, rule| ConfigError::of_rule(setting, Origin::File(path.to_path_buf()), &rule);
         if let Some(table) = &deferred.validation {
             let tenant = self.only_tenant().cloned();
             let inherited = validation::settings::Inherited { tenant: tenant.as_ref(), github_api: &self.github.api };

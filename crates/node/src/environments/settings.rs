@@ -9,6 +9,7 @@ use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::fields::{Fields, each, tables};
 use toml::Value;
 
@@ -42,16 +43,16 @@ pub(crate) struct EnvironmentSettings {
 
 impl ConfiguredEnvironments {
     /// Reads the tables. `tenant` is the default tenant, if there is one.
-    pub(crate) fn parse(list: &Value, tenant: Option<&TenantId>) -> Result<Self, String> {
+    pub(crate) fn parse(list: &Value, tenant: Option<&TenantId>) -> Result<Self, BrokenRule> {
         let mut all = Self::default();
         for one in each("environment", tables(list, ENVIRONMENTS_MAX)?, |table| entry(table, tenant))? {
             if let Some(twin) = all.0.insert((one.tenant.clone(), one.name.clone()), one) {
-                return Err(format!("environment {:?}: name: is used twice in its tenant", twin.name));
+                return Err(format!("environment {:?}: name: is used twice in its tenant", twin.name).into());
             }
         }
         for EnvironmentSettings { tenant, name, .. } in all.iter() {
             if all.predecessors(tenant, name).take(all.0.len()).any(|earlier| earlier == name) {
-                return Err(format!("environment {name:?}: after: must not lead back to this environment"));
+                return Err(format!("environment {name:?}: after: must not lead back to this environment").into());
             }
         }
         Ok(all)
@@ -76,7 +77,7 @@ impl ConfiguredEnvironments {
     }
 }
 
-fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<EnvironmentSettings, String> {
+fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<EnvironmentSettings, BrokenRule> {
     let fields = Fields::new(table, KEYS)?;
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| default_tenant.cloned());
     let settings = EnvironmentSettings {
@@ -90,7 +91,7 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<Environment
         poll: fields.seconds("poll_s", 1..=3_600)?.unwrap_or(Duration::from_secs(10)),
     };
     if settings.version_field.is_some() && settings.version_url.is_none() {
-        return Err("version_field: needs a version_url".to_owned());
+        return Err("version_field: needs a version_url".into());
     }
     Ok(settings)
 }

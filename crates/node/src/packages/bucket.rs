@@ -26,6 +26,7 @@ use plimsoll_cluster::net::{Connector, Stream, Tcp};
 use plimsoll_dial::https::Https;
 use plimsoll_node_kernel::http::remote_server::{connect, plain_address};
 use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_node_kernel::settings::BrokenRule;
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
@@ -102,22 +103,22 @@ impl BucketAddress {
 }
 
 impl BucketOptions {
-    pub(crate) fn set_address(&mut self, text: &str) -> Result<(), String> {
+    pub(crate) fn set_address(&mut self, text: &str) -> Result<(), BrokenRule> {
         self.address = if text.is_empty() { None } else { Some(BucketAddress::parse(text)?) };
         Ok(())
     }
 
-    pub(crate) fn set_region(&mut self, text: &str) -> Result<(), String> {
+    pub(crate) fn set_region(&mut self, text: &str) -> Result<(), BrokenRule> {
         let is_name = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         if text.is_empty() || !is_name(text) {
-            return Err("must be the name of a region, as eu-central-1".to_owned());
+            return Err("must be the name of a region, as eu-central-1".into());
         }
         text.clone_into(&mut self.region);
         Ok(())
     }
 
     /// Takes a key: its id, a colon, and its secret; for a temporary key also a colon and its session token.
-    pub(crate) fn set_key(&mut self, text: &str) -> Result<(), String> {
+    pub(crate) fn set_key(&mut self, text: &str) -> Result<(), BrokenRule> {
         let is_id = |id: &str| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_graphic());
         let key = text.split_once(':').filter(|(id, _)| is_id(id));
         let key = key.and_then(|(id, secret)| Some((id.to_owned(), Secret::parse_up_to(SECRET_LENGTH_MAX, secret)?)));

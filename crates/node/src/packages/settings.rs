@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::number;
 
 use super::PackageOptions;
@@ -18,7 +19,7 @@ pub(crate) const fn rows<Config: Has<PackageOptions>>() -> &'static [Setting<Con
                       `class:time`, separated by commas, at most 64. A time is a number with `s`, `m`, `h` or `d`, from 1s to 36500d, or \
                       `forever`. A change applies to packages that are created after it. Use the same value on every node.",
             has_flag: true,
-            set: |config, text| text.parse().map(|classes| config.options().classes = classes),
+            set: |config, text| text.parse().map(|classes| config.options().classes = classes).map_err(BrokenRule::new),
         },
         Setting {
             key: "expired_files_s",

@@ -47,7 +47,7 @@ impl Fetcher {
         // A fetch that has begun and not ended has panicked. Until the next one ends, answers have to say that they may be stale.
         self.followed.schedule.send_modify(|schedule| {
             if schedule.started > schedule.finished {
-                schedule.finish(Err("the last fetch has panicked: see the log".to_owned()), None, Instant::now());
+                schedule.finish(Err("the last fetch has panicked: see the log".into()), None, Instant::now());
             }
         });
         let watchers: Vec<_> = self.followed.queues.iter().map(|queue| self.watch(queue)).collect();

@@ -4,6 +4,7 @@
 
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::fields::{Fields, texts};
 use plimsoll_node_kernel::settings::rules::path;
 use toml::Value;
@@ -27,7 +28,7 @@ pub(crate) fn of_repository(
     fields: &Fields<'_>,
     settings: &RepositorySettings,
     git: &GitOptions,
-) -> Result<Option<ForgeOptions>, String> {
+) -> Result<Option<ForgeOptions>, BrokenRule> {
     let forge = fields.text("forge", Forge::parse)?;
     let api = fields.text("forge_api", ApiAddress::parse)?;
     let token_file = fields.text("forge_token_file", path)?;
@@ -46,7 +47,7 @@ pub(crate) fn of_repository(
     let forge = forge.or_else(|| Forge::at(origin.as_deref()?));
     let forge = forge.ok_or("forge: must be set, unless git is at github.com or gitlab.com")?;
     if forge == Forge::Gitea && !deployments.is_empty() {
-        return Err("deployments: Gitea has none, so report them with `plimsoll deployed`".to_owned());
+        return Err("deployments: Gitea has none, so report them with `plimsoll deployed`".into());
     }
     let api = api.or_else(|| ApiAddress::parse(&forge.api_at(&origin?)).ok());
     let api = api.ok_or("forge_api: must be set, unless git is a URL of HTTPS or ssh")?;
@@ -54,7 +55,7 @@ pub(crate) fn of_repository(
     let path = path.ok_or("name: must be the path of the repository at its forge, such as acme/web")?;
     let token_file = token_file.or_else(|| git.token_file.clone());
     if token_file.is_none() && !comment.is_empty() {
-        return Err("forge_token_file: must be set, as `comment` writes to the forge".to_owned());
+        return Err("forge_token_file: must be set, as `comment` writes to the forge".into());
     }
     let account = Account { forge, api, token: token_file.map_or(Token::Anonymous, Token::File) };
     Ok(Some(ForgeOptions { account, path, deployments, deployed_by, deploys_run_commit, comment, poll: settings.poll }))
@@ -78,31 +79,33 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
     })
 }
 
-fn patterns(list: &Value) -> Result<Vec<String>, String> {
+fn patterns(list: &Value) -> Result<Vec<String>, BrokenRule> {
     texts(list, ..=PATTERNS_MAX, |text| EnvironmentName::parse(text).ok().map(String::from)).ok_or_else(|| {
         format!(
             r#"must be a list of at most {PATTERNS_MAX} names of environments, such as ["staging", "production-*"]"#
         )
+        .into()
     })
 }
 
 /// A workflow is named by its file, with or without its folder.
-fn jobs_and_tasks(list: &Value) -> Result<Vec<String>, String> {
+fn jobs_and_tasks(list: &Value) -> Result<Vec<String>, BrokenRule> {
     let name = |text: &str| {
         let name = text.trim().trim_start_matches(".github/workflows/");
         (!name.is_empty()).then(|| name.to_owned())
     };
     texts(list, 1..=PATTERNS_MAX, name).ok_or_else(|| {
-        format!(r#"must be a list of 1 to {PATTERNS_MAX} files of workflows, or names of jobs or tasks, such as ["deploy.yml"]"#)
+        format!(r#"must be a list of 1 to {PATTERNS_MAX} files of workflows, or names of jobs or tasks, such as ["deploy.yml"]"#).into()
     })
 }
 
-fn names(list: &Value) -> Result<Vec<EnvironmentName>, String> {
+fn names(list: &Value) -> Result<Vec<EnvironmentName>, BrokenRule> {
     texts(list, ..=COMMENTED_MAX, |text| EnvironmentName::parse(text).ok().filter(|_| !text.contains('*'))).ok_or_else(
         || {
             format!(
                 r#"must be a list of at most {COMMENTED_MAX} names without patterns, such as ["staging", "production"]"#
             )
+            .into()
         },
     )
 }

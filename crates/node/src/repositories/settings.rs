@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::fields::{Fields, each, tables};
 use plimsoll_node_kernel::settings::rules::{entries, path};
 use toml::Value;
@@ -60,17 +61,20 @@ pub(crate) const fn rows<Config: Has<Locations>>() -> &'static [Setting<Config>]
 }
 
 /// An error has the position and not the text, which may have a password.
-fn locations(text: &str) -> Result<Vec<String>, String> {
+fn locations(text: &str) -> Result<Vec<String>, BrokenRule> {
     let texts: Vec<&str> = entries(text).collect();
     if texts.len() > REPOSITORIES_MAX {
-        return Err(format!("must have at most {REPOSITORIES_MAX} entries, and has {}", texts.len()));
+        return Err(format!("must have at most {REPOSITORIES_MAX} entries, and has {}", texts.len()).into());
     }
-    let location = |(position, text)| git_names::location(text).map_err(|rule| format!("entry {position}: {rule}"));
+    let location = |(position, text)| git_names::location(text).map_err(|rule| rule.at(format!("entry {position}")));
     (1_usize..).zip(texts).map(location).collect()
 }
 
 /// The entries that the short form stands for. `tenant` is the default tenant, if there is one.
-pub(crate) fn of_locations(locations: &[String], tenant: Option<&TenantId>) -> Result<Vec<RepositoryOptions>, String> {
+pub(crate) fn of_locations(
+    locations: &[String],
+    tenant: Option<&TenantId>,
+) -> Result<Vec<RepositoryOptions>, BrokenRule> {
     let entry = |location: &String| {
         let rule = "works only if all API tokens belong to one tenant: use [[repositories]] with `tenant` in the configuration file";
         let defaults = RepositorySettings::new(tenant.ok_or(rule)?.clone());
@@ -82,11 +86,11 @@ pub(crate) fn of_locations(locations: &[String], tenant: Option<&TenantId>) -> R
 }
 
 /// Reads `[[repositories]]`. `tenant` is the default tenant, if there is one.
-pub(crate) fn of_tables(list: &Value, tenant: Option<&TenantId>) -> Result<Vec<RepositoryOptions>, String> {
+pub(crate) fn of_tables(list: &Value, tenant: Option<&TenantId>) -> Result<Vec<RepositoryOptions>, BrokenRule> {
     each("repository", tables(list, REPOSITORIES_MAX)?, |table| entry(table, tenant))
 }
 
-fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryOptions, String> {
+fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryOptions, BrokenRule> {
     let fields = Fields::new(table, KEYS)?;
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| default_tenant.cloned());
     let defaults =
@@ -109,17 +113,18 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryO
     Ok(RepositoryOptions { settings: RepositorySettings { forge, ..settings }, git })
 }
 
-fn patterns(list: &Value, example: &str) -> Result<Vec<String>, String> {
+fn patterns(list: &Value, example: &str) -> Result<Vec<String>, BrokenRule> {
     let rule = || format!("must be a list of 1 to {PATTERNS_MAX} texts, such as {example}");
     let values = list.as_array().filter(|values| (1..=PATTERNS_MAX).contains(&values.len())).ok_or_else(rule)?;
     values.iter().map(|value| pattern(value.as_str().ok_or_else(rule)?)).collect()
 }
 
-fn pattern(text: &str) -> Result<String, String> {
+fn pattern(text: &str) -> Result<String, BrokenRule> {
     if text.starts_with("refs/") || git_names::ref_name(&text.replace('*', "x")).is_err() {
         return Err(format!(
             "{text:?} must be a valid name without refs/heads/ or refs/tags/, in which only * stands for other text"
-        ));
+        )
+        .into());
     }
     Ok(text.to_owned())
 }

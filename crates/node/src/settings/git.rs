@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_scm::check_location;
 
 /// The access to a repository. Queues with equal options share a mirror.
@@ -14,7 +15,7 @@ pub(crate) struct GitOptions {
 
 impl GitOptions {
     /// Refuses a token for a URL without encryption.
-    pub(crate) fn checked(self) -> Result<Self, String> {
+    pub(crate) fn checked(self) -> Result<Self, BrokenRule> {
         check_location(&self.location, self.token_file.is_some())
             .map_err(|error| format!("git_token_file: {error}"))?;
         Ok(self)

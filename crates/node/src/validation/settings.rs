@@ -8,6 +8,7 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
 use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::fields::{Fields, each, texts};
 use plimsoll_node_kernel::settings::rules::path;
 use toml::Value;
@@ -59,7 +60,7 @@ pub(crate) struct Inherited<'a> {
 pub(crate) fn parse(
     table: &Value,
     inherited: &Inherited<'_>,
-) -> Result<(Vec<QueueOptions>, Vec<WebhookOptions>), String> {
+) -> Result<(Vec<QueueOptions>, Vec<WebhookOptions>), BrokenRule> {
     let fields = Fields::new(table, &["queues", "webhooks"])?;
     let queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
     let webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
@@ -67,7 +68,7 @@ pub(crate) fn parse(
     Ok((queues, webhooks))
 }
 
-fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, String> {
+fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, BrokenRule> {
     let fields = Fields::new(table, QUEUE_KEYS)?;
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| inherited.tenant.cloned());
     let tenant = tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?;
@@ -82,7 +83,8 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
     if always.len() + checks_if_run.len() > CHECKS_MAX || checks_if_run.iter().any(|name| always.contains(name)) {
         return Err(format!(
             "checks_if_run: must repeat no name of `checks`, and both may have {CHECKS_MAX} names together"
-        ));
+        )
+        .into());
     }
     let settings = QueueSettings {
         repository: fields.text("repository", |text| git_names::repository(text, &git.location))?,
@@ -102,22 +104,23 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
     let runner = runner.unwrap_or(if has_checks { RunnerOptions::External } else { RunnerOptions::Worker });
     let is_external = runner == RunnerOptions::External;
     if has_checks && !is_external {
-        return Err(r#"checks: needs runner = "external""#.to_owned());
+        return Err(r#"checks: needs runner = "external""#.to_owned().into());
     }
     Ok(QueueOptions { settings: QueueSettings { is_external, ..settings }, git, runner })
 }
 
-fn checks(list: &Value) -> Result<Vec<Label>, String> {
+fn checks(list: &Value) -> Result<Vec<Label>, BrokenRule> {
     let name = |text: &str| Some(Label::new(text)).filter(|name| (1..=255).contains(&name.as_str().len()));
-    texts(list, 1..=CHECKS_MAX, name)
-        .ok_or_else(|| format!(r#"must be a list of 1 to {CHECKS_MAX} names of up to 255 bytes, such as ["ci.yml"]"#))
+    texts(list, 1..=CHECKS_MAX, name).ok_or_else(|| {
+        format!(r#"must be a list of 1 to {CHECKS_MAX} names of up to 255 bytes, such as ["ci.yml"]"#).into()
+    })
 }
 
 /// Only a workflow is known not to have run: a job or a status may still come.
-fn workflows(list: &Value) -> Result<Vec<Label>, String> {
+fn workflows(list: &Value) -> Result<Vec<Label>, BrokenRule> {
     let names = checks(list)?;
     let rule = r#"must have only files of workflows of GitHub Actions, such as ["api.yml"]"#;
-    if names.iter().all(|name| is_workflow(name.as_str())) { Ok(names) } else { Err(rule.to_owned()) }
+    if names.iter().all(|name| is_workflow(name.as_str())) { Ok(names) } else { Err(rule.to_owned().into()) }
 }
 
 /// Whether a name in `checks` is the file of a workflow.
@@ -125,18 +128,19 @@ pub(crate) fn is_workflow(name: &str) -> bool {
     matches!(name.rsplit_once('.'), Some((_, "yml" | "yaml")))
 }
 
-fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, String> {
+fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, BrokenRule> {
     match value.as_str() {
         Some("worker") => Ok(RunnerOptions::Worker),
         Some("external") => Ok(RunnerOptions::External),
         Some("fake") => Ok(RunnerOptions::Fake),
         None if value.is_table() => github_actions(value, branch, github_api).map(RunnerOptions::GithubActions),
         _ => Err(r#"must be "worker", "external", "fake", or a table with github_actions, workflow and token_file"#
-            .to_owned()),
+            .to_owned()
+            .into()),
     }
 }
 
-fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Result<ActionsOptions, String> {
+fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Result<ActionsOptions, BrokenRule> {
     let fields = Fields::new(table, &["github_actions", "workflow", "api", "token_file", "ref", "poll_s"])?;
     Ok(ActionsOptions {
         repository: fields.required_text("github_actions", git_names::github_repository)?,
@@ -148,7 +152,7 @@ fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Resul
     })
 }
 
-fn webhook(table: &Value) -> Result<WebhookOptions, String> {
+fn webhook(table: &Value) -> Result<WebhookOptions, BrokenRule> {
     let fields = Fields::new(table, &["name", "url", "secret_file", "tenant", "queues", "events"])?;
     Ok(WebhookOptions {
         name: fields.required_text("name", webhook_name)?,
@@ -166,10 +170,10 @@ fn webhook_name(text: &str) -> Result<Label, &'static str> {
     is_valid.then_some(name).ok_or("must have 1 to 64 bytes, without control characters or surrounding spaces")
 }
 
-fn event_types(list: &Value) -> Result<Vec<&'static str>, String> {
+fn event_types(list: &Value) -> Result<Vec<&'static str>, BrokenRule> {
     let all = [&VALIDATION_EVENTS[..], &[DEPLOYED]].concat();
     texts(list, 1.., |text| all.iter().copied().find(|kind| *kind == text))
-        .ok_or_else(|| format!("must be a list of one or more of {all:?}"))
+        .ok_or_else(|| format!("must be a list of one or more of {all:?}").into())
 }
 
 fn queue_names(list: &Value) -> Result<Vec<QueueName>, &'static str> {

@@ -39,7 +39,7 @@ pub(super) async fn panel(context: &Context) -> Markup {
             }
             @match &sides {
                 Ok(sides) => (body(context, sides)),
-                Err(error) => p.nothing { (words::sentence(error)) },
+                Err(failed) => p.nothing { (words::sentence(&failed.reason)) },
             }
         }
     }

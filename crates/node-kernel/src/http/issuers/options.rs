@@ -12,6 +12,7 @@ use toml::Value as Toml;
 use super::refusal::{Refusal, quoted};
 use crate::http::remote_server::Url;
 use crate::http::scopes::{Grant, Scopes};
+use crate::settings::BrokenRule;
 use crate::settings::fields::{self, Fields};
 use crate::settings::rules::path;
 
@@ -164,55 +165,55 @@ fn actor(claim: &Json) -> Option<Actor> {
 }
 
 /// Reads `[[issuers]]`.
-pub fn parse(list: &Toml) -> Result<Vec<IssuerOptions>, String> {
+pub fn parse(list: &Toml) -> Result<Vec<IssuerOptions>, BrokenRule> {
     let issuers = fields::each("issuer", fields::tables(list, ISSUERS_MAX)?, issuer)?;
     for (place, issuer) in issuers.iter().enumerate() {
         if let Some(before) = issuers[..place].iter().position(|other| other.url == issuer.url) {
-            return Err(format!(
+            return Err(BrokenRule::from(format!(
                 "issuers {} and {} must not have the same url: put all rules, and a list of audiences, into one",
                 before + 1,
                 place + 1
-            ));
+            )));
         }
     }
     Ok(issuers)
 }
 
-fn issuer(table: &Toml) -> Result<IssuerOptions, String> {
+fn issuer(table: &Toml) -> Result<IssuerOptions, BrokenRule> {
     let fields = Fields::new(table, &["url", "audience", "token_type", "keys_url", "ca_file", "token_file", "rules"])?;
     let url = fields.required_text("url", short_text)?;
     let keys = match fields.text("keys_url", secure_url)? {
         Some(keys_url) => KeySource::Direct(keys_url),
         None => {
             let discovery = format!("{}/.well-known/openid-configuration", url.trim_end_matches('/'));
-            KeySource::Discovery(secure_url(&discovery).map_err(|rule| format!("url: {rule}"))?)
+            KeySource::Discovery(secure_url(&discovery).map_err(|rule| BrokenRule::new(rule).at("url"))?)
         }
     };
     let audiences = fields.value("audience", audiences)?.ok_or("audience: must be set")?;
     let token_type = fields.text("token_type", short_text)?;
     let rules = fields::each("rule", fields.tables("rules", RULES_MAX)?, rule)?;
     if rules.is_empty() {
-        return Err("rules: must have at least one [[issuers.rules]], or no token is accepted".to_owned());
+        return Err("rules: must have at least one [[issuers.rules]], or no token is accepted".into());
     }
     let ca_file = fields.text("ca_file", path)?;
     let token_file = fields.text("token_file", path)?;
     Ok(IssuerOptions { url, audiences, token_type, keys, ca_file, token_file, rules })
 }
 
-fn audiences(value: &Toml) -> Result<Vec<String>, String> {
+fn audiences(value: &Toml) -> Result<Vec<String>, BrokenRule> {
     match value {
         Toml::String(text) => Ok(vec![short_text(text)?]),
         list => fields::texts(list, 1..=AUDIENCES_MAX, |text| short_text(text).ok())
-            .ok_or_else(|| format!("must be a text, or a list of 1 to {AUDIENCES_MAX} texts")),
+            .ok_or_else(|| format!("must be a text, or a list of 1 to {AUDIENCES_MAX} texts").into()),
     }
 }
 
-fn short_text(text: &str) -> Result<String, String> {
+fn short_text(text: &str) -> Result<String, BrokenRule> {
     let is_valid = (1..=URL_BYTES_MAX).contains(&text.len()) && text.trim() == text && !text.contains(char::is_control);
     if is_valid {
         Ok(text.to_owned())
     } else {
-        Err(format!("must have 1 to {URL_BYTES_MAX} bytes, without spaces around them"))
+        Err(BrokenRule::from(format!("must have 1 to {URL_BYTES_MAX} bytes, without spaces around them")))
     }
 }
 
@@ -226,19 +227,18 @@ pub(super) fn secure_url(text: &str) -> Result<Url, &'static str> {
     url.ok_or("must be an https:// URL; http:// is allowed only for a loopback address")
 }
 
-fn rule(table: &Toml) -> Result<Rule, String> {
+fn rule(table: &Toml) -> Result<Rule, BrokenRule> {
     let fields = Fields::new(table, &["claims", "tenant", "scopes", "author", "author_claim"]);
     // In TOML, a line that is appended to the file belongs to its last table.
     let fields = fields.map_err(|rule| format!("{rule}. Settings of the node belong above the first [[issuers]]"))?;
     let conditions = fields.value("claims", |claims| match claims {
         Toml::Table(_) => conditions(&[], claims),
-        _ => Err(r#"must be a table, such as { repository = "acme/web" }"#.to_owned()),
+        _ => Err(r#"must be a table, such as { repository = "acme/web" }"#.into()),
     })?;
     let conditions = conditions.unwrap_or_default();
     if conditions.iter().all(|condition| COMMON_CLAIMS.contains(&condition.path[0].as_str())) {
         return Err(
-            "claims: must name a claim other than iss and aud, or everybody with a token of this issuer gets in"
-                .to_owned(),
+            "claims: must name a claim other than iss and aud, or everybody with a token of this issuer gets in".into(),
         );
     }
     let scopes = fields.value("scopes", |list| {
@@ -247,7 +247,7 @@ fn rule(table: &Toml) -> Result<Rule, String> {
         names.and_then(|names| names.join("+").parse().ok()).ok_or(rule)
     })?;
     let author = match (fields.text("author", Actor::parse)?, fields.text("author_claim", short_text)?) {
-        (Some(_), Some(_)) => return Err("author, author_claim: set only one of them".to_owned()),
+        (Some(_), Some(_)) => return Err("author, author_claim: set only one of them".into()),
         (Some(name), None) => Author::Name(name),
         (None, claim) => Author::Claim(claim.unwrap_or_else(|| "sub".to_owned())),
     };
@@ -256,24 +256,24 @@ fn rule(table: &Toml) -> Result<Rule, String> {
 }
 
 /// A table stands for a claim that is an object, and gives a condition for each of its values.
-fn conditions(path: &[String], value: &Toml) -> Result<Vec<Condition>, String> {
+fn conditions(path: &[String], value: &Toml) -> Result<Vec<Condition>, BrokenRule> {
     let condition = |value: String| Ok(vec![Condition { path: path.to_vec(), value }]);
     match value {
         Toml::String(text) => condition(text.clone()),
         Toml::Integer(number) => condition(number.to_string()),
         Toml::Boolean(truth) => condition(truth.to_string()),
-        Toml::Table(table) if table.is_empty() && !path.is_empty() => Err(format!(
+        Toml::Table(table) if table.is_empty() && !path.is_empty() => Err(BrokenRule::from(format!(
             "{}: an empty table compares nothing; name a value in it, as in roles.admin.org = \"acme\"",
             path.join(".")
-        )),
+        ))),
         Toml::Table(table) => {
             let nested =
                 table.iter().map(|(key, value)| conditions(&[path, std::slice::from_ref(key)].concat(), value));
             Ok(nested.collect::<Result<Vec<_>, _>>()?.concat())
         }
-        Toml::Array(_) | Toml::Float(_) | Toml::Datetime(_) => Err(format!(
+        Toml::Array(_) | Toml::Float(_) | Toml::Datetime(_) => Err(BrokenRule::from(format!(
             "{}: must be a text, a whole number, true or false; write a rule for each value",
             path.join(".")
-        )),
+        ))),
     }
 }

@@ -1,6 +1,7 @@
 //! Settings of API tokens and anonymous access.
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::entries;
 
 use crate::config::AnonRead;
@@ -51,10 +52,10 @@ pub(super) const SETTINGS: &[Setting] = &[
 ];
 
 /// The tenant that requests without a token may read.
-fn anonymous(text: &str) -> Result<AnonRead, String> {
+fn anonymous(text: &str) -> Result<AnonRead, BrokenRule> {
     match text {
         "false" => Ok(AnonRead::Nothing),
         "true" => Ok(AnonRead::OnlyTenant),
-        tenant => TenantId::parse(tenant).map(AnonRead::Tenant).map_err(|rule| rule.to_string()),
+        tenant => TenantId::parse(tenant).map(AnonRead::Tenant).map_err(BrokenRule::new),
     }
 }

@@ -2,6 +2,7 @@
 
 use http::HeaderValue;
 use plimsoll_node_kernel::http::cors::CorsOrigins;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::{entries, path, socket_address};
 
 use crate::config::Setting;
@@ -54,7 +55,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
 ];
 
-fn origins(text: &str) -> Result<CorsOrigins, String> {
+fn origins(text: &str) -> Result<CorsOrigins, BrokenRule> {
     let origins: Vec<&str> = entries(text).collect();
     match origins.as_slice() {
         [] => Ok(CorsOrigins::None),
@@ -64,7 +65,7 @@ fn origins(text: &str) -> Result<CorsOrigins, String> {
 }
 
 /// An origin as a browser writes it: scheme, host, and the port if it is not the scheme's; all in small letters.
-fn origin(text: &str) -> Result<HeaderValue, String> {
+fn origin(text: &str) -> Result<HeaderValue, BrokenRule> {
     let small = text.to_ascii_lowercase();
     let usual = if small.starts_with("https:") { ":443" } else { ":80" };
     let text = small.strip_suffix(usual).unwrap_or(&small);
@@ -73,6 +74,9 @@ fn origin(text: &str) -> Result<HeaderValue, String> {
         |host: &str| !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic() && !b"/?#@*".contains(&byte));
     match HeaderValue::from_str(text) {
         Ok(value) if host.is_some_and(is_host) => Ok(value),
-        _ => Err(format!("{text:?} must be http:// or https://, a host, and a port where it is not the usual one")),
+        _ => {
+            Err(format!("{text:?} must be http:// or https://, a host, and a port where it is not the usual one")
+                .into())
+        }
     }
 }

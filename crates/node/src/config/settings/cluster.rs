@@ -46,7 +46,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
         has_flag: true,
         set: |config, text| {
             config.seed = entries(text).map(host_and_port).collect::<Result<Vec<_>, _>>()?;
-            if config.seed.len() > SEEDS_MAX { Err(format!("must be at most {SEEDS_MAX}")) } else { Ok(()) }
+            if config.seed.len() > SEEDS_MAX { Err(format!("must be at most {SEEDS_MAX}").into()) } else { Ok(()) }
         },
     },
     Setting {

@@ -1,6 +1,6 @@
 //! Settings of the limits of clients and tenants.
 
-use plimsoll_node_kernel::settings::rules::{number, number_u32};
+use plimsoll_node_kernel::settings::rules::{number, number_from, number_u32};
 
 use crate::config::Setting;
 use crate::settings::MIB;
@@ -40,7 +40,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         meaning: "The quota of one tenant for stored transitions and tombstones; 0 for no quota. Writes beyond it are answered with \
                   507.",
         has_flag: true,
-        set: |config, text| number(text, 0, u64::MAX).map(|count| config.tenant_transitions_max = count),
+        set: |config, text| number_from(text, 0).map(|count| config.tenant_transitions_max = count),
     },
     Setting {
         key: "tenant_bytes_max_mib",

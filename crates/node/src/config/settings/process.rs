@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::number;
 
 use crate::config::Setting;
@@ -31,7 +32,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         default: "text",
         meaning: "The format of the log on standard error: `text` for people, `json` for programs.",
         has_flag: true,
-        set: |config, text| text.parse().map(|format| config.log_format = format).map_err(str::to_owned),
+        set: |config, text| text.parse().map(|format| config.log_format = format).map_err(BrokenRule::new),
     },
     Setting {
         key: "log",

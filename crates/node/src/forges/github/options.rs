@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_node_kernel::http::secret::{self, Secret};
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::entries;
 
 use super::repository::{ListedRepositories, Repository};
@@ -61,29 +62,29 @@ impl GithubOptions {
 }
 
 /// Reads `tenant:secret`, separated by commas. No error repeats a secret.
-pub(crate) fn secrets(text: &str) -> Result<Vec<(TenantId, Secret)>, String> {
+pub(crate) fn secrets(text: &str) -> Result<Vec<(TenantId, Secret)>, BrokenRule> {
     let read =
-        (1..).zip(entries(text)).map(|(place, given)| one(given).map_err(|rule| format!("number {place}: {rule}")));
-    let secrets = read.collect::<Result<Vec<_>, String>>()?;
+        (1..).zip(entries(text)).map(|(place, given)| one(given).map_err(|rule| rule.at(format!("number {place}"))));
+    let secrets = read.collect::<Result<Vec<_>, BrokenRule>>()?;
     match secrets.len() {
         0..=SECRETS_MAX => Ok(secrets),
-        count => Err(format!("must be at most {SECRETS_MAX}, and is {count}")),
+        count => Err(format!("must be at most {SECRETS_MAX}, and is {count}").into()),
     }
 }
 
 /// Like [`secrets`], but a tenant may have only one token.
-pub(crate) fn tokens(text: &str) -> Result<Vec<(TenantId, Secret)>, String> {
+pub(crate) fn tokens(text: &str) -> Result<Vec<(TenantId, Secret)>, BrokenRule> {
     let tokens = secrets(text)?;
     for (place, (tenant, _)) in tokens.iter().enumerate() {
         if tokens[..place].iter().any(|(other, _)| other == tenant) {
-            return Err(format!("the tenant {tenant} must have one token, and has several"));
+            return Err(format!("the tenant {tenant} must have one token, and has several").into());
         }
     }
     Ok(tokens)
 }
 
 /// Reads `tenant:owner/name`, separated by commas.
-pub(crate) fn repositories(text: &str) -> Result<Vec<(TenantId, ListedRepositories)>, String> {
+pub(crate) fn repositories(text: &str) -> Result<Vec<(TenantId, ListedRepositories)>, BrokenRule> {
     let read = entries(text).map(|given| {
         let rule =
             || format!("must be <tenant>:<owner>/<name>, or <tenant>:<owner>/* for all of an owner, and has {given:?}");
@@ -91,14 +92,14 @@ pub(crate) fn repositories(text: &str) -> Result<Vec<(TenantId, ListedRepositori
         let tenant = TenantId::parse(tenant).map_err(|_| rule())?;
         Ok((tenant, ListedRepositories::parse(listed).ok_or_else(rule)?))
     });
-    let repositories = read.collect::<Result<Vec<_>, String>>()?;
+    let repositories = read.collect::<Result<Vec<_>, BrokenRule>>()?;
     match repositories.len() {
         0..=REPOSITORIES_MAX => Ok(repositories),
-        count => Err(format!("must be at most {REPOSITORIES_MAX}, and is {count}")),
+        count => Err(format!("must be at most {REPOSITORIES_MAX}, and is {count}").into()),
     }
 }
 
-fn one(given: &str) -> Result<(TenantId, Secret), String> {
+fn one(given: &str) -> Result<(TenantId, Secret), BrokenRule> {
     let (tenant, secret) = given.split_once(':').ok_or("must be <tenant>:<secret>")?;
     let tenant = TenantId::parse(tenant).map_err(|rule| format!("its tenant {rule}"))?;
     let rule = || format!("its secret must be 1 to {} printable ASCII characters", secret::BYTES_MAX);
@@ -120,7 +121,10 @@ mod tests {
         assert_eq!([&a, &b, &c].map(|tenant| options.repositories_of(tenant).len()), [2, 0, 1]);
         assert_eq!(options.tenant_without_repositories(), Some(&b));
         for broken in ["acme/web", "A:acme/web", "a:acme", "a:acme/web,b:https://github.com/acme/web"] {
-            assert!(repositories(broken).unwrap_err().starts_with("must be <tenant>:<owner>/<name>"), "{broken}");
+            assert!(
+                repositories(broken).unwrap_err().to_string().starts_with("must be <tenant>:<owner>/<name>"),
+                "{broken}"
+            );
         }
         assert!(repositories(&vec!["a:b/c"; REPOSITORIES_MAX + 1].join(",")).is_err());
     }
@@ -131,11 +135,11 @@ mod tests {
         assert_eq!((read[0].1.reveal(), read[1].0.as_str(), read.len()), ("hush:hush", "b", 2));
         assert!(!format!("{read:?}").contains("hush"));
         for broken in ["hush", "A:hush", "a:hush\u{1}", "b:x,a:hush\u{e9}"] {
-            let error = secrets(broken).unwrap_err();
+            let error = secrets(broken).unwrap_err().to_string();
             assert!(!error.contains("hush"), "{error}");
         }
         assert!(secrets("a:one,a:two").is_ok(), "while one is changed");
-        assert_eq!(tokens("a:one,a:two").unwrap_err(), "the tenant a must have one token, and has several");
+        assert_eq!(tokens("a:one,a:two").unwrap_err().to_string(), "the tenant a must have one token, and has several");
         assert!(secrets(&vec!["a:b"; SECRETS_MAX + 1].join(",")).is_err());
     }
 }

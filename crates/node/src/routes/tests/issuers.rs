@@ -146,7 +146,7 @@ impl Connector for Server {
 
 /// Reads the text of one `[[issuers]]`.
 fn parse(text: &str) -> Result<Vec<IssuerOptions>, String> {
-    options::parse(&toml::Value::Array(vec![toml::Value::Table(text.parse().unwrap())]))
+    options::parse(&toml::Value::Array(vec![toml::Value::Table(text.parse().unwrap())])).map_err(String::from)
 }
 
 struct Node {

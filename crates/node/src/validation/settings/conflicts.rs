@@ -4,17 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_node_kernel::settings::BrokenRule;
 
 use crate::validation::leader::webhooks::{DEPLOYED, WebhookOptions};
 use crate::validation::options::QueueOptions;
 
-pub(super) fn check(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), String> {
+pub(super) fn check(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), BrokenRule> {
     check_names(queues)?;
     check_promotions(queues)?;
     check_webhooks(queues, webhooks)
 }
 
-fn check_names(queues: &[QueueOptions]) -> Result<(), String> {
+fn check_names(queues: &[QueueOptions]) -> Result<(), BrokenRule> {
     let mut by_name = BTreeMap::<_, Vec<&QueueOptions>>::new();
     for queue in queues {
         let name = queue.settings.name.as_str();
@@ -22,14 +23,14 @@ fn check_names(queues: &[QueueOptions]) -> Result<(), String> {
         let namesakes = by_name.entry(name).or_default();
         for QueueOptions { settings: other, .. } in &*namesakes {
             if other.tenant == *tenant {
-                return Err(format!("queue {name:?}: name: must be unique within the tenant {tenant}"));
+                return Err(format!("queue {name:?}: name: must be unique within the tenant {tenant}").into());
             }
             // A call without a token names no tenant.
             if other.open_ingest || queue.settings.open_ingest {
                 return Err(format!(
                     "queue {name:?}: open_ingest: needs a name that is unique over all tenants, but {} and {tenant} both use it",
                     other.tenant
-                ));
+                ).into());
             }
         }
         namesakes.push(queue);
@@ -38,7 +39,7 @@ fn check_names(queues: &[QueueOptions]) -> Result<(), String> {
 }
 
 /// A promotion may move its ref backwards. On a validated branch that would drop commits, and two queues would undo each other's moves.
-fn check_promotions(queues: &[QueueOptions]) -> Result<(), String> {
+fn check_promotions(queues: &[QueueOptions]) -> Result<(), BrokenRule> {
     let mut used = BTreeMap::<_, Vec<_>>::new();
     for queue in queues {
         for repository in repository_names(queue) {
@@ -56,7 +57,8 @@ fn check_promotions(queues: &[QueueOptions]) -> Result<(), String> {
                 let other = other.settings.name.as_str();
                 return Err(format!(
                     "queue {name:?}: promote: must not be {promoted}, which the queue {other:?} {uses}"
-                ));
+                )
+                .into());
             }
             users.push((queue, "promotes"));
         }
@@ -71,32 +73,35 @@ fn are_two_web_servers(one: &QueueOptions, other: &QueueOptions) -> bool {
 }
 
 /// With a misspelt filter, a webhook would silently get no events.
-fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), String> {
+fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), BrokenRule> {
     let mut names = BTreeSet::new();
     for webhook in webhooks {
         let name = webhook.name.as_str();
         if !names.insert(name) {
-            return Err(format!("webhook {name:?}: name: must be unique"));
+            return Err(format!("webhook {name:?}: name: must be unique").into());
         }
         if webhook.queues.is_some() && webhook.events == [DEPLOYED] {
-            return Err(format!("webhook {name:?}: queues: must not be set, as deployments belong to no queue"));
+            return Err(format!("webhook {name:?}: queues: must not be set, as deployments belong to no queue").into());
         }
         if webhook.queues.is_some() && webhook.tenant.is_none() && webhook.events.contains(&DEPLOYED) {
-            return Err(format!("webhook {name:?}: tenant: must be set, as `queues` does not limit deployments"));
+            return Err(format!("webhook {name:?}: tenant: must be set, as `queues` does not limit deployments").into());
         }
         let covered = queues.iter().filter(|queue| webhook.covers(&queue.settings));
         let count = covered.clone().count();
         let covered: BTreeSet<_> = covered.map(|queue| &queue.settings.name).collect();
         if let Some(unknown) = webhook.queues.iter().flatten().find(|queue| !covered.contains(queue)) {
-            return Err(format!("webhook {name:?}: queues: must name queues of its tenant, and {unknown} is not one"));
+            return Err(
+                format!("webhook {name:?}: queues: must name queues of its tenant, and {unknown} is not one").into()
+            );
         }
         if webhook.queues.is_some() && count > covered.len() {
             return Err(format!(
                 "webhook {name:?}: tenant: must be set, because several tenants have one of its queues"
-            ));
+            )
+            .into());
         }
         if webhook.tenant.is_some() && covered.is_empty() && !webhook.events.contains(&DEPLOYED) {
-            return Err(format!("webhook {name:?}: tenant: must have a queue"));
+            return Err(format!("webhook {name:?}: tenant: must have a queue").into());
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! The rules for the names of repositories, refs and workflows. They become arguments of git, and parts of URLs.
 
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_scm::check_location;
 
 /// Git stores a ref as a file, and file names have this limit.
@@ -10,23 +11,25 @@ const REF_BYTES_MAX: usize = 255;
 const LOCATION_BYTES_MAX: usize = 4_096;
 
 /// A URL, `user@host:path`, or a path.
-pub(crate) fn location(text: &str) -> Result<String, String> {
+pub(crate) fn location(text: &str) -> Result<String, BrokenRule> {
     if !(1..=LOCATION_BYTES_MAX).contains(&text.len()) || text.contains(char::is_control) {
-        return Err(format!("must be a URL or a path of 1 to {LOCATION_BYTES_MAX} bytes without control characters"));
+        return Err(
+            format!("must be a URL or a path of 1 to {LOCATION_BYTES_MAX} bytes without control characters").into()
+        );
     }
     if text.starts_with('-') {
-        return Err("must not begin with -".to_owned());
+        return Err("must not begin with -".into());
     }
     if text != text.trim() {
-        return Err("must not begin or end with white space".to_owned());
+        return Err("must not begin or end with white space".into());
     }
     if has_credentials(text) {
         let rule = "must not contain credentials: remove the user name and the @, and put a password or token into git_token_file";
-        return Err(rule.to_owned());
+        return Err(rule.to_owned().into());
     }
     let rule =
         "must be a path, `user@host:path`, or a URL with a host that begins with https://, ssh://, http:// or git://";
-    check_location(text, false).map(|()| text.to_owned()).map_err(|_| rule.to_owned())
+    check_location(text, false).map(|()| text.to_owned()).map_err(|_| rule.into())
 }
 
 /// Only ssh may have a user name, because other user names are often tokens.
@@ -79,23 +82,23 @@ fn is_url_segment(name: &str) -> bool {
     (1..=255).contains(&name.len()) && name.bytes().all(is_allowed) && !matches!(name, "." | "..")
 }
 
-pub(super) fn branch(text: &str) -> Result<String, String> {
+pub(super) fn branch(text: &str) -> Result<String, BrokenRule> {
     if text.starts_with("refs/") || text == "HEAD" {
-        return Err("must be the name of a branch without refs/heads/, such as main".to_owned());
+        return Err("must be the name of a branch without refs/heads/, such as main".into());
     }
     ref_name(text)
 }
 
-pub(super) fn full_ref(text: &str) -> Result<String, String> {
+pub(super) fn full_ref(text: &str) -> Result<String, BrokenRule> {
     // Servers refuse a push to a ref directly below `refs/`.
     if !text.strip_prefix("refs/").is_some_and(|rest| rest.contains('/')) {
-        return Err("must be the full name of a ref, such as refs/heads/green".to_owned());
+        return Err("must be the full name of a ref, such as refs/heads/green".into());
     }
     ref_name(text)
 }
 
 /// A short or a full name.
-pub(crate) fn ref_name(text: &str) -> Result<String, String> {
+pub(crate) fn ref_name(text: &str) -> Result<String, BrokenRule> {
     let is_component = |part: &str| !part.is_empty() && !part.starts_with('.') && part.strip_suffix(".lock").is_none();
     let is_valid = text.len() <= REF_BYTES_MAX
         && text.split('/').all(is_component)
@@ -105,7 +108,8 @@ pub(crate) fn ref_name(text: &str) -> Result<String, String> {
         && !text.starts_with('-')
         && !text.ends_with('.')
         && text != "@";
-    let rule =
-        || format!("must be a valid ref name (see `git help check-ref-format`) of at most {REF_BYTES_MAX} bytes");
+    let rule = || {
+        format!("must be a valid ref name (see `git help check-ref-format`) of at most {REF_BYTES_MAX} bytes").into()
+    };
     is_valid.then(|| text.to_owned()).ok_or_else(rule)
 }

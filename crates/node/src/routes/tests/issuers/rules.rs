@@ -122,7 +122,7 @@ fn a_wrong_setting_is_refused_by_its_name() {
         assert!(error.contains(words), "{error}");
     }
     let table = toml::Value::Table(format!("{HEAD}{good}").parse().unwrap());
-    assert!(options::parse(&vec![table.clone(), table].into()).unwrap_err().contains("same url"));
+    assert!(options::parse(&vec![table.clone(), table].into()).unwrap_err().to_string().contains("same url"));
     let starred = parse(&format!("{HEAD}{}", rule("{ sub = 'repo:acme/*' }", ""))).unwrap();
     assert!(starred[0].warnings().next().unwrap().contains("no wildcard"));
 }
