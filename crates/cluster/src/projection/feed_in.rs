@@ -356,14 +356,14 @@ impl<'a> Follower<'a> {
 
     /// Advances the watermark over the facts that the filter has left out.
     fn skip_filtered(&mut self, pulse: &Pulse) {
-        let as_of = if pulse.told == pulse.durable { self.reading(pulse.clock) } else { None };
-        if pulse.told > self.at.sequence {
+        let sent_up_to = pulse.told;
+        let as_of = if sent_up_to == pulse.durable { self.reading(pulse.clock) } else { None };
+        if sent_up_to > self.at.sequence {
             let Position { node: peer, incarnation, sequence: after } = self.at;
-            self.at.sequence = pulse.told;
-            let up_to = pulse.told;
-            let delivery = Delivery { peer, incarnation, after, facts: Vec::new(), up_to };
+            self.at.sequence = sent_up_to;
+            let delivery = Delivery { peer, incarnation, after, facts: Vec::new(), up_to: sent_up_to };
             // Acknowledge at once: this is as rare as heartbeats, and a write may wait for a filtered fact.
-            self.receive(delivery, Progress { sequence: up_to, bytes: 0, as_of, is_awaited: true });
+            self.receive(delivery, Progress { sequence: sent_up_to, bytes: 0, as_of, is_awaited: true });
         } else if self.in_flight.is_empty() {
             self.context.roster.update(self.peer, |peer| peer.raise_as_of(as_of));
         }

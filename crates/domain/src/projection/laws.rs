@@ -183,7 +183,8 @@ impl Replica {
     }
 
     fn receive(&mut self, fact: &Fact) -> Merge {
-        let (known, mut rows) = (self.known(fact).cloned(), self.rows(fact));
+        let known = self.known(fact).cloned();
+        let mut rows = self.rows(fact);
         let history: Vec<Fact> = self.facts().cloned().collect();
         let Ok(merged) = self.projection.merge((&mut rows, &mut self.mentions), known.as_ref(), fact, &history);
         if rows.is_replaced() {
@@ -252,7 +253,8 @@ impl LegionRow {
         let at = fact.place().time().to_text();
         match fact.transition() {
             Some(transition) => {
-                let (created_at, status) = (at.clone(), transition.status.as_ref().unwrap().to_string());
+                let created_at = at.clone();
+                let status = transition.status.as_ref().unwrap().to_string();
                 Self { created_at, updated_at: at, status, ..Self::default() }
             }
             None => Self { deleted_at: at, ..Self::default() },
@@ -275,7 +277,9 @@ proptest! {
         let of = |(at, variant): (usize, u8)| fact(at, &Act::Transition { id: 0, variant, refs: vec![], time: None });
         let facts: Vec<Fact> = acts.into_iter().map(of).collect();
         let join = |left: &Fact, right: &Fact| left.join(right).fact;
-        let (a, b, c) = (&facts[0], &facts[1], &facts[2]);
+        let a = &facts[0];
+let b = &facts[1];
+let c = &facts[2];
         prop_assert_eq!(a.join(b), b.join(a));
         prop_assert_eq!(join(&join(a, b), c), join(a, &join(b, c)));
         prop_assert_eq!(join(a, a), a.clone());
@@ -352,7 +356,8 @@ proptest! {
     fn tokens_are_equal_if_and_only_if_states_are(acts in acts(), left in picks(), right in picks()) {
         let facts = facts(&acts);
         let some = |picks: &[Index]| -> Vec<Fact> { picks.iter().map(|pick| pick.get(&facts).clone()).collect() };
-        let (left, right) = (Replica::of(&some(&left)), Replica::of(&some(&right)));
+        let left = Replica::of(&some(&left));
+let right = Replica::of(&some(&right));
         prop_assert_eq!(left.token() == right.token(), left.visible() == right.visible());
     }
 

@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn bucket_bounds_ascend_and_are_labelled_in_seconds() {
         assert!(BOUNDS_MICROS.is_sorted_by(|a, b| a < b));
-        let (histogram, mut text) = (Histogram::default(), String::new());
+        let histogram = Histogram::default();
+        let mut text = String::new();
         histogram.record(Duration::ZERO);
         histogram.render("x", "a=\"b\"", &mut text);
         let labels: Vec<_> = text.lines().filter_map(|line| line.split('"').nth(3)).collect();

@@ -92,7 +92,8 @@ impl Node {
         let Some(transition) = transition(time, form) else { return };
         let occurred_at = (form != Form::Callback).then_some(UnixNanos::new(time));
         let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.clone()), self.clock.stamp(now)) };
-        let (submission, replica) = (Submission { transition, occurred_at, after: None }, &self.replica);
+        let submission = Submission { transition, occurred_at, after: None };
+        let replica = &self.replica;
         match judge(&submission, &Expectation::Any, &replica.projection, replica.known(&fact), &replica.rows(&fact)) {
             Ok(Verdict::Repeat) => {}
             Ok(_) => drop(self.replica.receive(&fact)),
@@ -148,7 +149,9 @@ impl World {
             Step::Post { node, commit, form } => self.nodes[*node].post(now, *commit.get(&self.commits), *form),
             Step::Tell { from, to, picks } => {
                 let facts: Vec<Fact> = self.nodes[*from].replica.facts().cloned().collect();
-                picks.iter().filter(|_| !facts.is_empty()).for_each(|pick| self.nodes[*to].take(pick.get(&facts)));
+                if !facts.is_empty() {
+                    picks.iter().for_each(|pick| self.nodes[*to].take(pick.get(&facts)));
+                }
             }
             Step::Purge { node } => self.nodes[*node].purge(now),
         }
@@ -246,10 +249,12 @@ fn a_replay_reads_the_history_a_few_times_and_not_for_each_transition() {
     for replay in [earlier_stamps, earlier_times, hidden] {
         for replay in [replay.clone(), replay.into_iter().rev().collect()] {
             let stored = (0..TRANSITIONS).map(|id| at(1_000, id, None)).chain([fact(0, &Act::Tombstone)]);
-            let (mut replica, read) = (Replica::of(&stored.collect::<Vec<_>>()), std::cell::Cell::new(0));
+            let mut replica = Replica::of(&stored.collect::<Vec<_>>());
+            let read = std::cell::Cell::new(0);
             for fact in &replay {
                 let history = Counting(replica.facts().cloned().collect(), &read);
-                let (mut projection, mut mentions) = (replica.projection.clone(), replica.mentions.clone());
+                let mut projection = replica.projection.clone();
+                let mut mentions = replica.mentions.clone();
                 let Ok(_) =
                     projection.merge((&mut replica.rows(fact), &mut mentions), replica.known(fact), fact, &history);
                 replica.receive(fact);

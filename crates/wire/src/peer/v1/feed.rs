@@ -80,9 +80,10 @@ pub struct Tip {
     pub facts: Fingerprint,
 }
 
+/// The heartbeat of a feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pulse {
-    /// Everything wanted up to this sequence has been sent.
+    /// The feed has sent all wanted facts up to this sequence.
     pub told: u64,
     /// The sequence of the latest durable fact.
     pub durable: u64,
@@ -136,7 +137,7 @@ type FactsV1 = Vec<(u64, Blob)>;
 
 #[derive(Serialize, Deserialize)]
 struct PulseV1 {
-    told: u64,
+    sent_up_to: u64,
     ahead: u64,
     clock: u64,
     echo: Option<Echo>,
@@ -189,7 +190,7 @@ pub fn encode_downstream(recent: &mut Recent, frame: &Downstream) -> Vec<u8> {
     let body = match frame {
         Downstream::Begins { incarnation, after } => DownstreamV1::Begins { incarnation: *incarnation, after: *after },
         Downstream::Pulse(pulse) => DownstreamV1::Pulse(PulseV1 {
-            told: pulse.told,
+            sent_up_to: pulse.told,
             ahead: pulse.durable - pulse.told,
             clock: pulse.clock,
             echo: pulse.echo,
@@ -230,10 +231,10 @@ pub fn decode_downstream(recent: &mut Recent, frame: &[u8]) -> Result<Downstream
             let up_to = after.checked_add(span).ok_or_else(order)?;
             Downstream::Page(page(after, up_to, clock, awaited, decode_whole(&plain)?)?)
         }
-        DownstreamV1::Pulse(PulseV1 { told, ahead, clock, echo, facts, ready, relayed }) => {
-            let durable = told.saturating_add(ahead);
+        DownstreamV1::Pulse(PulseV1 { sent_up_to, ahead, clock, echo, facts, ready, relayed }) => {
+            let durable = sent_up_to.saturating_add(ahead);
             check_members("relayed", &relayed)?;
-            Downstream::Pulse(Pulse { told, durable, clock, echo, facts, ready, relayed })
+            Downstream::Pulse(Pulse { told: sent_up_to, durable, clock, echo, facts, ready, relayed })
         }
         DownstreamV1::Promises(promises) => {
             check_members("promises", &promises)?;
