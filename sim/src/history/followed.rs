@@ -41,8 +41,8 @@ impl Followed {
         self.titles.entry(artifact.to_owned()).or_default().unanswered += 1;
     }
 
-    /// A node has accepted such a post. A repeated post has no stamp of its own.
-    pub(crate) fn title_accepted(&mut self, artifact: &str, stamp: Option<Timestamp>) {
+    /// A node has accepted such a post, or refused it for good. A repeated or refused post has no stamp of its own.
+    pub(crate) fn title_answered(&mut self, artifact: &str, stamp: Option<Timestamp>) {
         let posts = self.titles.get_mut(artifact).expect("the title was sent");
         posts.unanswered -= 1;
         posts.stamps.extend(stamp);
@@ -144,7 +144,7 @@ mod tests {
         followed.title_sent("a");
         assert!(!is_missed(&followed, retired(7)), "the stamp of the title is not known yet");
 
-        followed.title_accepted("a", Some(retired(6).token.stamp));
+        followed.title_answered("a", Some(retired(6).token.stamp));
         assert!(!is_missed(&followed, retired(6)));
         assert!(is_missed(&followed, retired(7)), "this is not the stamp of the title");
         assert!(is_missed(&followed, version(6, 1)), "a title makes an event for an artifact that is not retired");

@@ -212,7 +212,9 @@ impl<'a> Tracker<'a> {
         let answer = ask(&self.clients.weather, asking).await.ok()?;
         if answer.status < 300 {
             let stamp = stamp_of(&answer).and_then(|text| Timestamp::parse(&text).ok());
-            history.followed().title_accepted(&self.artifact, stamp);
+            history.followed().title_answered(&self.artifact, stamp);
+        } else if matches!(Outcome::of(&answer), Outcome::Refused { is_final: true, .. }) {
+            history.followed().title_answered(&self.artifact, None);
         }
         Some(answer)
     }
