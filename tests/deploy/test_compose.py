@@ -20,7 +20,9 @@ NODES = [name for name, service in SERVICES.items() if "ports" in service]
 
 def connect(image):
     """Gives each service a network namespace, and an address on a bridge under its name."""
-    image.outside("ip link add name hub type bridge; ip address add 10.0.0.1/24 dev hub; ip link set hub up")
+    # By default a bridge has the MAC address of a port, and changes it when that port goes.
+    image.outside("ip link add name hub address 02:00:00:00:00:01 type bridge")
+    image.outside("ip address add 10.0.0.1/24 dev hub; ip link set hub up")
     for number, (name, service) in enumerate(SERVICES.items(), 2):
         image.outside(f"ip netns add {name}; ip -n {name} link set lo up")
         if service.get("network_mode") != "none":
