@@ -9,6 +9,7 @@ use anyhow::anyhow;
 use clap::{Parser, Subcommand};
 
 /// The allocator of real nodes.
+#[cfg(target_os = "linux")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -8,13 +8,10 @@
 //! It needs root, `ip` of iproute2, and `iptables`.
 
 use std::fs::{self, File};
-use std::os::fd::AsFd as _;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
-
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::cli::{self, text};
 use crate::machine::command;
@@ -31,6 +28,20 @@ const HOSTS_MAX: u8 = 200;
 
 /// Networks this process has made.
 static MADE: AtomicU32 = AtomicU32::new(0);
+
+#[cfg(target_os = "linux")]
+fn enter(namespace: &File) {
+    use std::os::fd::AsFd as _;
+
+    use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
+    move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).expect("it may be entered");
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enter(_: &File) {
+    unreachable!("only Linux has `ip netns`, so no namespace was made");
+}
 
 /// A network namespace by a name. Removed when dropped, with all that runs in it.
 #[derive(Debug)]
@@ -52,7 +63,7 @@ impl Namespace {
     fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
         let moved = || {
             let namespace = File::open(Path::new(NAMESPACES).join(&self.0)).expect("the namespace is there");
-            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).expect("it may be entered");
+            enter(&namespace);
             work()
         };
         thread::scope(|scope| scope.spawn(moved).join()).unwrap_or_else(|panic| resume_unwind(panic))

@@ -7,6 +7,8 @@
 //!
 //! Whatever is wrong ends the process: a test must not run with a clock that is right after all.
 
+#![cfg(target_os = "linux")]
+
 use std::ffi::{c_int, c_long};
 use std::time::Duration;
 use std::{fs, thread};

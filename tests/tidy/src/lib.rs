@@ -6,6 +6,7 @@
 
 mod deployments;
 pub mod lints;
+mod macos;
 mod manifests;
 mod node;
 mod npm;

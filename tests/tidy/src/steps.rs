@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::{
-    Depth, Trouble, cargo, deployments, lints, manifests, npm, run, rust_tests, schema_fuzz, simulation, tools,
+    Depth, Trouble, cargo, deployments, lints, macos, manifests, npm, run, rust_tests, schema_fuzz, simulation, tools,
 };
 
 /// The step that builds the programs and tests that later steps run.
@@ -67,7 +67,7 @@ impl Step {
 }
 
 /// All steps, in their order within each lane.
-pub static STEPS: [Step; 18] = [
+pub static STEPS: [Step; 19] = [
     Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
     Step::new(Lane::First, "lints", "clippy", lints::check),
@@ -75,6 +75,7 @@ pub static STEPS: [Step; 18] = [
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
+    Step::new(Lane::Computing, "macos", "the workspace and its tests compile for macOS", macos::check).long(),
     Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)

@@ -17,6 +17,9 @@ const GITEA: &str = "gitea=1.25";
 /// The control plane of Kubernetes that the chart is installed in, and its client.
 const KUBERNETES: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd"];
 
+/// A toolchain with the standard library for macOS, and a C compiler for it.
+const MACOS: [&str; 3] = ["rust=1.96", "rust-std-aarch64-apple-darwin=1.96", "zig=0.15"];
+
 /// The version of schemathesis the checks are written for.
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
@@ -155,6 +158,21 @@ pub fn path_with_kubernetes() -> Result<OsString, Trouble> {
     }
     let mut path = prefix.join("bin").into_os_string();
     path.extend([OsStr::new(":"), &path_with_helm()?]);
+    Ok(path)
+}
+
+/// A `PATH` that begins with a `cargo` and a `zig` that compile for macOS.
+///
+/// # Errors
+/// [`Trouble::NotRun`] where they are missing and cannot be installed.
+pub fn path_with_macos_toolchain() -> Result<OsString, Trouble> {
+    let prefix = folder().join("macos");
+    if !prefix.join("bin/zig").exists() {
+        from_conda_forge(&MACOS, &prefix)
+            .map_err(|_| Trouble::NotRun("micromamba cannot install the toolchain for macOS".into()))?;
+    }
+    let mut path = prefix.join("bin").into_os_string();
+    path.extend([OsStr::new(":"), &env::var_os("PATH").unwrap_or_default()]);
     Ok(path)
 }
 

@@ -3,7 +3,7 @@
 //! Each connection takes one. A node whose clients have them all cannot open the files of its own store.
 
 use plimsoll_node::config::Config;
-use rustix::process::{Resource, getrlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::failure::Failure;
 
@@ -16,8 +16,9 @@ const LIMIT_MIN: u64 = 128;
 /// Raises the limit of the process as far as it may, and has the node serve no more connections than that allows.
 pub(crate) fn provide(config: &mut Config) -> Result<(), Failure> {
     let mut limit = getrlimit(Resource::Nofile);
-    if limit.current != limit.maximum {
-        limit.current = limit.maximum;
+    let wanted = if cfg!(target_os = "macos") { limit_on_macos(&limit) } else { limit.maximum };
+    if limit.current != wanted {
+        limit.current = wanted;
         if let Err(error) = setrlimit(Resource::Nofile, limit) {
             tracing::warn!(%error, "cannot raise the limit of open files");
         }
@@ -40,6 +41,13 @@ pub(crate) fn provide(config: &mut Config) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The hard limit of macOS is infinite, but it refuses a soft limit above `OPEN_MAX`. A higher limit that is set already stays.
+fn limit_on_macos(limit: &Rlimit) -> Option<u64> {
+    const OPEN_MAX: u64 = 10_240;
+    let allowed = limit.maximum.map_or(OPEN_MAX, |maximum| maximum.min(OPEN_MAX));
+    limit.current.map(|current| current.max(allowed))
+}
+
 const WAY_OUT: &str = "raise it (LimitNOFILE of systemd, `ulimit -n` of a shell)";
 
 /// How many connections a limit allows, of those that are wanted.
@@ -51,6 +59,14 @@ fn connections(limit: u64, wanted: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn on_macos_the_limit_is_raised_to_what_the_system_accepts_and_never_lowered() {
+        let raised = |current, maximum| limit_on_macos(&Rlimit { current: Some(current), maximum });
+        assert_eq!(raised(256, None), Some(10_240));
+        assert_eq!(raised(256, Some(1_024)), Some(1_024));
+        assert_eq!(raised(65_536, None), Some(65_536));
+    }
 
     #[test]
     fn clients_never_get_all_descriptors() {
