@@ -42,6 +42,7 @@ pub(crate) fn submit_error(error: SubmitError) -> ApiError {
     }
 }
 
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
 pub(crate) fn refusal_error(refusal: Refusal) -> ApiError {
     let detail = refusal.to_string();
     match refusal {

@@ -273,6 +273,7 @@ fn timed_out(_: Elapsed) -> HttpError {
 }
 
 /// `object_store` retries both kinds: a server may close a kept connection at any time.
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
 fn unanswered(error: legacy::Error) -> HttpError {
     let kind = if error.is_connect() { HttpErrorKind::Connect } else { HttpErrorKind::Request };
     // The error itself says only "client error".

@@ -229,6 +229,7 @@ async fn written(writing: &Writing, command: Command, makes_new: bool) -> Result
     Ok((status, [(header::ETAG, entity_tag(directive.version))], json(&body)).into_response())
 }
 
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
 pub(super) fn invalid_field(invalid: Invalid) -> ApiError {
     ApiError::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
 }

@@ -40,7 +40,7 @@ pub(super) async fn commit_blob(
     for _ in 0..KEEPING_TRIES {
         match writing.submit_as(id.clone(), command(kept_since)).await {
             Err(SubmitError::Refused(Refusal::BytesDropped)) => {}
-            outcome => return Ok(outcome.map_err(submit_error)?),
+            outcome => return outcome.map_err(submit_error),
         }
         // A node that keeps them has not heard of it yet.
         sleep(KEEPING_PAUSE).await;

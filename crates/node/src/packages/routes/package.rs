@@ -254,6 +254,7 @@ pub(super) async fn finalize_package(
     Err(ApiError::new(Kind::PackageOpen, detail))
 }
 
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
 pub(super) fn invalid_field(invalid: Invalid) -> ApiError {
     ApiError::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
 }
