@@ -78,3 +78,16 @@ async fn render_other_products(app: &App, products: &Products) -> String {
     whereabouts::metrics::render(app, &products.whereabouts, &mut text).await;
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_metrics_need_no_token_and_have_the_media_type_of_prometheus() {
+        let (app, _writer) = App::in_memory();
+        let products = Arc::new(Products::idle(&app));
+        let response = metrics(app, State(products), HeaderMap::new()).await.unwrap();
+        assert_eq!(response.headers()[header::CONTENT_TYPE], "text/plain; version=0.0.4; charset=utf-8");
+    }
+}
