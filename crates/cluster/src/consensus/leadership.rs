@@ -27,6 +27,8 @@ async fn watch_entries(shared: &Shared) {
     // The applied index, and since when later entries have been in flight.
     let mut waiting: Option<(u64, Instant)> = None;
     let mut was_stalled = false;
+    // A run that has panicked may have left its mark.
+    shared.contact.await_commit(None);
     loop {
         if waiting.is_none() {
             shared.contact.leading_others().await;
