@@ -188,7 +188,7 @@ impl Region {
 
 impl Trial for Regions {
     fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, TrialFailed>> {
-        self.read_sides().map_err(|failure| TrialFailed { reason: failure.summary() }).boxed()
+        self.read_sides().map_err(|failure| TrialFailed::new(failure.summary())).boxed()
     }
 
     fn act(&self, action: Action) -> BoxFuture<'_, Result<(), TrialFailed>> {
@@ -199,7 +199,7 @@ impl Trial for Regions {
                 Action::Set { region, status } => self.set_status(&region, status).await,
             }
         };
-        acting.map_err(|failure| TrialFailed { reason: failure.summary() }).boxed()
+        acting.map_err(|failure| TrialFailed::new(failure.summary())).boxed()
     }
 }
 

@@ -241,8 +241,8 @@ proptest! {
         let facts: Vec<Fact> = acts.into_iter().map(of).collect();
         let join = |left: &Fact, right: &Fact| left.join(right).fact;
         let a = &facts[0];
-let b = &facts[1];
-let c = &facts[2];
+        let b = &facts[1];
+        let c = &facts[2];
         prop_assert_eq!(a.join(b), b.join(a));
         prop_assert_eq!(join(&join(a, b), c), join(a, &join(b, c)));
         prop_assert_eq!(join(a, a), a.clone());
@@ -320,7 +320,7 @@ let c = &facts[2];
         let facts = facts(&acts);
         let some = |picks: &[Index]| -> Vec<Fact> { picks.iter().map(|pick| pick.get(&facts).clone()).collect() };
         let left = Replica::of(&some(&left));
-let right = Replica::of(&some(&right));
+        let right = Replica::of(&some(&right));
         prop_assert_eq!(left.token() == right.token(), left.visible() == right.visible());
     }
 

@@ -79,6 +79,7 @@ impl BearerToken {
         &self.grant.tenant
     }
 
+    #[doc(hidden)]
     pub const fn scopes(&self) -> Scopes {
         self.grant.scopes
     }

@@ -63,6 +63,7 @@ impl Https {
     }
 
     /// Takes up the files if they have changed. Connections that stand are not touched.
+    #[doc(hidden)]
     pub fn reload(&self) {
         let renewed = Current::read(&self.certificate, &self.key);
         let mut current = self.lock();

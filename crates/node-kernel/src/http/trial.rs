@@ -24,9 +24,18 @@ pub trait Trial: Send + Sync {
 /// Why the panel cannot show the regions, or carry an action out.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{reason}")]
+#[non_exhaustive]
 pub struct TrialFailed {
     /// A sentence for the visitor.
     pub reason: String,
+}
+
+impl TrialFailed {
+    /// A failure with this reason.
+    #[must_use]
+    pub const fn new(reason: String) -> Self {
+        Self { reason }
+    }
 }
 
 /// One region.

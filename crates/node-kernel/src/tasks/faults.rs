@@ -1,4 +1,4 @@
-//! Lets tests make a supervised task panic. Only debug builds have this.
+//! Lets tests make a supervised task panic. Only builds with debug assertions have this: those of tests and of the simulator.
 
 use std::sync::Arc;
 

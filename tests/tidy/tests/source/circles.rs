@@ -46,6 +46,14 @@ fn the_kernel_does_not_use_the_routes_of_the_projection_store() {
 }
 
 #[test]
+fn the_modules_that_products_share_use_no_product() {
+    let imports = module_imports(&crates()["crates/node"]);
+    for module in ["ledger", "platform", "settings"] {
+        assert!(imports[module].iter().all(|used| used == module), "{module} uses {:?}", imports[module]);
+    }
+}
+
+#[test]
 fn a_circle_of_modules_is_found_through_grouped_imports_and_reexports() {
     let has_circle = |in_b: &str| {
         let files = [
