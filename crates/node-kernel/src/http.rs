@@ -2,13 +2,13 @@
 //!
 //! - [`app`] is the state that they share, and [`mounted`] pairs it with the state of a product.
 //! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones.
-//! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler. [`read_ahead`]: one before a handler that streams.
+//! - [`middleware`], [`cors`], `unread_body`: steps around every handler. `read_ahead`: one before a handler that streams.
 //! - [`access`]: who may send a request, by an [`api_token`] or a JWT of one of the [`issuers`], and with which [`scopes`].
-//! - [`rate_limits`], [`body_memory`], [`concurrency_limits`]: how much a request may take.
+//! - [`rate_limits`], `body_memory`, [`concurrency_limits`]: how much a request may take.
 //! - [`extract`], [`page`], [`passive_reads`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks. [`metrics`]: those of the kernel.
-//! - [`remote_server`]: requests that the node itself sends. [`proxy`]: those that it proxies to another member.
+//! - [`remote_server`]: requests that the node itself sends. `proxy`: those that it proxies to another member.
 //! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
 
 pub mod access;

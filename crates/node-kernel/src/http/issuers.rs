@@ -1,6 +1,6 @@
 //! Short-lived tokens: JWTs that an OpenID Connect issuer has signed.
 //!
-//! A node checks a token locally, against the [`keys`] that [`fetching`] has brought from the configured addresses. The rules in
+//! A node checks a token locally, against the `keys` that [`fetching`] has brought from the configured addresses. The rules in
 //! [`options`] then turn its claims into a tenant, scopes and an author. A signature costs more than a whole read of a cursor, so tokens
 //! that have passed are remembered. Their expiry, and whether the keys have changed, is still checked for each request.
 

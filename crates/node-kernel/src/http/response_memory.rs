@@ -1,10 +1,10 @@
 //! The memory that responses take until their clients have read them: one bound for all of them.
 //!
 //! A tenant may have half of it, and all clients without a token a quarter. Where a response does not fit, the node closes connections
-//! that keep it waiting: those that have taken nothing for [`STALLED`], and those of a tenant that holds more. If that is not enough, a
+//! that keep it waiting: those that have taken nothing for `STALLED`, and those of a tenant that holds more. If that is not enough, a
 //! read is refused. Any other response is too late to refuse, and closes the slowest connections of its own tenant instead.
 //!
-//! Responses of up to [`FREE_BYTES`] are not counted, as in [`super::body_memory`]. [`super::turns`] bounds those that are being built.
+//! Responses of up to `FREE_BYTES` are not counted, as in `body_memory`. [`super::turns`] bounds those that are being built.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! The parameters of paths and queries. One declaration with [`parameters!`] gives both their parser and their description.
+//! The parameters of paths and queries. One declaration with [`crate::parameters!`] gives both their parser and their description.
 
 use std::borrow::Cow;
 use std::convert::Infallible;
