@@ -58,43 +58,45 @@ impl fmt::Debug for Consensus {
 impl Consensus {
     /// Starts the Raft server, if this node has a seat or forms a ledger alone. The caller has to [run](Consensus::run) each task.
     pub fn start(options: ConsensusOptions) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(async move {
-            let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
-            let mut progress = Progress::default();
-            progress.reset_to(&disk.ledger().applied()?);
-            let seat = disk.ledger().seat()?;
-            let served_before_start = disk.ledger().shown_up_to()?;
-            let shared = Arc::new(Shared {
-                node,
-                disk,
-                peers,
-                ledger_clock: without_jumps(clock.as_wall_clock()),
-                clock,
-                served_before_start,
-                random: SplitMix64::new(seed),
-                to_decide: CommandQueue::new(),
-                to_forward: CommandQueue::new(),
-                seat: CurrentSeat::default(),
-                progress: watch::Sender::new(progress),
-                contact: LeaderContact::new(),
-                led_term: watch::Sender::default(),
-                log_writes: Arc::default(),
-                formation: Formation::default(),
-                reported_seats: ReportedSeats::default(),
-                divergence: Divergence::default(),
-                freshness: Freshness::default(),
-                leases: Leases::default(),
-                verifying: Arc::default(),
-                failed_tasks: AtomicU8::new(0),
-                declines_lead: AtomicBool::new(false),
-            });
-            if let Some(seat) = seat {
-                bootstrap::start_raft(&shared, seat).await?;
-            } else if forms_alone && shared.other_members().is_empty() {
-                bootstrap::create_ledger(&shared, LedgerId::new(shared.random.draw())).await?;
-            }
-            Ok(Self { shared })
-        })
+        Box::pin(Self::take_seat(options))
+    }
+
+    async fn take_seat(options: ConsensusOptions) -> Result<Self, StartError> {
+        let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
+        let mut progress = Progress::default();
+        progress.reset_to(&disk.ledger().applied()?);
+        let seat = disk.ledger().seat()?;
+        let served_before_start = disk.ledger().shown_up_to()?;
+        let shared = Arc::new(Shared {
+            node,
+            disk,
+            peers,
+            ledger_clock: without_jumps(clock.as_wall_clock()),
+            clock,
+            served_before_start,
+            random: SplitMix64::new(seed),
+            to_decide: CommandQueue::new(),
+            to_forward: CommandQueue::new(),
+            seat: CurrentSeat::default(),
+            progress: watch::Sender::new(progress),
+            contact: LeaderContact::new(),
+            led_term: watch::Sender::default(),
+            log_writes: Arc::default(),
+            formation: Formation::default(),
+            reported_seats: ReportedSeats::default(),
+            divergence: Divergence::default(),
+            freshness: Freshness::default(),
+            leases: Leases::default(),
+            verifying: Arc::default(),
+            failed_tasks: AtomicU8::new(0),
+            declines_lead: AtomicBool::new(false),
+        });
+        if let Some(seat) = seat {
+            bootstrap::start_raft(&shared, seat).await?;
+        } else if forms_alone && shared.other_members().is_empty() {
+            bootstrap::create_ledger(&shared, LedgerId::new(shared.random.draw())).await?;
+        }
+        Ok(Self { shared })
     }
 
     /// Prepares for a stop: a leader hands over its lead. The tasks must still run, and this node still takes requests afterwards.

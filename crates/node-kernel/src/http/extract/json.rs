@@ -33,7 +33,7 @@ fn explain<T: DeserializeOwned>(text: &[u8]) -> ApiError {
 type Json<'a> = serde_json::Deserializer<serde_json::de::SliceRead<'a>>;
 type ErrorAtPath = serde_path_to_error::Error<serde_json::Error>;
 
-/// Why `read` refuses a text. What is not JSON at all is said to be that, whatever else is wrong before.
+/// Why `read` refuses a text. Invalid JSON is reported before any error in a field.
 fn problem_with(text: &[u8], read: fn(&mut Json<'_>) -> Option<ErrorAtPath>) -> ApiError {
     if let Err(error) = std::str::from_utf8(text) {
         let detail =

@@ -4,11 +4,9 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{
-    self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Invalid, Patch, WriteDraft,
-};
+use plimsoll_domain::ledger::directives::{self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Patch, WriteDraft};
 use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber};
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json};
 use plimsoll_node_kernel::http::page::{self, List, Paging};
 use plimsoll_node_kernel::http::response::json;
@@ -144,7 +142,7 @@ pub(super) async fn put_directive(
 ) -> Result<Response, ApiError> {
     let expected = expected_version(request.headers())?;
     let put: PutDirective = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
-    let content: Content = WriteDraft::from(put).into_content().map_err(invalid_field)?;
+    let content: Content = WriteDraft::from(put).into_content().map_err(|error| invalid(error.field, error.rule))?;
     // A write without a condition never replaces a directive.
     let makes_new = matches!(expected, Expected::Absent | Expected::Unsaid);
     written(&writing, Command::Put { id, content, expected }, makes_new).await
@@ -179,7 +177,9 @@ pub(super) async fn patch_directive(
     let expected = expected_version(request.headers())?;
     check_media_type(request.headers(), MediaType::MergePatch)?;
     let body = writing.receive(BODY_BYTES_MAX, request).await?;
-    let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch().map_err(invalid_field)?;
+    let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?)
+        .into_patch()
+        .map_err(|error| invalid(error.field, error.rule))?;
     written(&writing, Command::Patch { id, patch, expected }, false).await
 }
 
@@ -227,9 +227,4 @@ async fn written(writing: &Writing, command: Command, makes_new: bool) -> Result
     let status = if is_its_own && makes_new { StatusCode::CREATED } else { StatusCode::OK };
     let body = DirectiveWritten { summary: summary(&directive), frozen_revision: frozen.map(RevisionNumber::number) };
     Ok((status, [(header::ETAG, entity_tag(directive.version))], json(&body)).into_response())
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
-pub(super) fn invalid_field(invalid: Invalid) -> ApiError {
-    ApiError::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
 }

@@ -8,7 +8,7 @@ use http::{HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
-    self, Command, CreateDraft, Invalid, Manifest, Package, PackageId, RetentionClass, Texts,
+    self, Command, CreateDraft, Manifest, Package, PackageId, RetentionClass, Texts,
 };
 use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -135,7 +135,7 @@ pub(super) async fn post_package(
     request: Request,
 ) -> Result<Response, ApiError> {
     let post: v1::PostPackage = writing.receive_json(request).await?;
-    let content = CreateDraft::from(post).into_content().map_err(invalid_field)?;
+    let content = CreateDraft::from(post).into_content().map_err(|error| invalid(error.field, error.rule))?;
     let expires_at = expires_at(&packages, &content.retention_class, writing.ledger.kept_from())?;
     let create = || Command::Create { id: writing.ledger.draw_package_id(), content: content.clone(), expires_at };
     let by = writing.submit_drawn(create).await?;
@@ -252,9 +252,4 @@ pub(super) async fn finalize_package(
     }
     let detail = "files are being added: finalise the package once all of them are there";
     Err(ApiError::new(Kind::PackageOpen, detail))
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
-pub(super) fn invalid_field(invalid: Invalid) -> ApiError {
-    ApiError::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
 }
