@@ -72,6 +72,19 @@ async fn a_leader_whose_task_has_panicked_steps_down_and_may_lead_again_after_it
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restarted_leadership_task_forgets_the_commit_that_it_was_waiting_for() {
+    let net = Net::default();
+    let mut nodes = net.by_role().await;
+    let follower = &mut nodes[1];
+    follower.consensus.shared.contact.await_commit(Some(Instant::now()));
+    sleep(timing::STALL_MAX).await;
+    assert!(follower.consensus.shared.contact.is_stalled());
+
+    follower.tasks.spawn(follower.consensus.clone().run(ConsensusTask::Leadership));
+    until("the stall is forgotten", || !follower.consensus.shared.contact.is_stalled()).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_voter_that_is_polled_while_it_stops_stays_a_voter() {
     let net = Net::default();
     let mut nodes = net.three().await;
