@@ -93,9 +93,9 @@ struct Caller {
 impl Drop for Caller {
     fn drop(&mut self) {
         if let Some((node, ..)) = self.identity.get() {
-            self.context
-                .roster
-                .update(*node, |peer| peer.incoming_connections = peer.incoming_connections.saturating_sub(1));
+            self.context.roster.update_and_notify(*node, |peer| {
+                peer.incoming_connections = peer.incoming_connections.saturating_sub(1);
+            });
         }
     }
 }

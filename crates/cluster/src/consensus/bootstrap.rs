@@ -4,12 +4,12 @@
 //! asks one node to, and all members have to agree: an unreachable member may already have a ledger.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use plimsoll_domain::id::{LedgerId, SeatId};
+use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::LedgerWriter;
 use plimsoll_wire::peer::ledger::{Answer, Question};
@@ -40,7 +40,9 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How often a node checks that it is in the Raft membership.
 const TICK: Duration = Duration::from_secs(1);
-const TICKS_PER_DIVERGENCE_CHECK: u64 = 10;
+
+/// How often a node asks all members for their status although it expects no news.
+const TICKS_PER_ROUTINE_POLL: u64 = 10;
 
 /// Collects the promises of all members, creates the ledger, and waits for them to join.
 pub(super) async fn form(shared: &Arc<Shared>) -> Result<LedgerId, FormError> {
@@ -103,9 +105,11 @@ pub(super) async fn run(shared: Arc<Shared>) {
 }
 
 async fn stay_admitted(shared: &Shared) {
+    let mut seatless = BTreeSet::new();
     for tick in 0_u64.. {
-        if tick % TICKS_PER_DIVERGENCE_CHECK == 0 {
+        if tick % TICKS_PER_ROUTINE_POLL == 0 {
             split_brain::detect_divergence(shared).await;
+            seatless.clear();
         }
         let joined = match shared.seat.get() {
             // After a panic, the tasks that are left must not go on by themselves.
@@ -114,7 +118,8 @@ async fn stay_admitted(shared: &Shared) {
             }
             Some(seat) if seat.is_rolled_back() => replace_rolled_back_seat(shared, &seat).await,
             Some(seat) => ensure_admitted(shared, &seat).await,
-            None => join(shared).await,
+            None if may_find_ledger(shared, &seatless) => join(shared, &mut seatless).await,
+            None => Ok(()),
         };
         if let Err(error) = joined {
             tracing::error!(%error, "cannot join the ledger");
@@ -123,10 +128,18 @@ async fn stay_admitted(shared: &Shared) {
     }
 }
 
-/// Creates a seat in the ledger of the other members, if they have one.
-async fn join(shared: &Shared) -> Result<(), StartError> {
+/// Whether to ask the members before the next routine poll. Members that had no seat need this node's promise to form a ledger.
+///
+/// A restart loses the promise. This node then finds the ledger at the routine poll.
+fn may_find_ledger(shared: &Shared, seatless: &BTreeSet<NodeId>) -> bool {
+    shared.formation.is_bound() || shared.other_members().iter().any(|member| !seatless.contains(member))
+}
+
+/// Creates a seat in the ledger of the other members, if they have one. Records which of them have answered that they have no seat.
+async fn join(shared: &Shared, seatless: &mut BTreeSet<NodeId>) -> Result<(), StartError> {
     let mut members: BTreeMap<LedgerId, usize> = BTreeMap::new();
     let mut statuses = peer_status::poll_all(shared).await;
+    *seatless = statuses.iter().filter(|peer| peer.seat.is_none()).map(|peer| peer.node).collect();
     for seat in statuses.iter().filter_map(|peer| peer.seat) {
         *members.entry(seat.ledger).or_default() += 1;
     }

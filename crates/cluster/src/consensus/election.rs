@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::planted::{self, Bug};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::peer_status::{self, PeerStatus, log_rank};
 use super::seat::Seat;
@@ -39,15 +39,19 @@ pub(super) async fn run(shared: Arc<Shared>) {
     let mut jitter = shared.random.draw();
     let mut logged_leader = None;
     let mut attempts = 0;
-    let mut due_in = Duration::MAX;
+    let mut election_due: Option<Instant> = None;
     loop {
+        let tick = Instant::now() + shared.timing().heartbeat / 2;
         // An election begins exactly when it is due: on a common tick, two voters would often split the vote.
-        sleep(std::mem::replace(&mut due_in, Duration::MAX).min(shared.timing().heartbeat / 2)).await;
+        sleep_until(election_due.take().map_or(tick, |due| due.min(tick))).await;
         progress.mark_unchanged();
         let seat = shared.seat.get();
         let led_term = if shared.leads() { seat.as_ref().map(|seat| seat.metrics().current_term) } else { None };
         shared.publish_led_term(led_term);
-        let Some(seat) = seat else { continue };
+        let Some(seat) = seat else {
+            shared.seat.taken().await;
+            continue;
+        };
         if let Some(leader) = seat.leader().filter(|leader| logged_leader != Some(*leader)) {
             tracing::info!(%leader, "the ledger has a leader");
             logged_leader = Some(leader);
@@ -85,7 +89,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let skips_timeout = attempts == 0 && seat.other_voters().is_empty();
         let waited = since_contact.unwrap_or_else(|| timer_started.elapsed());
         if !skips_timeout && waited < wait_max {
-            due_in = wait_max.saturating_sub(waited);
+            election_due = Some(Instant::now() + wait_max.saturating_sub(waited));
             continue;
         }
         if !shared.may_lead() {

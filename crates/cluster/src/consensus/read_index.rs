@@ -19,6 +19,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Refreshes the staleness bound, which simply grows while that fails.
 pub(super) async fn run(shared: Arc<Shared>) {
     loop {
+        shared.seat.taken().await;
         let _ = catch_up(&shared).await;
         sleep(REFRESH_INTERVAL).await;
     }

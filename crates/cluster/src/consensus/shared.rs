@@ -211,6 +211,12 @@ impl CurrentSeat {
         self.seat.borrow().clone()
     }
 
+    /// Waits until this node has a seat.
+    pub(super) async fn taken(&self) {
+        // `self` holds the sender, so the channel cannot close.
+        drop(self.seat.subscribe().wait_for(Option::is_some).await);
+    }
+
     /// Excludes other changes of the seat. The guard is held across the disk writes of a change.
     pub(super) async fn lock(&self) -> AsyncMutexGuard<'_, ()> {
         self.changing.lock().await
@@ -336,6 +342,11 @@ impl Formation {
     /// The id that this node proposes. A retry uses the same one, because members may still be bound to it.
     pub(super) fn proposal(&self, random: &SplitMix64) -> LedgerId {
         *self.proposed.get_or_init(|| LedgerId::new(random.draw()))
+    }
+
+    /// Whether this node has promised to agree to a new ledger, and that promise has not expired.
+    pub(super) fn is_bound(&self) -> bool {
+        lock(&self.promise).is_some_and(|(_, until)| Instant::now() < until)
     }
 
     /// Promises to agree to no other ledger for `duration`. Fails if this node has a seat, is stopping, or is bound to another ledger.

@@ -5,6 +5,7 @@
 //! to it. The peer uses the stream like a connection of its own, beginning with the handshake.
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,8 +22,6 @@ use crate::server;
 /// How long a peer has to call back.
 const CALLS_BACK_WITHIN: Duration = Duration::from_secs(1);
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
 /// The exponential back-off after a tunnel was refused, or closed early.
 const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_secs(60));
 
@@ -31,12 +30,12 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 /// Offers and serves a tunnel whenever the peer has no connection to this node.
 pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: NodeId) -> Infallible {
+    if link.version() < LENDS {
+        return pending().await;
+    }
     let mut back_off = BACK_OFF;
     loop {
-        sleep(CALLS_BACK_WITHIN).await;
-        while link.version() < LENDS || context.roster.peer(node, Peer::calls) != Some(false) {
-            sleep(POLL_INTERVAL).await;
-        }
+        wait_for_missing_call(context, node).await;
         let opened = Instant::now();
         match link.open_tunnel().await {
             Ok(stream) => {
@@ -62,5 +61,21 @@ pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: Nod
             back_off.failed();
         }
         sleep(back_off.next_pause()).await;
+    }
+}
+
+/// Returns once the peer has no connection to this node, although it has had the time to make one.
+async fn wait_for_missing_call(context: &Context, node: NodeId) {
+    let is_missing = || context.roster.peer(node, Peer::calls) == Some(false);
+    let mut roster = context.roster.watch();
+    loop {
+        if is_missing() {
+            sleep(CALLS_BACK_WITHIN).await;
+            if is_missing() {
+                return;
+            }
+        }
+        // The roster outlives this call, so the channel cannot close.
+        drop(roster.changed().await);
     }
 }

@@ -326,3 +326,30 @@ async fn a_new_command_waits_for_the_upgrade_of_all_members() {
     agree(&nodes).await;
     assert!(nodes.iter().all(|node| node.state() == LedgerState::Ready));
 }
+
+#[tokio::test(start_paused = true)]
+async fn members_without_a_ledger_rarely_ask_each_other_and_still_join_at_once() {
+    let net = Net::default();
+    net.0.lock().unwrap().members = BTreeMap::from([(NodeId::new(2), Region::parse("us").unwrap())]);
+    let nodes = [net.start(1, Memory::new(), false).await, net.start(2, Memory::new(), false).await];
+    sleep(Duration::from_secs(62)).await;
+    let questions = net.0.lock().unwrap().questions;
+    assert!(questions <= 16, "{questions}");
+
+    let begun = Instant::now();
+    nodes[0].consensus.form().await.unwrap();
+    assert!(nodes.iter().all(|node| node.state() == LedgerState::Ready));
+    assert!(begun.elapsed() < Duration::from_secs(4), "it took {:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_without_a_ledger_asks_a_new_member_at_once() {
+    let net = Net::default();
+    let waiting = net.start(2, Memory::new(), false).await;
+    sleep(Duration::from_secs(2)).await;
+    let others = std::mem::take(&mut net.0.lock().unwrap().members);
+    let _founder = net.start(1, Memory::new(), true).await;
+    net.0.lock().unwrap().members.extend(others);
+    sleep(Duration::from_secs(2)).await;
+    assert!(waiting.consensus.shared.seat.get().is_some());
+}

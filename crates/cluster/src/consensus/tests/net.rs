@@ -16,6 +16,8 @@ pub(super) struct World {
     /// A node that answers no question, and how many it was asked.
     pub(super) refusing: Option<(NodeId, usize)>,
     pub(super) starts: u64,
+    /// How many questions all nodes have asked.
+    pub(super) questions: usize,
     /// A node that may not lead.
     pub(super) unfit: Option<NodeId>,
     /// Nodes that know that they leave. The others do not yet.
@@ -65,6 +67,7 @@ impl Peers for NodePeers {
 
     fn ask(&self, node: NodeId, question: Question) -> Asking<'_> {
         Box::pin(async move {
+            self.0.0.lock().unwrap().questions += 1;
             if let Some((_, asked)) =
                 self.0.0.lock().unwrap().refusing.as_mut().filter(|(refusing, _)| *refusing == node)
             {
