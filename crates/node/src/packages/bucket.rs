@@ -161,7 +161,7 @@ impl BucketOptions {
             .with_retry(retry)
             // Not all servers know requests that delete many objects, and one goes at a time here.
             .with_disable_bulk_delete(true)
-            .with_http_connector(ConnectionPool::new(Dialer { connector, https }));
+            .with_http_connector(ConnectionPool::new(BucketDialer { connector, https }));
         if let Some(token) = token {
             storage = storage.with_token(token);
         }
@@ -219,7 +219,7 @@ fn secret_and_token(text: &str) -> (&str, Option<&str>) {
 
 /// Opens the connections to the server of a bucket.
 #[derive(Clone)]
-struct Dialer {
+struct BucketDialer {
     connector: Arc<dyn Connector>,
     https: Option<Https>,
 }
@@ -235,7 +235,7 @@ impl Connection for Box<dyn PooledStream> {
     }
 }
 
-impl tower::Service<Uri> for Dialer {
+impl tower::Service<Uri> for BucketDialer {
     type Response = TokioIo<Box<dyn PooledStream>>;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<Self::Response>>;
@@ -258,10 +258,10 @@ impl tower::Service<Uri> for Dialer {
 
 /// Makes requests, over connections that are kept.
 #[derive(Debug, Clone)]
-struct ConnectionPool(Client<Dialer, HttpRequestBody>);
+struct ConnectionPool(Client<BucketDialer, HttpRequestBody>);
 
 impl ConnectionPool {
-    fn new(dialer: Dialer) -> Self {
+    fn new(dialer: BucketDialer) -> Self {
         let mut pool = Client::builder(TokioExecutor::new());
         pool.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_MAX).pool_max_idle_per_host(KEPT_MAX);
         Self(pool.build(dialer))
