@@ -11,6 +11,7 @@ use crate::projection::layout;
 use crate::projection::projections::Projections;
 use crate::stopwatch::BUSY_MAX;
 
+/// The shortest pause between two checks of the disk, and so their interval while it hangs.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Projections {
@@ -27,9 +28,11 @@ impl Projections {
     /// Tells all waiters when the disk hangs, which the blocked writer cannot do itself, and takes that back when the disk responds. It
     /// never ends. A writer that runs as tasks does not need it.
     pub async fn watch_disk(self) {
+        let mut busy = self.busy();
         loop {
-            tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-            let busy = self.busy();
+            let until_it_could_hang = BUSY_MAX.saturating_sub(busy);
+            tokio::time::sleep(until_it_could_hang.max(DISK_CHECK_INTERVAL)).await;
+            busy = self.busy();
             let hangs = busy > BUSY_MAX;
             // The writer logs other failures itself, and reopening an engine may take long.
             if !self.shared.set_hanging(hangs) || self.shared.failure().is_some() {

@@ -13,11 +13,12 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-/// How often to check whether fjall has deleted a file.
+/// How often to check whether fjall has deleted a file, while any is held.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The bytes that are freed at once, and the pause after them in which the journal has the disk.
@@ -31,6 +32,7 @@ type Held = Mutex<Vec<Obsolete>>;
 pub(super) struct Reclaimer {
     held: Arc<Held>,
     files_max: usize,
+    wake: SyncSender<()>,
 }
 
 impl Reclaimer {
@@ -38,8 +40,9 @@ impl Reclaimer {
     pub(super) fn begin(files_max: usize, sync_failed: Arc<AtomicBool>) -> io::Result<Self> {
         let held = Arc::default();
         let watched = Arc::downgrade(&held);
-        thread::Builder::new().name("plimsoll-trunc".to_owned()).spawn(move || run(&watched, &sync_failed))?;
-        Ok(Self { held, files_max })
+        let (wake, woken) = mpsc::sync_channel(1);
+        thread::Builder::new().name("plimsoll-trunc".to_owned()).spawn(move || run(&watched, &woken, &sync_failed))?;
+        Ok(Self { held, files_max, wake })
     }
 
     /// Keeps a table open until it is deleted, unless too many files are held already.
@@ -54,21 +57,32 @@ impl Reclaimer {
     /// Keeps `file`, which is open for writing, until `path` is deleted. There is no limit: journals are few, and the slowest to free.
     pub(super) fn hold(&self, path: PathBuf, file: File) {
         lock(&self.held).push(Obsolete { path, file });
+        // If the channel is full, the thread is going to wake anyway.
+        let _ = self.wake.try_send(());
     }
 }
 
-fn run(held: &Weak<Held>, sync_failed: &AtomicBool) {
-    while let Some(next) = held.upgrade().map(|held| take_deleted(&held)) {
-        match next.map(|deleted| deleted.truncate(sync_failed)) {
-            None => thread::sleep(POLL_INTERVAL),
-            Some(Ok(())) => {}
-            Some(Err(error)) => tracing::warn!(%error, "cannot free a deleted file in steps: it is freed at once"),
+fn run(held: &Weak<Held>, woken: &Receiver<()>, sync_failed: &AtomicBool) {
+    while woken.recv().is_ok() {
+        while holds_any(held) {
+            let Some(deleted) = take_deleted(held) else {
+                thread::sleep(POLL_INTERVAL);
+                continue;
+            };
+            if let Err(error) = deleted.truncate(sync_failed) {
+                tracing::warn!(%error, "cannot free a deleted file in steps: it is freed at once");
+            }
         }
     }
 }
 
-fn take_deleted(held: &Held) -> Option<Obsolete> {
-    let mut held = lock(held);
+fn holds_any(held: &Weak<Held>) -> bool {
+    held.upgrade().is_some_and(|held| !lock(&held).is_empty())
+}
+
+fn take_deleted(held: &Weak<Held>) -> Option<Obsolete> {
+    let held = held.upgrade()?;
+    let mut held = lock(&held);
     let deleted = held.iter().position(|obsolete| !obsolete.path.exists())?;
     Some(held.remove(deleted))
 }
@@ -140,6 +154,23 @@ mod tests {
         let lengths = || files.each_ref().map(|file| file.metadata().unwrap().len());
         wait_until(|| lengths()[3] == 0 && held(&reclaimer) == paths[..1]);
         assert_eq!(lengths(), [bytes, bytes, bytes, 0, bytes]);
+    }
+
+    #[test]
+    fn the_thread_wakes_for_each_file_and_ends_with_the_reclaimer() {
+        let folder = tempfile::tempdir().unwrap();
+        let sync_failed = Arc::<AtomicBool>::default();
+        let reclaimer = Reclaimer::begin(1, Arc::clone(&sync_failed)).unwrap();
+        for name in ["first", "second"] {
+            let path = folder.path().join(name);
+            let file = File::create(&path).unwrap();
+            file.set_len(2 * STEP_BYTES).unwrap();
+            reclaimer.hold_table(&path);
+            fs::remove_file(path).unwrap();
+            wait_until(|| file.metadata().unwrap().len() == 0);
+        }
+        drop(reclaimer);
+        wait_until(|| Arc::strong_count(&sync_failed) == 1);
     }
 
     /// Linux refuses to sync a directory of `/proc`.
