@@ -10,9 +10,10 @@ use plimsoll_domain::checked_clock::{CheckedClock, Comparison, Step};
 use plimsoll_domain::skew::{Moment, Skew, SteadyNanos};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::mutex::lock;
+use crate::ticker::Ticker;
 
 /// How often an idle node looks for a step.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -87,10 +88,15 @@ impl NodeClock {
         self.step().unwrap_or_default().max(Skew(0)).abs()
     }
 
+    /// The ticker that periodic checks of this node share.
+    pub fn ticker(&self) -> Ticker {
+        Ticker::since(self.0.started)
+    }
+
     /// Follows the steps of a node that has no cluster, for ever.
     pub async fn follow_alone(self) {
         loop {
-            sleep(POLL_INTERVAL).await;
+            self.ticker().tick(POLL_INTERVAL).await;
             let Now { moment, step, .. } = self.read();
             let alone = Comparison { now: moment.steady, readings: Vec::new(), others: 0, drift_max: Duration::ZERO };
             if let Some(step) = step.filter(|step| alone.approves(*step)) {

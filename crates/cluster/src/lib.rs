@@ -7,6 +7,7 @@
 //! - [`blobs`]: replication of the files of packages.
 //! - [`consensus`]: Raft, for the ledger.
 //! - [`status`]: the data for `plimsoll status`, probes and metrics.
+//! - [`clock`] and [`ticker`]: the node's time, and when its periodic checks run.
 //! - `server`: the peer port.
 
 pub mod blobs;
@@ -25,6 +26,7 @@ pub mod projection;
 mod server;
 mod start;
 pub mod status;
+pub mod ticker;
 
 pub use members::roster::Liveness;
 

@@ -124,7 +124,7 @@ async fn stay_admitted(shared: &Shared) {
         if let Err(error) = joined {
             tracing::error!(%error, "cannot join the ledger");
         }
-        sleep(TICK).await;
+        shared.clock.ticker().tick(TICK).await;
     }
 }
 

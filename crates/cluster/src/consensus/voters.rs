@@ -11,7 +11,7 @@ use openraft::ChangeMembers;
 use plimsoll_domain::id::{NodeId, Region, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_wire::peer::ledger::Answer;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::peer_status;
 use super::seat::{Seat, VOTERS};
@@ -26,9 +26,10 @@ const UNKNOWN_MEMBER_PATIENCE: Duration = Duration::from_secs(5);
 pub(super) async fn run(shared: Arc<Shared>) {
     let mut waiting_since = None;
     loop {
+        shared.seat.taken().await;
         // Clients wait for the voters of a new ledger.
         let heartbeats = if shared.seat.get().is_some_and(|seat| shared.awaits_voters(&seat)) { 1 } else { 10 };
-        sleep(shared.timing().heartbeat * heartbeats).await;
+        shared.clock.ticker().tick(shared.timing().heartbeat * heartbeats).await;
         let Some(seat) = shared.seat.get().filter(|seat| seat.is_leader()) else { continue };
         let before = shared.reported_seats.get();
         let (statuses, fit) = tokio::join!(peer_status::poll_all(&shared), fit_members(&shared, &seat, RPC_TIMEOUT));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_domain::checked_clock::{Comparison, Step, Verdict};
 use plimsoll_domain::skew::Skew;
 use plimsoll_store::error::Fence;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::clock::{Now, POLL_INTERVAL};
 use crate::context::Context;
@@ -61,8 +61,8 @@ pub(crate) async fn watch(context: Arc<Context>) {
             check.decided.send_replace(now.moment.wall_ahead);
         }
         let is_checking = now.step.is_some() || context.projections.fence() == Some(Fence::Uncompared);
-        let _is_woken =
-            timeout(if is_checking { CHECKING_INTERVAL } else { POLL_INTERVAL }, check.due.notified()).await;
+        let interval = if is_checking { CHECKING_INTERVAL } else { POLL_INTERVAL };
+        let _is_woken = timeout_at(context.clock.ticker().next_tick(interval), check.due.notified()).await;
     }
 }
 

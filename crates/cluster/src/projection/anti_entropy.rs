@@ -17,7 +17,7 @@ use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_wire::peer::v1::{ANSWER_BYTES_MAX, decode_answer, encode_answer, encode_question};
 use plimsoll_wire::record::v1::StoredFact;
 use thiserror::Error;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
@@ -25,6 +25,9 @@ use crate::net::link::{Link, LinkError};
 use crate::projection::earlier_releases::FactForm;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a difference from an idle peer must last. Two polls can be only a moment apart, if the first was late.
+const UNCHANGED_MIN: Duration = Duration::from_millis(500);
 
 /// The interval of runs while the feeds are busy.
 const BUSY_INTERVAL: Duration = Duration::from_secs(60);
@@ -154,7 +157,7 @@ pub(crate) async fn run(context: Arc<Context>) {
     let mut latest = None;
     let mut back_offs: BTreeMap<NodeId, (Instant, BackOff)> = BTreeMap::new();
     loop {
-        sleep(POLL_INTERVAL).await;
+        context.clock.ticker().tick(POLL_INTERVAL).await;
         let Ok(own) = context.projections.fingerprint() else { continue };
         let differing = differing(&context, own);
         let needs_detour = needs_detour(&context);
@@ -171,7 +174,7 @@ pub(crate) async fn run(context: Arc<Context>) {
             let is_urgent = if peer.is_catching_up {
                 unchanged.is_some_and(|time| time >= STUCK_HEARTBEATS * context.options.pulse)
             } else {
-                needs_detour || (peer.is_idle && unchanged.is_some())
+                needs_detour || (peer.is_idle && unchanged.is_some_and(|time| time >= UNCHANGED_MIN))
             };
             may_retry && (is_urgent || asked.elapsed() >= interval(peer.is_catching_up))
         };

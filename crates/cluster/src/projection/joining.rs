@@ -69,7 +69,7 @@ pub(crate) async fn run(context: Arc<Context>) {
     tracing::info!("the node is ready");
     context.lifecycle.set_ready();
     while !is_settled(&context) {
-        sleep(SETTLE_INTERVAL).await;
+        context.clock.ticker().tick(SETTLE_INTERVAL).await;
     }
     context.identity.settle();
 }

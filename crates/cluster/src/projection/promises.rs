@@ -13,7 +13,6 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::ClosedTime;
 use plimsoll_wire::peer::HAS_PROMISES;
 use plimsoll_wire::peer::v1::{Promise, Wanted};
-use tokio::time::sleep;
 
 use super::earlier_releases;
 use crate::context::Context;
@@ -50,7 +49,7 @@ fn own_promise(context: &Context) -> Option<UnixNanos> {
 /// Stores the closed time, for ever.
 pub(crate) async fn run(context: Arc<Context>) {
     loop {
-        sleep(STORE_INTERVAL).await;
+        context.clock.ticker().tick(STORE_INTERVAL).await;
         let closed = closed_time(&context);
         if closed != *lock(&context.closed_time) {
             lock(&context.closed_time).clone_from(&closed);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::members::roster::Peer;
@@ -26,7 +26,7 @@ pub(crate) async fn run(context: Arc<Context>) {
     let mut since = Instant::now();
     let mut acknowledged = BTreeMap::new();
     loop {
-        sleep(POLL_INTERVAL).await;
+        context.clock.ticker().tick(POLL_INTERVAL).await;
         let now: BTreeMap<NodeId, u64> = context.roster.view(|peers| {
             let follows = |(_, peer): &(&NodeId, &Peer)| !peer.entry.gone && peer.outgoing_feeds > 0;
             peers.iter().filter(follows).map(|(node, peer)| (*node, peer.acknowledged)).collect()

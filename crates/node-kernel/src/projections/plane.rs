@@ -49,7 +49,8 @@ impl ProjectionPlane {
         if !app.lacks_peer_port {
             let retention = plane.settings.retention;
             supervisor.spawn(HOUSEKEEPING, app.clone(), move |app| {
-                purging::run(app.projections.clone(), app.cluster.clone(), app.clock.as_wall_clock(), retention)
+                let wall_clock = app.clock.as_wall_clock();
+                purging::run(app.projections.clone(), app.cluster.clone(), wall_clock, app.clock.ticker(), retention)
             });
         }
         plane

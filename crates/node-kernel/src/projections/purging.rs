@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_cluster::cluster::Cluster;
+use plimsoll_cluster::ticker::Ticker;
 use plimsoll_domain::clock_history::ClockHistory;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::purge_until;
@@ -32,6 +33,7 @@ pub(crate) async fn run(
     projections: Projections,
     cluster: Option<Cluster>,
     wall_clock: WallClock,
+    ticker: Ticker,
     retention: Duration,
 ) {
     let retention = if planted::has(Bug::TombstoneCollectedEarly) { Duration::ZERO } else { retention };
@@ -69,7 +71,7 @@ pub(crate) async fn run(
                 tracing::info!(%until, transitions, "purged retired artifacts");
             }
         }
-        sleep(poll).await;
+        ticker.tick(poll).await;
     }
 }
 
@@ -118,7 +120,7 @@ mod tests {
         let (store, writer) =
             Projections::open(Arc::new(Memory::new()), identity, &Options::unlimited(Arc::clone(&clock))).unwrap();
         tokio::spawn(writer.run_as_tasks(|| async {}));
-        tokio::spawn(run(store.clone(), None, clock, Duration::from_secs(86_400)));
+        tokio::spawn(run(store.clone(), None, clock, Ticker::since(Instant::now()), Duration::from_secs(86_400)));
         sleep(SURELY_PAST_AFTER).await;
         for page in [
             vec![transition(1, "retired"), transition(2, "revived")],
@@ -146,7 +148,7 @@ mod tests {
             Projections::open(Arc::new(Memory::new()), identity, &Options::unlimited(Arc::clone(&clock))).unwrap();
         tokio::spawn(writer.run_as_tasks(|| async {}));
         store.absorb(vec![transition(1, "retired"), tombstone(2, "retired")]).await.unwrap();
-        tokio::spawn(run(store.clone(), None, clock, 7 * DAY));
+        tokio::spawn(run(store.clone(), None, clock, Ticker::since(started), 7 * DAY));
         sleep(Duration::from_secs(2_200)).await;
         assert_eq!(store.purged_transitions(), 0);
         sleep(SURELY_PAST_AFTER).await;

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_cluster::ticker::Ticker;
 use plimsoll_domain::clock_history::ClockHistory;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
@@ -16,7 +17,7 @@ use plimsoll_store::error::Fence;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::PackageOptions;
 use crate::ledger::leader::while_leading;
@@ -67,13 +68,13 @@ impl GracePeriod {
 }
 
 /// Works until it is dropped. `fence` tells why the node takes no writes, if it does not.
-pub(crate) async fn run(ledger: Consensus, fence: impl Fn() -> Option<Fence>, grace: GracePeriod) {
+pub(crate) async fn run(ledger: Consensus, ticker: Ticker, fence: impl Fn() -> Option<Fence>, grace: GracePeriod) {
     // Followers keep the history too, so that a new leader need not wait for it.
     let history = watch::Sender::new(ClockHistory::default());
     let keep_history = async {
         let begun = Instant::now();
         loop {
-            sleep(SWEEP_INTERVAL).await;
+            ticker.tick(SWEEP_INTERVAL).await;
             history.send_modify(|history| match fence() {
                 None | Some(Fence::Ahead) => history.record(begun.elapsed(), ledger.now()),
                 // The clock differs from those of the other members, or has not been compared yet.

@@ -62,8 +62,9 @@ impl Packages {
         });
         if let Some(ledger) = &app.ledger {
             let grace = GracePeriod::of(&options);
+            let ticker = app.clock.ticker();
             supervisor.spawn(PACKAGES, (ledger.clone(), app.projections.clone()), move |(ledger, projections)| {
-                expiry::run(ledger, move || projections.fence(), grace)
+                expiry::run(ledger, ticker, move || projections.fence(), grace)
             });
         }
         if let Some(files) = blobs.clone().zip(app.ledger.clone()) {

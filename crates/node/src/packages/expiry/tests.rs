@@ -8,6 +8,7 @@ use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
 use plimsoll_store::engine::memory::Memory;
 use plimsoll_store::engine::{Batch, Direction, Engine as _, KeyRange, Table};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use super::*;
 use crate::cluster::sole_voter;
@@ -38,7 +39,7 @@ impl Node {
         let options = sole_voter::options(engine.clone(), clock, &mut tasks);
         let ledger = sole_voter::start(options, &mut tasks).await;
         let options = PackageOptions { classes: "brief:10m".parse().unwrap(), files_kept: DAY, ..Default::default() };
-        tasks.spawn(run(ledger.clone(), || None, GracePeriod::of(&options)));
+        tasks.spawn(run(ledger.clone(), Ticker::since(Instant::now()), || None, GracePeriod::of(&options)));
         Self { ledger, ahead, engine, _tasks: tasks }
     }
 
