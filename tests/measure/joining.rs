@@ -99,5 +99,5 @@ fn idle(cluster: &Cluster, table: &mut Table) {
     table.at_most("idle, a million facts: sent by a node", 200.0, (traffic_then.0 - traffic.0) as f64 / seconds, "B/s");
     table.row("received by it, B/s", digits((traffic_then.1 - traffic.1) as f64 / seconds));
     let share = (processor_then - processor).as_secs_f64() / seconds * 100.0;
-    table.at_most("its processor", 0.3, share, "% of a core");
+    table.at_most("its processor", 0.2, share, "% of a core");
 }
