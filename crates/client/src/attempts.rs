@@ -33,6 +33,7 @@ pub(crate) struct Attempts {
     outcome: Outcome,
     attempt_order: AttemptOrder,
     is_pinned: bool,
+    had_transient_failure: bool,
     /// Whether the node did not accept the token of the last attempt.
     pub(crate) was_unauthenticated: bool,
     /// Replaces the client's retry policy.
@@ -50,6 +51,7 @@ impl Attempts {
             outcome: Outcome::NotApplied,
             attempt_order,
             is_pinned: false,
+            had_transient_failure: false,
             was_unauthenticated: false,
             policy: None,
             awaits_position: false,
@@ -103,7 +105,13 @@ impl Attempts {
         if may_have_expired && shared.pool.transport(at).renews_token() {
             return Next::Attempt { at, after: Duration::ZERO };
         }
-        let Some(reach) = reach else { return Next::GiveUp };
+        let Some(mut reach) = reach else { return Next::GiveUp };
+        self.had_transient_failure |= failure.cause.is_transient();
+        // A proxy that refuses at one endpoint must not end the retries at another, whose node may only be restarting.
+        let another_may_recover = self.had_transient_failure && shared.pool.len() > 1;
+        if reach == Reach::Elsewhere && failure.cause.is_foreign() && another_may_recover {
+            reach = Reach::Anywhere;
+        }
         let situation = Situation {
             order: &shared.pool.order(),
             policy: self.policy_now(shared),

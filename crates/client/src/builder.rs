@@ -12,7 +12,7 @@ use crate::call::Client;
 use crate::connect::{Connect, Connector, Tcp};
 use crate::credential::{Credential, Token};
 use crate::endpoint::Endpoint;
-use crate::endpoint_choice::ENDPOINTS_MAX;
+use crate::endpoint_choice::{ENDPOINTS_MAX, EndpointOrder};
 use crate::endpoint_pool::{EndpointPool, Observers, Switch};
 use crate::error::ConfigError;
 use crate::retry::{AttemptsLimit, Retry, RetryPolicy};
@@ -25,6 +25,7 @@ const CONNECT_TIMEOUT_DEFAULT: Duration = Duration::from_secs(3);
 /// The configuration of a [`Client`]. Only the URLs have no default.
 pub struct Builder {
     urls: Vec<String>,
+    endpoint_order: EndpointOrder,
     token: Option<Token>,
     timeout: Duration,
     connect_timeout: Duration,
@@ -42,7 +43,8 @@ impl Client {
         Builder::new(vec![url.into()])
     }
 
-    /// Begins a client of several nodes of one store: 1 to 16 different URLs, in any order.
+    /// Begins a client of several nodes of one store: 1 to 16 different URLs. It uses the nearest one, and the first of those that
+    /// are about equally near.
     pub fn builder_of(urls: impl IntoIterator<Item = impl Into<String>>) -> Builder {
         Builder::new(urls.into_iter().map(Into::into).collect())
     }
@@ -52,6 +54,7 @@ impl Builder {
     fn new(urls: Vec<String>) -> Self {
         Self {
             urls,
+            endpoint_order: EndpointOrder::default(),
             token: None,
             timeout: TIMEOUT_DEFAULT,
             connect_timeout: CONNECT_TIMEOUT_DEFAULT,
@@ -62,6 +65,13 @@ impl Builder {
             read_your_writes: None,
             observers: Observers::default(),
         }
+    }
+
+    /// Which of several endpoints the client prefers. The default is the nearest.
+    #[must_use]
+    pub const fn endpoint_order(mut self, order: EndpointOrder) -> Self {
+        self.endpoint_order = order;
+        self
     }
 
     /// The API token or the JWT, which is sent as `Authorization: Bearer`. The default is none.
@@ -191,7 +201,7 @@ impl Builder {
         let transport =
             |(url, endpoint)| Arc::new(Transport::new(url, endpoint, connector.clone(), credential.clone()));
         let transports = endpoints.into_iter().map(transport).collect();
-        let pool = EndpointPool::new(transports, self.timeout, self.observers);
+        let pool = EndpointPool::new(transports, self.endpoint_order, self.timeout, self.observers);
         Ok(Client::new(
             pool,
             self.timeout,

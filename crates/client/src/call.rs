@@ -1,5 +1,6 @@
 //! The client, and the loop that sends a request again.
 
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -17,10 +18,12 @@ use crate::attempts::{Attempts, Repeat};
 use crate::endpoint_choice::EndpointIndex;
 use crate::endpoint_pool::EndpointPool;
 use crate::error::{Cause, Error, Failure, Outcome};
+use crate::freshness::FreshnessTracker;
+use crate::hang_detector::HangDetector;
 use crate::recent_writes::{RecentWrites, Written};
 use crate::retry::{AttemptsLimit, RetryPolicy};
 use crate::route::{Affinity, Route};
-use crate::transport::{empty_body, header_value, read_body, read_refusal, whole_body};
+use crate::transport::{empty_body, header_value, read_body, read_refusal, refuse_web_page, whole_body};
 
 /// A client of one store, at one or several of its nodes. Cloning it is cheap and shares its connections, what it knows
 /// of the nodes, and what it remembers of its writes.
@@ -31,10 +34,12 @@ pub struct Client {
     /// The position of the change feed that reads of projections wait for.
     position: Option<Arc<str>>,
     ack: Option<Ack>,
+    freshness_tracker: Option<FreshnessTracker>,
 }
 
 pub(crate) struct Shared {
     pub(crate) pool: EndpointPool,
+    pub(crate) hang_detector: HangDetector,
     pub(crate) timeout: Duration,
     pub(crate) retry: RetryPolicy,
     pub(crate) attempts_limit: AttemptsLimit,
@@ -79,6 +84,9 @@ pub(crate) struct Call {
 
 /// Larger than any single projection: 256 refs of 2,816 bytes, with every byte escaped.
 pub(crate) const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// A larger request can fill a slow link, and so delay the probe that would show its node to be alive.
+const UPLOAD_BYTES_MIN: usize = 64 * 1024;
 
 impl Call {
     pub(crate) fn get(path: String) -> Self {
@@ -125,8 +133,25 @@ impl Client {
         read_your_writes: Option<Duration>,
     ) -> Self {
         let recent_writes = Mutex::default();
-        let shared = Arc::new(Shared { pool, timeout, retry, attempts_limit, jitter, read_your_writes, recent_writes });
-        Self { shared, affinity: Affinity::Any, position: None, ack: None }
+        let hang_detector = HangDetector::default();
+        let shared = Arc::new(Shared {
+            pool,
+            hang_detector,
+            timeout,
+            retry,
+            attempts_limit,
+            jitter,
+            read_your_writes,
+            recent_writes,
+        });
+        Self { shared, affinity: Affinity::Any, position: None, ack: None, freshness_tracker: None }
+    }
+
+    /// A clone whose reads of artifacts, histories, cursors and the list record in `tracker` how current their node was. A read that finds
+    /// nothing counts too, because a stale node may not have received the artifact yet.
+    #[must_use]
+    pub fn with_freshness_tracker(&self, tracker: &FreshnessTracker) -> Self {
+        Self { freshness_tracker: Some(tracker.clone()), ..self.clone() }
     }
 
     pub(crate) fn with_position(&self, position: Option<Arc<str>>) -> Self {
@@ -240,6 +265,7 @@ impl Client {
         attempts.awaits_position = call.awaits_position;
         let mut route = self.route(at, call.repeat);
         loop {
+            route.skips_hung_node = self.may_skip_hung_node(call);
             let failure = match self.attempt(&mut route, call, &attempts).await {
                 Ok(answer) => {
                     shared.pool.succeeded(route.at);
@@ -253,6 +279,12 @@ impl Client {
                 Err(error) => return (route, Err(error)),
             }
         }
+    }
+
+    fn may_skip_hung_node(&self, call: &Call) -> bool {
+        let is_repeatable = matches!(call.repeat, Repeat::Read | Repeat::Idempotent);
+        let is_pinned = call.only.is_some() || matches!(self.affinity, Affinity::Only(_));
+        is_repeatable && !is_pinned && call.body.len() < UPLOAD_BYTES_MIN
     }
 
     /// Sends a request once, to one endpoint.
@@ -307,11 +339,22 @@ impl Client {
             }
             route.address(&mut headers);
             let transport = self.shared.pool.transport(route.at);
-            let answer = transport.send(call.method.clone(), &call.path, headers, body).await?;
+            let sending = pin!(transport.send(call.method.clone(), &call.path, headers, body));
+            let answer = if route.skips_hung_node {
+                self.shared.hang_detector.unless_hung(&self.shared.pool, route.at, sending).await?
+            } else {
+                sending.await?
+            };
+            refuse_web_page(&answer)?;
             let has_missed = route.has_missed(&answer, transport);
             let status = answer.status();
             let is_success =
                 status.is_success() || status == StatusCode::NOT_MODIFIED || Some(status) == call.also_success;
+            if let Some(tracker) = &self.freshness_tracker
+                && (is_success || status == StatusCode::NOT_FOUND)
+            {
+                tracker.record(answer.headers());
+            }
             if !is_success {
                 let refusal = read_refusal(answer).await;
                 return if has_missed { Ok(None) } else { Err(refusal) };

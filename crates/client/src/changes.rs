@@ -15,27 +15,33 @@
 //! responds, from its present state on. This is a third gap, and the owner has to close it: [`Cause::FeedMoved`] reports
 //! it when the new node is followed, so that reading the list then, and continuing, misses nothing. A position that the
 //! owner brings is offered to each endpoint until one takes it.
+//!
+//! A follower with a portable position returns to the client's preferred endpoint when that is back. It opens the new connection before
+//! it closes the old one, so a failed return does not interrupt the feed.
+
+mod status;
+mod stream;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{HeaderMap, HeaderValue, Method, StatusCode};
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
-use plimsoll_wire::http::v1::Change;
+use http::header::ACCEPT;
+use http::{HeaderMap, HeaderValue, Method};
+use plimsoll_wire::http::v1::{Change, FeedHeartbeat};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
+pub use self::status::FeedStatus;
+use self::stream::{Stream, silence_max, unexpected};
 use crate::attempt_order::{Next, Reach};
 use crate::attempts::{Attempts, Repeat};
 use crate::call::Client;
 use crate::endpoint::push_query;
 use crate::endpoint_choice::{EndpointIndex, EndpointSet};
-use crate::error::{Cause, Error, Failure, Outcome, TransportError};
+use crate::error::{Cause, Error, Failure, Outcome};
 use crate::positions::is_portable;
-use crate::sse::{self, Event, Parser};
-use crate::transport::{empty_body, header_value, read_refusal};
+use crate::sse::Event;
+use crate::transport::{empty_body, header_value};
 use crate::versions::RecentVersions;
 
 /// A change, with its position in the feed of the node.
@@ -47,8 +53,26 @@ pub struct ChangeEvent {
     pub change: Change,
 }
 
-/// Three heartbeats of the node, which sends one every 15 s, make a dead connection.
-const SILENCE_MAX: Duration = Duration::from_secs(45);
+/// The result of [`Changes::next_update`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FeedUpdate {
+    /// An artifact has changed.
+    Change(ChangeEvent),
+    /// The connection was lost or restored, or the freshness has another state or other missing regions.
+    Status(FeedStatus),
+}
+
+/// How often a follower checks whether it is at the preferred endpoint, and whether a read of the freshness is due.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pause before a return to the preferred endpoint. It doubles until a stream there is steady, because a proxy may pass the probes and
+/// still refuse or buffer the feed.
+const RETURN_PAUSE_MIN: Duration = Duration::from_secs(2);
+const RETURN_PAUSE_MAX: Duration = Duration::from_mins(1);
+
+/// Changes wait while the follower tries to return, so that attempt gets less time than others.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection that lived this long, or brought an event, ends an outage: the next one has the whole retry policy.
 const STEADY: Duration = Duration::from_secs(15);
@@ -78,6 +102,12 @@ impl Client {
             held: None,
             outage: None,
             resume: None,
+            status: FeedStatus::Disconnected,
+            reported: FeedStatus::Disconnected,
+            heartbeat_ms: None,
+            check_at: Instant::now(),
+            return_at: Instant::now(),
+            return_pause: RETURN_PAUSE_MIN,
         }
     }
 }
@@ -95,13 +125,15 @@ pub struct Changes {
     outage: Option<Attempts>,
     /// Where the next attempt to connect is made, and when it may begin.
     resume: Option<(EndpointIndex, Instant)>,
-}
-
-struct Stream {
-    at: EndpointIndex,
-    body: Incoming,
-    parser: Parser,
-    connected_at: Instant,
+    status: FeedStatus,
+    /// The last status that [`Changes::next_update`] has returned.
+    reported: FeedStatus,
+    /// The heartbeat that was last announced. It also applies to a new connection, until that has sent its first position.
+    heartbeat_ms: Option<u64>,
+    check_at: Instant,
+    /// The earliest time for a return to the preferred endpoint.
+    return_at: Instant,
+    return_pause: Duration,
 }
 
 /// A position, and the endpoint that it belongs to.
@@ -185,10 +217,39 @@ impl Changes {
         }
     }
 
+    /// Like [`Changes::next`], and also returns when the [status](Changes::status) changes. A silent connection counts as lost after
+    /// 10 s, or after 45 s at a node before 0.1.7. Cancelling loses nothing.
+    ///
+    /// # Errors
+    /// As of [`Changes::next`].
+    pub async fn next_update(&mut self) -> Result<FeedUpdate, Error> {
+        loop {
+            if !self.status.is_same_state(&self.reported) {
+                self.reported = self.status.clone();
+                return Ok(FeedUpdate::Status(self.status.clone()));
+            }
+            if let Some(event) = self.held.take() {
+                return Ok(FeedUpdate::Change(event));
+            }
+            self.proceed().await?;
+        }
+    }
+
+    /// Whether the feed is connected, and how current the changes so far are. It is updated only while you wait for the feed.
+    #[must_use]
+    pub const fn status(&self) -> &FeedStatus {
+        &self.status
+    }
+
     /// Connects, or reads. A change that comes is held.
     async fn proceed(&mut self) -> Result<(), Error> {
         if self.stream.is_none() {
             self.connect().await?;
+        } else if self.check_at <= Instant::now() {
+            self.poll_freshness();
+            self.check_at = Instant::now() + CHECK_INTERVAL;
+            self.return_to_preferred().await;
+            return Ok(());
         }
         match self.advance().await {
             Ok(Some(News::Change(event))) => {
@@ -201,8 +262,53 @@ impl Changes {
                 Err(Error::new(cause.into(), Outcome::NotApplied, 1))
             }
             Ok(None) => Ok(()),
-            Err((at, failure)) => self.fail(at, failure),
+            Err((at, failure)) => {
+                if matches!(failure.cause, Cause::Timeout { .. }) {
+                    self.client.shared().pool.failed(at, &failure);
+                }
+                self.fail(at, failure)
+            }
         }
+    }
+
+    fn poll_freshness(&mut self) {
+        if let Some(stream) = &mut self.stream
+            && stream.has_position
+        {
+            stream.freshness.poll(stream.at);
+            self.status = stream.freshness.status();
+        }
+    }
+
+    /// Moves the feed to the endpoint that the client prefers, if it is elsewhere and no change would be lost.
+    async fn return_to_preferred(&mut self) {
+        let Some(stream) = self.stream.as_ref().filter(|stream| stream.has_position) else { return };
+        if !self.position().is_some_and(is_portable) {
+            return;
+        }
+        let pool = &self.client.shared().pool;
+        let preferred = pool.preferred();
+        if preferred == stream.at {
+            if stream.is_return && stream.connected_at.elapsed() >= STEADY {
+                self.return_pause = RETURN_PAUSE_MIN;
+            }
+            return;
+        }
+        if Instant::now() < self.return_at {
+            return;
+        }
+        // If the caller cancels the attempt, the old stream is read again before the next one.
+        self.return_at = Instant::now() + RETURN_TIMEOUT + CHECK_INTERVAL;
+        match self.open(preferred, RETURN_TIMEOUT).await {
+            Ok(next) => {
+                self.stream = self.stream.take().map(|previous| next.replacing(&previous));
+                self.feed.owner = Some(preferred);
+                self.outage = None;
+            }
+            Err(failure) => pool.failed(preferred, &failure),
+        }
+        self.return_pause = (self.return_pause * 2).min(RETURN_PAUSE_MAX);
+        self.return_at = Instant::now() + self.return_pause;
     }
 
     /// Connects where and when the last failure has left it to, or once.
@@ -215,13 +321,15 @@ impl Changes {
             (None, Some(owner)) => owner,
             (None, None) => self.client.shared().pool.pick().await,
         };
-        match self.open(at).await {
+        match self.open(at, self.client.shared().timeout).await {
             Ok(stream) => {
                 if let Some(position) = self.feed.position_at(at).map(str::to_owned) {
                     self.feed.found(at, position);
                 }
                 self.resume = None;
                 self.stream = Some(stream);
+                self.check_at = Instant::now() + CHECK_INTERVAL;
+                self.return_at = Instant::now() + self.return_pause;
                 self.client.shared().pool.succeeded(at);
                 Ok(())
             }
@@ -240,19 +348,32 @@ impl Changes {
         if let Some(event) = stream.parser.next_event() {
             return self.handle_event(at, event).map_err(|failure| (at, failure));
         }
-        let failed = |cause: Cause| Err((at, Failure::from(cause)));
-        match tokio::time::timeout(SILENCE_MAX, stream.body.frame()).await {
-            Err(_) => failed(Cause::Timeout { after: SILENCE_MAX }),
-            Ok(None) => failed(Cause::Dropped(TransportError::ended())),
-            Ok(Some(Err(error))) => failed(Cause::Dropped(TransportError::body(error))),
-            Ok(Some(Ok(frame))) => {
-                let bytes = frame.data_ref().map_or(&[][..], |data| &data[..]);
-                stream.parser.push(bytes).map_err(|error| (at, too_large(error).into())).map(|()| None)
+        match stream.read(silence_max(self.heartbeat_ms), self.check_at).await {
+            Ok(()) => Ok(None),
+            Err(cause) => Err((at, cause.into())),
+        }
+    }
+
+    fn update_status(&mut self, event: &Event) {
+        let Some(stream) = &mut self.stream else { return };
+        let is_heartbeat = event.name == "position";
+        if is_heartbeat {
+            let data = event.data.as_deref().unwrap_or_default();
+            let heartbeat: FeedHeartbeat = serde_json::from_str(data).unwrap_or_default();
+            self.heartbeat_ms = heartbeat.heartbeat_ms;
+            if let Some(freshness) = heartbeat.freshness {
+                stream.freshness.set_from_heartbeat(freshness);
             }
+        }
+        let is_first_position = !stream.has_position && event.id.is_some();
+        if is_heartbeat || is_first_position {
+            stream.has_position = true;
+            self.status = stream.freshness.status();
         }
     }
 
     fn handle_event(&mut self, at: EndpointIndex, event: Event) -> Result<Option<News>, Failure> {
+        self.update_status(&event);
         let change = match event.data {
             Some(data) if event.name == "change" => match serde_json::from_str::<Change>(&data) {
                 Ok(change) => Some(change),
@@ -287,30 +408,27 @@ impl Changes {
         is_moved.then(|| Cause::FeedMoved { from: owner.map(url), to: url(at) })
     }
 
-    async fn open(&self, at: EndpointIndex) -> Result<Stream, Failure> {
-        let after = self.client.shared().timeout;
+    async fn open(&self, at: EndpointIndex, after: Duration) -> Result<Stream, Failure> {
         let opening = async {
             let mut headers = HeaderMap::new();
             headers.insert(ACCEPT, HeaderValue::from_static("text/event-stream"));
             if let Some(position) = self.feed.position_at(at) {
                 headers.insert("last-event-id", header_value("the position", position)?);
             }
-            let transport = self.client.shared().pool.transport(at);
-            let answer = transport.send(Method::GET, &self.path, headers, empty_body()).await?;
-            if answer.status() != StatusCode::OK {
-                return Err(read_refusal(answer).await);
-            }
-            let media_type = answer.headers().get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
-            if !media_type.starts_with(b"text/event-stream") {
-                return Err(unexpected("not an event stream").into());
-            }
-            Ok(Stream { at, body: answer.into_body(), parser: Parser::new(), connected_at: Instant::now() })
+            let shared = self.client.shared();
+            let sending = shared.pool.transport(at).send(Method::GET, &self.path, headers, empty_body());
+            let answer = match self.feed.reach() {
+                Reach::Here => sending.await?,
+                _ => shared.hang_detector.unless_hung(&shared.pool, at, sending).await?,
+            };
+            Stream::accept(&self.client, at, answer).await
         };
         tokio::time::timeout(after, opening).await.unwrap_or_else(|_| Err(Cause::Timeout { after }.into()))
     }
 
     /// Takes note of a failure: the next attempt waits, or the error is the caller's.
     fn fail(&mut self, at: EndpointIndex, failure: Failure) -> Result<(), Error> {
+        self.status = FeedStatus::Disconnected;
         let was_steady = self.stream.take().is_some_and(|stream| stream.connected_at.elapsed() >= STEADY);
         if was_steady {
             self.outage = None;
@@ -345,8 +463,14 @@ impl Changes {
     /// How far the next attempt may go after a failure; `None` where it is the last.
     fn reach_after(&mut self, at: EndpointIndex, cause: &Cause) -> Option<Reach> {
         let is_gone = matches!(cause, Cause::Problem(problem) if problem.known_kind() == Some(Kind::PositionGone));
+        if cause.is_transient() {
+            return Some(self.feed.reach());
+        }
+        if cause.is_foreign() && self.client.shared().pool.len() > 1 {
+            return Some(if self.feed.reach() == Reach::Here { Reach::Here } else { Reach::Elsewhere });
+        }
         if !is_gone {
-            return cause.is_transient().then(|| self.feed.reach());
+            return None;
         }
         if self.feed.owner.is_some() {
             return None;
@@ -363,17 +487,4 @@ enum News {
     Change(ChangeEvent),
     /// The feed is followed at another node than before.
     Moved(Cause),
-}
-
-fn too_large(error: sse::ParseError) -> Cause {
-    Cause::AnswerTooLarge {
-        limit_bytes: match error {
-            sse::ParseError::LineTooLong => sse::LINE_BYTES_MAX,
-            sse::ParseError::EventTooLarge => sse::DATA_BYTES_MAX,
-        },
-    }
-}
-
-const fn unexpected(what: &'static str) -> Cause {
-    Cause::UnexpectedAnswer { status: StatusCode::OK, what }
 }

@@ -1,9 +1,8 @@
 //! Chooses the endpoint by latency and failures, with failover and failback. The decision is pure.
 //!
-//! The idea is *home*. Home is the nearest endpoint, and stays it until another is clearly nearer, so that two that are about as near do
-//! not take turns. The client talks to home. While home is away (it failed, or says that it is not ready), the client talks to the nearest
-//! of the others and stays with that one; it goes back as soon as home answers again. Distance is the smoothed round-trip time; endpoints
-//! without a measurement come last.
+//! The client uses the first endpoint, in the caller's order, that is up and about as near as the nearest. Failover and failback both
+//! follow from this rule. The endpoint in use gets a wider margin, so that one at the limit does not take turns with another. Distance is
+//! the smoothed round-trip time; endpoints without a measurement come last.
 //!
 //! Time is an argument, and so is every measurement: the driver is [`EndpointPool`](crate::endpoint_pool::EndpointPool).
 
@@ -17,21 +16,34 @@ pub const ENDPOINTS_MAX: usize = 16;
 /// How old measurements may be.
 pub(crate) const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The same while home is away: how long the client stays at the farther one although home is back.
+/// The same while a better endpoint may be down: how long the client stays at the farther one although the other is back.
 pub(crate) const RETURN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A new round trip counts one fourth: of the last four measurements one that is off does not move the client.
 const SMOOTHING: u32 = 4;
 
-/// Clearly nearer is below three fourths of the other's round trip,
-const NEARER_NUMERATOR: u32 = 3;
-const NEARER_DENOMINATOR: u32 = 4;
+/// An endpoint is about as near as the nearest if its round trip is longer by at most a third,
+const MARGIN_DIVISOR: u32 = 3;
 
-/// and by at least this much: less is not noticeable, and is noise within a data centre.
-const NEARER_BY: Duration = Duration::from_millis(2);
+/// or by at most this much: less is not noticeable, and is noise on a busy machine.
+const MARGIN_MIN: Duration = Duration::from_millis(10);
+
+/// A first probe takes this many round trips: TCP, TLS and two requests. So one that is about as near ends within as many margins.
+const FIRST_PROBE_ROUND_TRIPS: u32 = 4;
 
 /// Caps an endpoint's `Retry-After`. After it, a probe can bring the endpoint back.
 const BACKOFF_MAX: Duration = Duration::from_mins(10);
+
+/// Which endpoint a client prefers. With either order it fails over to the others, and returns when the preferred one is back.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum EndpointOrder {
+    /// The nearest. Endpoints whose round trips differ by at most 10 ms, or by a third, keep their given order.
+    #[default]
+    Nearest,
+    /// The first in the given order that is up, however far it is.
+    Given,
+}
 
 /// One of a client's endpoints, by its place in the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,6 +104,7 @@ struct EndpointHealth {
 #[derive(Debug, Clone, Copy)]
 enum Survey {
     Never,
+    RunningFirst,
     Running,
     Done(Instant),
 }
@@ -100,15 +113,42 @@ enum Survey {
 #[derive(Debug, Clone)]
 pub(crate) struct EndpointChoice {
     health: Vec<EndpointHealth>,
-    home: Option<EndpointIndex>,
+    endpoint_order: EndpointOrder,
+    /// Until then, the first choice waits for endpoints that are listed before the first one that has answered.
+    first_choice_deadline: Option<Instant>,
     current: Option<EndpointIndex>,
     survey: Survey,
 }
 
 impl EndpointChoice {
-    pub(crate) fn new(count: usize) -> Self {
+    pub(crate) fn new(count: usize, endpoint_order: EndpointOrder) -> Self {
         assert!((1..=ENDPOINTS_MAX).contains(&count), "a client has 1 to {ENDPOINTS_MAX} endpoints, not {count}");
-        Self { health: vec![EndpointHealth::default(); count], home: None, current: None, survey: Survey::Never }
+        let health = vec![EndpointHealth::default(); count];
+        let current = match endpoint_order {
+            EndpointOrder::Nearest => None,
+            EndpointOrder::Given => Some(EndpointIndex::FIRST),
+        };
+        Self { health, endpoint_order, first_choice_deadline: None, current, survey: Survey::Never }
+    }
+
+    pub(crate) const fn endpoint_order(&self) -> EndpointOrder {
+        self.endpoint_order
+    }
+
+    pub(crate) fn round_trip(&self, endpoint: EndpointIndex) -> Option<Duration> {
+        self.health[endpoint.place()].round_trip
+    }
+
+    /// When the driver has to call [`Self::make_first_choice`].
+    pub(crate) fn first_choice_deadline(&self) -> Option<Instant> {
+        self.first_choice_deadline.filter(|_| !self.has_choice())
+    }
+
+    /// Chooses among the endpoints that have answered, unless there is a choice already.
+    pub(crate) fn make_first_choice(&mut self) {
+        if !self.has_choice() {
+            self.current = self.order().first().copied();
+        }
     }
 
     /// The endpoint to talk to.
@@ -123,21 +163,27 @@ impl EndpointChoice {
 
     /// All endpoints, the best to try first: those that are not away, and the nearer ones, before the others.
     pub(crate) fn order(&self) -> Vec<EndpointIndex> {
-        let mut order: Vec<EndpointIndex> = (0..self.health.len()).map(EndpointIndex::new).collect();
-        order.sort_by_key(|endpoint| (!self.is_up(*endpoint), self.distance(*endpoint)));
+        let (up, down): (Vec<_>, Vec<_>) = self.endpoints().partition(|endpoint| self.is_up(*endpoint));
+        let mut order = Vec::new();
+        for mut remaining in [up, down] {
+            while let Some(best) = self.best_of(&remaining) {
+                order.push(best);
+                remaining.retain(|endpoint| *endpoint != best);
+            }
+        }
         order
     }
 
     /// Begins a survey if one is due; tells whether it did.
     pub(crate) fn begin_survey(&mut self, now: Instant) -> bool {
-        let interval = if self.home == self.current { SURVEY_INTERVAL } else { RETURN_INTERVAL };
+        let interval = if self.awaits_failback() { RETURN_INTERVAL } else { SURVEY_INTERVAL };
         let is_due = match self.survey {
             Survey::Never => true,
-            Survey::Running => false,
+            Survey::RunningFirst | Survey::Running => false,
             Survey::Done(at) => now.saturating_duration_since(at) >= interval,
         };
         if is_due {
-            self.survey = Survey::Running;
+            self.survey = if matches!(self.survey, Survey::Never) { Survey::RunningFirst } else { Survey::Running };
         }
         is_due
     }
@@ -145,8 +191,7 @@ impl EndpointChoice {
     /// Ends a survey, whatever it has found. Where nothing answers, the first endpoint is as good as any.
     pub(crate) fn end_survey(&mut self, now: Instant) {
         self.survey = Survey::Done(now);
-        self.current.get_or_insert(EndpointIndex::FIRST);
-        self.home.get_or_insert(EndpointIndex::FIRST);
+        self.make_first_choice();
     }
 
     /// Takes note of what a survey found at an endpoint.
@@ -157,6 +202,7 @@ impl EndpointChoice {
                 let health = self.health_mut(endpoint);
                 let smoothed = |before| before - before / SMOOTHING + round_trip / SMOOTHING;
                 health.round_trip = Some(health.round_trip.map_or(round_trip, smoothed));
+                self.first_choice_deadline.get_or_insert(now + margin(round_trip) * FIRST_PROBE_ROUND_TRIPS);
                 self.bring_back(endpoint, now);
             }
         }
@@ -193,32 +239,61 @@ impl EndpointChoice {
         &mut self.health[endpoint.place()]
     }
 
-    fn distance(&self, endpoint: EndpointIndex) -> (Duration, EndpointIndex) {
-        (self.health[endpoint.place()].round_trip.unwrap_or(Duration::MAX), endpoint)
+    fn endpoints(&self) -> impl Iterator<Item = EndpointIndex> {
+        (0..self.health.len()).map(EndpointIndex::new)
     }
 
-    fn is_clearly_nearer(&self, candidate: EndpointIndex, than: EndpointIndex) -> bool {
-        let ((near, _), (far, _)) = (self.distance(candidate), self.distance(than));
-        near < far / NEARER_DENOMINATOR * NEARER_NUMERATOR && far - near >= NEARER_BY
+    fn distance(&self, endpoint: EndpointIndex) -> Duration {
+        match self.endpoint_order {
+            EndpointOrder::Nearest => self.round_trip(endpoint).unwrap_or(Duration::MAX),
+            EndpointOrder::Given => Duration::ZERO,
+        }
+    }
+
+    fn is_about_as_near(&self, endpoint: EndpointIndex, nearest: Duration) -> bool {
+        let margin = if self.current == Some(endpoint) { margin(nearest) / 2 * 3 } else { margin(nearest) };
+        self.distance(endpoint) <= nearest.saturating_add(margin)
+    }
+
+    /// The first of the candidates that is about as near as the nearest of them.
+    fn best_of(&self, candidates: &[EndpointIndex]) -> Option<EndpointIndex> {
+        let nearest = candidates.iter().map(|endpoint| self.distance(*endpoint)).min()?;
+        candidates.iter().copied().find(|endpoint| self.is_about_as_near(*endpoint, nearest))
+    }
+
+    /// Whether an endpoint is down that may be preferred once it is back.
+    fn awaits_failback(&self) -> bool {
+        let current = self.current();
+        self.endpoints().filter(|endpoint| !self.is_up(*endpoint)).any(|down| {
+            let both = [down.min(current), down.max(current)];
+            self.round_trip(down).is_none() || self.best_of(&both) == Some(down)
+        })
     }
 
     /// Chooses anew.
     fn choose(&mut self) -> Option<Failover> {
-        let before = self.current;
-        // One that was not heard of is worth a try when another fails, but it is no first choice.
-        let may_be = |endpoint: &EndpointIndex| {
-            self.is_up(*endpoint) && (before.is_some() || self.health[endpoint.place()].round_trip.is_some())
+        let up: Vec<_> = self.endpoints().filter(|endpoint| self.is_up(*endpoint)).collect();
+        let best = self.best_of(&up)?;
+        let Some(from) = self.current else {
+            let awaits_probe = up.iter().any(|endpoint| *endpoint <= best && self.round_trip(*endpoint).is_none());
+            if !awaits_probe {
+                self.current = Some(best);
+            }
+            return None;
         };
-        let nearest = self.order().into_iter().find(may_be)?;
-        let is_home_up = self.home.is_some_and(|home| self.is_up(home));
-        let keeps = |endpoint: &EndpointIndex| self.is_up(*endpoint) && !self.is_clearly_nearer(nearest, *endpoint);
-        let current = self.home.into_iter().chain(before).find(keeps).unwrap_or(nearest);
-        self.current = Some(current);
-        if is_home_up || self.home.is_none() {
-            self.home = self.current;
+        // A late first probe must not move a short program between its write and its read, only for the sake of the order.
+        let is_starting = matches!(self.survey, Survey::RunningFirst);
+        let is_good_enough = self.is_up(from) && self.is_about_as_near(from, self.distance(best));
+        if best == from || (is_starting && is_good_enough) {
+            return None;
         }
-        before.filter(|from| *from != current).map(|from| Failover { from, to: current })
+        self.current = Some(best);
+        Some(Failover { from, to: best })
     }
+}
+
+fn margin(nearest: Duration) -> Duration {
+    (nearest / MARGIN_DIVISOR).max(MARGIN_MIN)
 }
 
 #[cfg(test)]
@@ -236,7 +311,7 @@ mod tests {
 
     /// A at 10 ms, B at 50 ms, C at 100 ms.
     fn surveyed(now: Instant) -> EndpointChoice {
-        let mut choice = EndpointChoice::new(3);
+        let mut choice = EndpointChoice::new(3, EndpointOrder::Nearest);
         for (endpoint, milliseconds) in [(B, 50), (A, 10), (C, 100)] {
             choice.sampled(endpoint, ready(milliseconds), now);
         }
@@ -247,9 +322,11 @@ mod tests {
     #[test]
     fn the_first_endpoint_to_respond_is_chosen_until_a_clearly_nearer_one_responds() {
         let now = Instant::now();
-        let mut choice = EndpointChoice::new(3);
+        let mut choice = EndpointChoice::new(3, EndpointOrder::Nearest);
         assert!(!choice.has_choice());
         assert_eq!(choice.sampled(B, ready(50), now), None, "there was no other before");
+        assert!(!choice.has_choice(), "A may be about as near");
+        choice.make_first_choice();
         assert!(choice.has_choice());
         assert_eq!(choice.sampled(A, ready(10), now), Some(Failover { from: B, to: A }));
         assert_eq!(choice.sampled(C, ready(100), now), None);
@@ -259,7 +336,7 @@ mod tests {
     #[test]
     fn the_first_endpoint_is_chosen_when_none_is_ready() {
         let now = Instant::now();
-        let mut choice = EndpointChoice::new(2);
+        let mut choice = EndpointChoice::new(2, EndpointOrder::Nearest);
         choice.sampled(A, Sample::NotReady, now);
         choice.sampled(B, Sample::NotReady, now);
         assert!(!choice.has_choice());
@@ -273,7 +350,7 @@ mod tests {
         let now = Instant::now();
         let mut choice = surveyed(now);
         for _ in 0..20 {
-            assert_eq!(choice.sampled(B, ready(8), now), None, "8 ms are not below three fourths of 10 ms");
+            assert_eq!(choice.sampled(A, ready(70), now), None, "the endpoint in use may be half as far again as B");
         }
         let mut turns = (0..20).filter_map(|_| choice.sampled(B, ready(1), now));
         assert_eq!(turns.next(), Some(Failover { from: A, to: B }));
@@ -305,12 +382,12 @@ mod tests {
     #[test]
     fn failback_happens_even_if_the_other_endpoint_is_equally_near() {
         let now = Instant::now();
-        let mut choice = EndpointChoice::new(2);
+        let mut choice = EndpointChoice::new(2, EndpointOrder::Nearest);
         choice.sampled(B, ready(10), now);
         choice.sampled(A, ready(10), now);
         choice.end_survey(now);
-        assert_eq!(choice.failed(B, None, now), Some(Failover { from: B, to: A }));
-        assert_eq!(choice.sampled(B, ready(11), now), Some(Failover { from: A, to: B }));
+        assert_eq!(choice.failed(A, None, now), Some(Failover { from: A, to: B }));
+        assert_eq!(choice.sampled(A, ready(11), now), Some(Failover { from: B, to: A }));
     }
 
     #[test]
@@ -327,7 +404,7 @@ mod tests {
     #[test]
     fn surveys_run_at_the_start_and_more_often_after_a_failover() {
         let began = Instant::now();
-        let mut choice = EndpointChoice::new(2);
+        let mut choice = EndpointChoice::new(2, EndpointOrder::Nearest);
         assert!(choice.begin_survey(began));
         assert!(!choice.begin_survey(began + SURVEY_INTERVAL), "one at a time");
         choice.sampled(A, ready(10), began);
@@ -359,7 +436,7 @@ mod tests {
     proptest! {
         #[test]
         fn the_chosen_endpoint_is_up_and_changes_only_on_failure_failback_or_latency(events in events()) {
-            let mut choice = EndpointChoice::new(3);
+            let mut choice = EndpointChoice::new(3, EndpointOrder::Nearest);
             let mut now = Instant::now();
             for (pause, event) in events {
                 now += Duration::from_secs(pause);
@@ -375,12 +452,9 @@ mod tests {
                 prop_assert_eq!(before.has_choice() && before.current() != choice.current(), turn.is_some());
                 if let Some(Failover { from, to }) = turn {
                     prop_assert_eq!((from, to), (before.current(), choice.current()));
-                    let is_home = before.home == Some(to);
-                    prop_assert!(!choice.is_up(from) || is_home || choice.is_clearly_nearer(to, from));
+                    prop_assert!(!choice.is_up(from) || to < from || choice.distance(to) < choice.distance(from));
                 }
-                if let Some(home) = choice.home.filter(|home| choice.is_up(*home)) {
-                    prop_assert_eq!(choice.current(), home, "away from home only while it is away");
-                }
+                prop_assert_eq!(choice.clone().choose(), None, "the choice is stable");
             }
         }
     }

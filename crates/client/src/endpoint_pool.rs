@@ -4,9 +4,10 @@
 //! at once: it asks each for its readiness, which opens the connection, and then times a `GET /healthz` on it, so that
 //! an endpoint that was not used of late is not farther for it. Neither request carries the token.
 //!
-//! There is no timer. A call that finds the last survey older than 30 s (5 s while home is away, see
-//! [`EndpointChoice`]) begins one and does not wait for it; only the very first call waits until one endpoint has answered. So a
-//! client that is not used asks nothing, and one with a single endpoint never does. The survey is a task of its own,
+//! There is no timer. A call that finds the last survey older than 30 s (5 s while a better endpoint may be down, see
+//! [`EndpointChoice`]) begins one and does not wait for it; only the very first call waits for the first choice. A follower of the change
+//! feed counts as a call every second. So a client that is not used asks nothing, and one with a single endpoint never does.
+//! The survey is a task of its own,
 //! for a call may end before a far node has answered: there is at most one, it ends by itself within the time of one
 //! look, and with the client.
 
@@ -22,13 +23,13 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use crate::endpoint_choice::{EndpointChoice, EndpointIndex, Failover, Sample};
+use crate::endpoint_choice::{EndpointChoice, EndpointIndex, EndpointOrder, Failover, Sample};
 use crate::error::{Cause, Failure};
 use crate::retry::Retry;
-use crate::transport::{Transport, read_body};
+use crate::transport::{Transport, read_body, refuse_web_page};
 
 /// The timeout of a probe. A slower endpoint is not the nearest.
-const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
 /// The answers of the probes are a line.
 const PROBE_BYTES_MAX: usize = 64 * 1024;
@@ -54,7 +55,7 @@ pub enum SwitchReason {
     },
     /// The one before did not answer a survey, or said that it is not ready.
     NotReady,
-    /// The new one is clearly nearer, or it is the nearest and answers again.
+    /// The new one is clearly nearer, or it is the preferred one and answers again.
     Nearer,
 }
 
@@ -85,9 +86,14 @@ struct SharedChoice {
 }
 
 impl EndpointPool {
-    pub(crate) fn new(transports: Vec<Arc<Transport>>, timeout: Duration, observers: Observers) -> Self {
+    pub(crate) fn new(
+        transports: Vec<Arc<Transport>>,
+        order: EndpointOrder,
+        timeout: Duration,
+        observers: Observers,
+    ) -> Self {
         let urls = transports.iter().map(|transport| Arc::clone(transport.url())).collect();
-        let choice = watch::Sender::new(EndpointChoice::new(transports.len()));
+        let choice = watch::Sender::new(EndpointChoice::new(transports.len(), order));
         let probe_timeout = timeout.min(PROBE_TIMEOUT_MAX);
         let shared = Arc::new(SharedChoice { choice, urls, observers });
         Self { transports, shared, survey: Mutex::default(), probe_timeout, has_connected: AtomicBool::new(false) }
@@ -97,7 +103,8 @@ impl EndpointPool {
     pub(crate) fn narrowed(&self, timeout: Duration, keep: impl Fn(&str) -> bool) -> Option<Self> {
         let transports: Vec<_> =
             self.transports.iter().filter(|transport| keep(transport.url())).map(Arc::clone).collect();
-        (!transports.is_empty()).then(|| Self::new(transports, timeout, self.shared.observers.clone()))
+        let order = self.shared.choice.borrow().endpoint_order();
+        (!transports.is_empty()).then(|| Self::new(transports, order, timeout, self.shared.observers.clone()))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -128,6 +135,18 @@ impl EndpointPool {
             // The sender is this fleet's own.
             Err(_) => EndpointIndex::FIRST,
         }
+    }
+
+    /// Like [`Self::pick`], without waiting for the first choice.
+    pub(crate) fn preferred(&self) -> EndpointIndex {
+        if self.len() > 1 {
+            self.begin_survey_if_due();
+        }
+        self.shared.choice.borrow().current()
+    }
+
+    pub(crate) fn round_trip(&self, at: EndpointIndex) -> Option<Duration> {
+        self.shared.choice.borrow().round_trip(at)
     }
 
     /// All endpoints, the best to try first.
@@ -183,12 +202,7 @@ impl EndpointPool {
             let transport = Arc::clone(&self.transports[at.place()]);
             async move { (at, probe(&transport, timeout).await) }
         };
-        let mut probes: FuturesUnordered<_> = self.endpoints().map(probe).collect();
-        let task = tokio::spawn(async move {
-            while let Some((at, sample)) = probes.next().await {
-                survey.found(at, sample);
-            }
-        });
+        let task = tokio::spawn(survey.run(self.endpoints().map(probe).collect()));
         *self.survey.lock().unwrap_or_else(PoisonError::into_inner) = Some(task.abort_handle());
     }
 }
@@ -223,6 +237,21 @@ struct SurveyGuard {
 }
 
 impl SurveyGuard {
+    async fn run(self, mut probes: FuturesUnordered<impl Future<Output = (EndpointIndex, Sample)>>) {
+        loop {
+            let deadline = self.shared.choice.borrow().first_choice_deadline();
+            let next = match deadline {
+                Some(deadline) => tokio::time::timeout_at(deadline, probes.next()).await,
+                None => Ok(probes.next().await),
+            };
+            match next {
+                Ok(Some((at, sample))) => self.found(at, sample),
+                Ok(None) => return,
+                Err(_) => self.shared.choice.send_modify(EndpointChoice::make_first_choice),
+            }
+        }
+    }
+
     fn found(&self, at: EndpointIndex, sample: Sample) {
         let reason = || match sample {
             Sample::NotReady => SwitchReason::NotReady,
@@ -241,12 +270,16 @@ impl Drop for SurveyGuard {
 /// Probes the readiness and the round-trip time of an endpoint.
 async fn probe(transport: &Transport, timeout: Duration) -> Sample {
     let probing = async {
-        if ask(transport, "/readyz").await? != StatusCode::OK {
-            return Ok(Sample::NotReady);
+        // The faster of the two counts: either may have been delayed by a new connection or a busy machine.
+        let mut round_trip = Duration::MAX;
+        for path in ["/readyz", "/healthz"] {
+            let began = Instant::now();
+            if ask(transport, path).await? != StatusCode::OK {
+                return Ok(Sample::NotReady);
+            }
+            round_trip = round_trip.min(began.elapsed());
         }
-        let began = Instant::now();
-        let status = ask(transport, "/healthz").await?;
-        Ok::<_, Cause>(if status == StatusCode::OK { Sample::Ready(began.elapsed()) } else { Sample::NotReady })
+        Ok::<_, Cause>(Sample::Ready(round_trip))
     };
     match tokio::time::timeout(timeout, probing).await {
         Ok(Ok(sample)) => sample,
@@ -254,8 +287,9 @@ async fn probe(transport: &Transport, timeout: Duration) -> Sample {
     }
 }
 
-async fn ask(transport: &Transport, path: &str) -> Result<StatusCode, Cause> {
+pub(crate) async fn ask(transport: &Transport, path: &str) -> Result<StatusCode, Cause> {
     let answer = transport.send_anonymous(Method::GET, path).await?;
+    refuse_web_page(&answer)?;
     let status = answer.status();
     // A connection is used again only when its answer was read to the end.
     read_body(answer.into_body(), PROBE_BYTES_MAX).await?;

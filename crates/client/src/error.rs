@@ -198,9 +198,14 @@ impl Cause {
         matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::Unauthenticated))
     }
 
-    /// Whether another node may do what this one cannot, although it will not pass here: its disk is full.
+    /// Whether the response is not from a node, but for example from a proxy in front of it.
+    pub(crate) const fn is_foreign(&self) -> bool {
+        matches!(self, Self::UnexpectedAnswer { .. })
+    }
+
+    /// Whether another endpoint may do what this one cannot, although it will not pass here: a proxy refuses, or the disk is full.
     pub(crate) fn may_pass_elsewhere(&self) -> bool {
-        matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::DiskFull))
+        self.is_foreign() || matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::DiskFull))
     }
 
     /// Whether the request has reached only other nodes than the one that it is for.
@@ -219,7 +224,8 @@ impl Cause {
         match self {
             Self::Connect(_) => !self.lacks_token(),
             Self::Timeout { .. } | Self::Dropped(_) => true,
-            Self::UnexpectedAnswer { status, .. } => is_transient_status(status.as_u16()),
+            // These three say that a part of this request is too large for a proxy.
+            Self::UnexpectedAnswer { status, .. } => !matches!(status.as_u16(), 413 | 414 | 431),
             Self::Problem(problem) => matches!(
                 problem.known_kind(),
                 Some(

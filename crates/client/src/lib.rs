@@ -15,6 +15,12 @@
 //! node is ready again; [`Builder::on_switch`] reports both. A request with a version or another precondition moves to
 //! another node only if it was certainly not applied.
 //!
+//! Endpoints that are about equally near keep their given order, and [`Builder::endpoint_order`] can keep it always. A read or a post
+//! leaves a hung node after about a second, and fails over after a response that is not from a node, such as the 404 of a proxy.
+//!
+//! A node that is cut off from other regions still responds, and the client stays with it. A [`FreshnessTracker`] tells whether reads
+//! were current, and [`Changes::next_update`] tells the same of the change feed.
+//!
 //! Another node may not have the latest changes yet. A client can [read its own writes](Builder::read_your_writes) on
 //! every node; apart from that, a read can return an older state than the one before: [`is_older`] tells. A follower of
 //! the change feed misses nothing when it changes nodes, also behind one URL, and [`Client::at_least`] reads what an
@@ -65,6 +71,8 @@ mod endpoint_pool;
 mod environments;
 mod error;
 mod events;
+mod freshness;
+mod hang_detector;
 mod lines;
 mod listing;
 mod packages;
@@ -90,14 +98,15 @@ pub use backup::BackupPage;
 pub use batch::{BATCH_LINES_MAX, BatchFailure};
 pub use builder::Builder;
 pub use call::Client;
-pub use changes::{ChangeEvent, Changes};
+pub use changes::{ChangeEvent, Changes, FeedStatus, FeedUpdate};
 pub use connect::{Connect, Connecting, Connection, Tcp};
 pub use directives::{Consistency, VersionPrecondition};
-pub use endpoint_choice::ENDPOINTS_MAX;
+pub use endpoint_choice::{ENDPOINTS_MAX, EndpointOrder};
 pub use endpoint_pool::{Switch, SwitchReason};
 pub use environments::Recording;
 pub use error::{Cause, ConfigError, Error, Outcome, TransportError};
 pub use events::EventQuery;
+pub use freshness::FreshnessTracker;
 pub use listing::{ListOrder, ListQuery};
 pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
 // For the waits of the command line; not part of the API.

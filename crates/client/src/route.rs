@@ -11,7 +11,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use crate::endpoint_choice::EndpointIndex;
 use crate::transport::Transport;
 
-const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
+pub(crate) const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
 
 /// No node has this id, so the first one refuses the request and names itself.
 const UNKNOWN: HeaderValue = HeaderValue::from_static("unknown");
@@ -36,6 +36,8 @@ pub(crate) enum Affinity {
 #[derive(Debug)]
 pub(crate) struct Route {
     pub(crate) at: EndpointIndex,
+    /// Whether the attempt is abandoned if its node hangs.
+    pub(crate) skips_hung_node: bool,
     target: Target,
     /// How often each other node has refused.
     refusals: BTreeMap<HeaderValue, u32>,
@@ -58,7 +60,7 @@ impl Route {
             Affinity::Sticky => transport.node().map_or(Target::Any, Target::Preferred),
             Affinity::Only(node) => Target::Required(node.clone()),
         };
-        Self { at, target, refusals: BTreeMap::new() }
+        Self { at, skips_hung_node: false, target, refusals: BTreeMap::new() }
     }
 
     /// For a request whose retry has to reach the same node, even if no response arrives.

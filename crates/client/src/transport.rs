@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
-use http::header::{ACCEPT, AUTHORIZATION, RETRY_AFTER, USER_AGENT};
-use http::{HeaderMap, HeaderValue, Method, Request, Response};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use http_body::Frame;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Empty, Full, LengthLimitError, Limited, StreamBody};
 use hyper::body::Incoming;
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use plimsoll_wire::problem::{Problem, ProblemDocument};
+use plimsoll_wire::problem::{Problem, ProblemDocument, TYPE_PREFIX};
 
 use crate::connect::Connector;
 use crate::credential::Credential;
@@ -154,6 +154,15 @@ pub(crate) async fn read_body(body: Incoming, limit_bytes: usize) -> Result<Byte
     }
 }
 
+/// Fails for a page that a proxy sends with a status of success, such as a login form or a maintenance notice.
+pub(crate) fn refuse_web_page(answer: &Response<Incoming>) -> Result<(), Cause> {
+    let is_page = answer.headers().get(CONTENT_TYPE).is_some_and(|value| value.as_bytes().starts_with(b"text/html"));
+    if is_page && answer.status() == StatusCode::OK {
+        return Err(Cause::UnexpectedAnswer { status: answer.status(), what: "a web page" });
+    }
+    Ok(())
+}
+
 /// Reads an answer that is not a success.
 pub(crate) async fn read_refusal(answer: Response<Incoming>) -> Failure {
     let status = answer.status();
@@ -163,6 +172,9 @@ pub(crate) async fn read_refusal(answer: Response<Incoming>) -> Failure {
     let cause = match read_body(answer.into_body(), PROBLEM_BYTES_MAX).await {
         Ok(_) if !(status.is_client_error() || status.is_server_error()) => unexpected("neither success nor problem"),
         Ok(bytes) => match serde_json::from_slice::<ProblemDocument>(&bytes) {
+            Ok(document) if !document.problem.kind.starts_with(TYPE_PREFIX) => {
+                unexpected("a problem of another program")
+            }
             Ok(document) => {
                 retired_version = document.retired_version.map(Into::into);
                 Cause::Problem(Box::new(Problem { status: status.as_u16(), ..document.problem }))

@@ -14,12 +14,16 @@ use super::{TOKEN, accepted, cursor, if_match, transition};
 use crate::{Cause, CursorQuery, Outcome, PostOptions, Posted, RetryPolicy, Switch, SwitchReason};
 
 #[tokio::test(start_paused = true)]
-async fn the_first_request_goes_to_the_nearest_and_waits_for_no_other() {
+async fn the_first_request_goes_to_the_nearest_and_does_not_wait_for_far_nodes() {
     let world = World::new();
     world.a.expect([Reply::json(200, &cursor())]);
     let began = Instant::now();
     world.read().await.unwrap();
-    assert!(began.elapsed() < Duration::from_millis(50), "three ways to the nearest: {:?}", began.elapsed());
+    assert!(
+        began.elapsed() < Duration::from_millis(80),
+        "three round trips and the wait for a tie: {:?}",
+        began.elapsed()
+    );
     assert_eq!(world.finished().map(|seen| seen.len()), [1, 0, 0]);
 }
 

@@ -133,7 +133,7 @@ async fn followed(world: &World) -> Changes {
     changes
 }
 
-fn resumed_from(node: &Node) -> Vec<Option<String>> {
+pub(super) fn resumed_from(node: &Node) -> Vec<Option<String>> {
     node.finished().iter().map(|request| request.header("last-event-id").map(str::to_owned)).collect()
 }
 
@@ -183,7 +183,7 @@ async fn the_feed_resumes_at_its_node_if_that_recovers_before_a_failover() {
 }
 
 /// A portable position of a node.
-fn portable(node: &str, sequence: u32) -> String {
+pub(super) fn portable(node: &str, sequence: u32) -> String {
     format!("{node}-1-{sequence}-0-ff")
 }
 

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -77,6 +77,23 @@ impl Reply {
         Self::Answer(answer(200, media_type, whole.chain(cut)))
     }
 
+    /// A change feed that sends `event` at once, and then every 4 s.
+    pub(super) fn heartbeats(event: String) -> Self {
+        let later = pieces(vec![event.clone(); 1_000]).then(|part| async {
+            tokio::time::sleep(Duration::from_secs(4)).await;
+            part
+        });
+        Self::Answer(answer(200, "text/event-stream", pieces([event]).chain(later)))
+    }
+
+    pub(super) fn with_headers(mut self, headers: &[(&'static str, &str)]) -> Self {
+        let Self::Answer(answer) = &mut self else { panic!("only an answer has headers") };
+        for (name, value) in headers {
+            answer.headers_mut().insert(*name, value.parse().unwrap());
+        }
+        self
+    }
+
     /// A stream that stays open and silent after its parts.
     pub(super) fn open_stream(media_type: &str, parts: &[&str]) -> Self {
         let whole = pieces(parts.iter().map(|part| (*part).to_owned()));
@@ -131,6 +148,10 @@ pub(super) struct Node {
     pub(super) is_down: AtomicBool,
     /// It answers, and asks for no requests.
     pub(super) is_unready: AtomicBool,
+    /// It accepts connections, and answers nothing.
+    pub(super) is_hung: AtomicBool,
+    /// How many probes it has answered.
+    pub(super) probes: AtomicUsize,
 }
 
 impl Node {
@@ -186,11 +207,15 @@ impl Node {
         if self.is_down.load(SeqCst) {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
+        if self.is_hung.load(SeqCst) {
+            return std::future::pending().await;
+        }
         let round_trip = *self.round_trip.lock().unwrap();
         if let Some(round_trip) = round_trip {
             tokio::time::sleep(round_trip).await;
             if matches!(request.uri().path(), "/readyz" | "/healthz") {
                 assert!(request.headers().get("authorization").is_none(), "a probe carries no API token");
+                self.probes.fetch_add(1, SeqCst);
                 let is_refused = request.uri().path() == "/readyz" && self.is_unready.load(SeqCst);
                 return Ok(answer(if is_refused { 503 } else { 200 }, "application/json", pieces(["{}".to_owned()])));
             }

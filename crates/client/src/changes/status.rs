@@ -1,0 +1,99 @@
+//! Whether a follower is connected, and how current it is.
+
+use std::time::Duration;
+
+use http::HeaderMap;
+use plimsoll_wire::http::v1::{Freshness, FreshnessState};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::call::Client;
+use crate::endpoint_choice::EndpointIndex;
+use crate::freshness::{from_headers, known_state};
+use crate::route::{Affinity, NODE};
+
+/// How often a node before 0.1.7 is asked for its freshness. Its heartbeats come as often.
+const POLL_INTERVAL: Duration = Duration::from_secs(15);
+
+/// The state of a follower of the change feed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FeedStatus {
+    /// No node has sent a position yet, or the connection is broken or silent. The follower is trying to connect.
+    Disconnected,
+    /// Changes arrive. A state that this version does not know is reported as `stale`.
+    Connected(Freshness),
+}
+
+impl FeedStatus {
+    /// Whether the two have the same state and miss the same regions. Their ages differ with each heartbeat.
+    #[must_use]
+    pub fn is_same_state(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Connected(one), Self::Connected(other)) => {
+                one.state == other.state && one.regions_missing == other.regions_missing
+            }
+            _ => self == other,
+        }
+    }
+}
+
+/// The freshness of one connection. It comes from the heartbeats, or from the headers of reads if the heartbeats have none.
+pub(super) struct StreamFreshness {
+    latest: Freshness,
+    polling: Option<Polling>,
+}
+
+struct Polling {
+    /// Reaches the node of the stream, also behind a load balancer.
+    client: Client,
+    next_at: Instant,
+    response: Option<oneshot::Receiver<Freshness>>,
+}
+
+impl StreamFreshness {
+    /// Starts with the response headers of the stream. A node that reports nothing at all counts as current.
+    pub(super) fn new(client: &Client, headers: &HeaderMap) -> Self {
+        let Some(latest) = from_headers(headers) else {
+            let state = FreshnessState::Current.to_string();
+            let latest = Freshness { state, staleness_ms: None, regions_missing: Vec::new(), no_contact_ms: None };
+            return Self { latest, polling: None };
+        };
+        let client = client.with_affinity(headers.get(NODE).cloned().map_or(Affinity::Any, Affinity::Only));
+        let polling = Polling { client, next_at: Instant::now() + POLL_INTERVAL, response: None };
+        Self { latest, polling: Some(polling) }
+    }
+
+    pub(super) fn status(&self) -> FeedStatus {
+        FeedStatus::Connected(self.latest.clone())
+    }
+
+    pub(super) fn set_from_heartbeat(&mut self, freshness: Freshness) {
+        self.latest = Freshness { state: known_state(&freshness.state).to_string(), ..freshness };
+        self.polling = None;
+    }
+
+    /// Takes the result of the last read, and starts the next one when it is due. A read is a task of its own, which ends within the
+    /// client's timeout, so that it delays no change.
+    pub(super) fn poll(&mut self, at: EndpointIndex) {
+        let Some(polling) = &mut self.polling else { return };
+        if let Some(response) = &mut polling.response
+            && let Ok(freshness) = response.try_recv()
+        {
+            self.latest = freshness;
+        }
+        if Instant::now() < polling.next_at {
+            return;
+        }
+        let (sender, response) = oneshot::channel();
+        polling.response = Some(response);
+        polling.next_at = Instant::now() + POLL_INTERVAL;
+        let client = polling.client.clone();
+        tokio::spawn(async move {
+            if let Ok(Some(freshness)) = client.freshness_at(at).await {
+                // The stream may have ended meanwhile.
+                let _ = sender.send(freshness);
+            }
+        });
+    }
+}

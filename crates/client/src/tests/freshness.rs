@@ -1,0 +1,107 @@
+//! The freshness of reads and of the change feed.
+
+use std::time::Duration;
+
+use plimsoll_wire::problem::Kind;
+use serde_json::json;
+use tokio::time::{Instant, timeout};
+
+use super::cursor;
+use super::feed::{EVENTS, event, portable, resumed_from};
+use super::node::{Node, Reply};
+use super::world::World;
+use crate::{Changes, CursorQuery, FeedStatus, FeedUpdate, FreshnessTracker};
+
+const RECENT: (&str, &str) = ("plimsoll-staleness-ms", "700");
+const MISSING: (&str, &str) = ("plimsoll-regions-missing", "eu, us");
+
+pub(super) fn heartbeat(node: &str, state: &str) -> String {
+    let data =
+        json!({"heartbeat_ms": 4_000, "freshness": {"state": state, "staleness_ms": 700, "regions_missing": []}});
+    format!("id: {}\nevent: position\ndata: {data}\n\n", portable(node, 1))
+}
+
+async fn update(changes: &mut Changes) -> String {
+    match changes.next_update().await.unwrap() {
+        FeedUpdate::Change(event) => event.change.artifact_id,
+        FeedUpdate::Status(FeedStatus::Connected(freshness)) => freshness.state,
+        FeedUpdate::Status(FeedStatus::Disconnected) => "disconnected".to_owned(),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tracker_keeps_the_least_current_read_even_if_that_found_nothing() {
+    for (headers, expected) in [
+        (vec![RECENT], "current"),
+        (vec![RECENT, MISSING], "stale"),
+        (vec![("plimsoll-staleness-ms", "unknown")], "stale"),
+        (vec![RECENT, MISSING, ("plimsoll-freshness", "cut_off")], "cut_off"),
+        (vec![RECENT, ("plimsoll-freshness", "a_later_state")], "stale"),
+    ] {
+        let node = Node::new([
+            Reply::problem(Kind::NotReady).with_headers(&[MISSING]),
+            Reply::problem(Kind::NotProjected).with_headers(&headers),
+            Reply::json(200, &cursor()).with_headers(&[RECENT]),
+        ]);
+        let tracker = FreshnessTracker::default();
+        let client = node.client().with_freshness_tracker(&tracker);
+        client.projection("spec").await.unwrap_err();
+        client.cursor("spec", &CursorQuery::default()).await.unwrap();
+        assert_eq!(tracker.worst().unwrap().state, expected, "{headers:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_change_of_state_is_reported_once_among_the_changes() {
+    let events = [
+        heartbeat("a", "catching_up"),
+        event(&portable("a", 1), "spec"),
+        heartbeat("a", "cut_off"),
+        heartbeat("a", "cut_off").replace("700", "4700"),
+        heartbeat("a", "a_later_state"),
+    ];
+    let node = Node::new([
+        Reply::broken_stream(EVENTS, &[&events.concat()]),
+        Reply::Refuse,
+        Reply::heartbeats(heartbeat("a", "current")),
+    ]);
+    let mut changes = node.client().changes(None);
+    for expected in ["catching_up", "spec", "cut_off", "stale", "disconnected", "current"] {
+        assert_eq!(update(&mut changes).await, expected);
+    }
+    timeout(Duration::from_mins(5), changes.next_update()).await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_feed_moves_to_another_node_after_ten_seconds_even_if_the_caller_keeps_cancelling() {
+    let world = World::at_a(|builder| builder).await;
+    world.a.expect([Reply::open_stream(EVENTS, &[&heartbeat("a", "current")])]);
+    world.b.expect([Reply::heartbeats(heartbeat("b", "current"))]);
+    let mut changes = world.client.changes(None);
+    assert_eq!(update(&mut changes).await, "current");
+    let began = Instant::now();
+    for _ in 0..30 {
+        timeout(Duration::from_millis(300), changes.next_update()).await.unwrap_err();
+    }
+    assert_eq!(update(&mut changes).await, "disconnected");
+    assert_eq!(update(&mut changes).await, "current");
+    assert_eq!(began.elapsed().as_secs(), 10);
+    assert_eq!(resumed_from(&world.b), [Some(portable("a", 1))]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_of_an_older_node_learns_of_a_cut_from_reads() {
+    let page = || Reply::json(200, &json!({"items": [], "next": null}));
+    let node = Node::new([
+        Reply::open_stream(EVENTS, &["id: p-1\nevent: position\ndata: {}\n\n"]).with_headers(&[RECENT]),
+        page().with_headers(&[RECENT, MISSING]),
+        page().with_headers(&[RECENT]),
+        page().with_headers(&[RECENT]),
+    ]);
+    let mut changes = node.client().changes(None);
+    let began = Instant::now();
+    for (expected, second) in [("current", 0), ("stale", 16), ("current", 31), ("disconnected", 45)] {
+        assert_eq!(update(&mut changes).await, expected);
+        assert_eq!(began.elapsed().as_secs(), second);
+    }
+}
