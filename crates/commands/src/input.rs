@@ -14,14 +14,14 @@ pub(crate) fn is_standard_input(file: &Path) -> bool {
 }
 
 /// Opens a file of text, or standard input. It is read as UTF-8, also where its mark says that it is UTF-16, and without the mark.
-pub(crate) fn open(file: &Path) -> Result<Box<dyn Read>, Failure> {
-    let decode = |bytes: Box<dyn Read>| {
+pub(crate) fn open(file: &Path) -> Result<Box<dyn Read + Send>, Failure> {
+    let decode = |bytes: Box<dyn Read + Send>| {
         let decoder =
             DecodeReaderBytesBuilder::new().bom_override(true).strip_bom(true).utf8_passthru(true).build(bytes);
-        Box::new(decoder) as Box<dyn Read>
+        Box::new(decoder) as Box<dyn Read + Send>
     };
     if is_standard_input(file) {
-        return Ok(decode(Box::new(io::stdin().lock())));
+        return Ok(decode(Box::new(io::stdin())));
     }
     match File::open(file) {
         Ok(opened) => Ok(decode(Box::new(opened))),

@@ -129,6 +129,7 @@ Example:
     /// Post a file of transitions
     ///
     /// The file has one transition a line (NDJSON) and can have any length. A JSON array, and objects over several lines, work too.
+    /// From standard input or a named pipe, each line is posted as it arrives, and pauses can have any length.
     ///
     /// Lines are posted in order. A rejected line is reported, and the import continues. Later lines of the same artifact are held back,
     /// so that the artifact does not end with a wrong status, and no callback precedes its pending ref. --refused writes all of these

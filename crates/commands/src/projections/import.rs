@@ -13,6 +13,7 @@
 
 mod form;
 mod order;
+mod pipe;
 mod report;
 mod source;
 mod state;
@@ -38,6 +39,7 @@ use crate::input::is_standard_input;
 use crate::options::Token;
 use crate::printer::Printer;
 use order::Fate;
+use pipe::Pipe;
 use report::{Refusal, Report};
 use source::{Chunk, Line, Source};
 use state::{Origin, Position, Progress, State};
@@ -95,9 +97,19 @@ pub(crate) async fn import(
     let bar = progress_bar(source.length_bytes(), progress.position.offset_bytes, printer);
     let (began, lines_before) = (Instant::now(), progress.position.lines);
     let mut import = Import { client, saved, progress, report, bar, printer };
-    while let Some(chunk) = source.next_chunk()? {
-        import.post_chunk(&chunk).await?;
-        import.show_progress(lines_before, began.elapsed());
+    if source.length_bytes().is_some() {
+        while let Some(chunk) = source.next_chunk()? {
+            import.post_chunk(&chunk).await?;
+            import.show_progress(lines_before, began.elapsed());
+        }
+    } else {
+        let mut pipe = Pipe::start(source)?;
+        while let Some(chunk) = pipe.next_chunk().await? {
+            import.report.renew_limit(import.printer);
+            import.post_chunk(&chunk).await?;
+            import.report.flush()?;
+            import.show_progress(lines_before, began.elapsed());
+        }
     }
     import.conclude(lines_before, began.elapsed())
 }

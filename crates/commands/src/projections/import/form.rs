@@ -11,7 +11,7 @@ use serde::de::IgnoredAny;
 use crate::failure::Failure;
 
 /// How much of a file is inspected.
-const HEAD_BYTES_MAX: u64 = 64 * 1024;
+const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// How compressed files begin, what they are called, and what writes out what is in them.
 const COMPRESSED: &[(&[u8], &str, &str)] = &[
@@ -25,12 +25,11 @@ const COMPRESSED: &[(&[u8], &str, &str)] = &[
 /// A file as lines, each a JSON text. `again` opens it once more, where that can be done: of objects over several lines one that has no end
 /// would swallow those behind it.
 pub(super) fn lines(
-    mut file: Box<dyn Read>,
-    again: impl FnOnce() -> Result<Option<Box<dyn Read>>, Failure>,
-) -> Result<Box<dyn Read>, Failure> {
-    let mut head = Vec::new();
+    mut file: Box<dyn Read + Send>,
+    again: impl FnOnce() -> Result<Option<Box<dyn Read + Send>>, Failure>,
+) -> Result<Box<dyn Read + Send>, Failure> {
     let cannot_read = |error: io::Error| Failure::Other(anyhow::Error::new(error).context("cannot read the file"));
-    file.by_ref().take(HEAD_BYTES_MAX).read_to_end(&mut head).map_err(cannot_read)?;
+    let head = read_head(&mut file).map_err(cannot_read)?;
     let not_json = |detail| Failure::Input(Problem::new(Kind::NotJson, detail));
     let form = Form::of(&head).map_err(not_json)?;
     if form == Form::Objects
@@ -43,6 +42,33 @@ pub(super) fn lines(
         Form::Lines => Box::new(whole),
         Form::Objects => Box::new(Objects::new(BufReader::new(whole))),
     })
+}
+
+/// Reads until the format is clear, and no further: the next line of a pipe may take hours.
+fn read_head(file: impl Read) -> io::Result<Vec<u8>> {
+    let mut file = file.take(HEAD_BYTES_MAX as u64);
+    let mut buffer = vec![0; HEAD_BYTES_MAX];
+    let mut head = Vec::new();
+    while !shows_form(&head) {
+        match file.read(&mut buffer) {
+            Ok(0) => break,
+            Ok(length) => head.extend_from_slice(&buffer[..length]),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(head)
+}
+
+/// Whether `head` has all the lines that [`Form::of`] looks at.
+fn shows_form(head: &[u8]) -> bool {
+    if head.trim_ascii_start().starts_with(b"[") {
+        return true;
+    }
+    let complete = head.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
+    let mut lines = complete.map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
+    let Some(first) = lines.next() else { return false };
+    !is_begun(first) || lines.next().is_some()
 }
 
 /// Refuses what is not JSON to its end.
@@ -69,7 +95,7 @@ impl Form {
             return Err("the file is not text, or is UTF-16 without a byte order mark: save it as UTF-8".to_owned());
         }
         // What is longer than the head is a line like others.
-        let is_cut = head.len() as u64 == HEAD_BYTES_MAX && !head.contains(&b'\n') && !head.contains(&b'\r');
+        let is_cut = head.len() == HEAD_BYTES_MAX && !head.contains(&b'\n') && !head.contains(&b'\r');
         let mut lines = head.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
         let Some(first) = lines.next() else { return Ok(Self::Lines) };
         match first[0] {
@@ -223,7 +249,7 @@ mod tests {
     fn an_object_without_an_end_does_not_swallow_those_behind_it() {
         let text = "[{\"a\":1},\n{\"a\":{\"b\":2},\n{\"a\":3}]";
         assert!(read(text).unwrap_err().contains("object 2 has no end"));
-        let open = || Box::new(Cursor::new(text.as_bytes().to_vec())) as Box<dyn Read>;
+        let open = || Box::new(Cursor::new(text.as_bytes().to_vec())) as Box<dyn Read + Send>;
         let refusal = lines(open(), || Ok(Some(open()))).err().and_then(|failure| failure.text()).unwrap();
         assert!(refusal.contains("line 3 column 1"), "{refusal}");
     }

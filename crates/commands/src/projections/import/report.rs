@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use bytes::Bytes;
@@ -19,6 +19,9 @@ use crate::printer::Printer;
 
 /// More refused lines than this are counted but not shown.
 const SHOWN_MAX: u64 = 20;
+
+/// A pipe may stay open for days, so there [`SHOWN_MAX`] applies to each period of this length.
+const SHOWN_PERIOD: Duration = Duration::from_secs(1);
 
 /// A line that was refused.
 #[derive(Debug, Clone, Serialize)]
@@ -80,6 +83,7 @@ pub(super) struct Report {
     is_regular: bool,
     length_bytes: u64,
     noted: u64,
+    noted_since: Instant,
 }
 
 impl Report {
@@ -88,7 +92,7 @@ impl Report {
     pub(super) fn open(path: Option<&Path>, resumed_at: Option<u64>) -> Result<Self, Failure> {
         let length_bytes = resumed_at.unwrap_or_default();
         let Some(path) = path else {
-            return Ok(Self { file: None, is_regular: false, length_bytes, noted: 0 });
+            return Ok(Self { file: None, is_regular: false, length_bytes, noted: 0, noted_since: Instant::now() });
         };
         let cannot = |error: io::Error| Failure::Config { detail: format!("cannot write {}: {error}", path.display()) };
         let mut file = File::options().create(true).write(true).truncate(false).open(path).map_err(cannot)?;
@@ -106,7 +110,7 @@ impl Report {
             }
             file.set_len(length_bytes).and_then(|()| file.seek(SeekFrom::End(0))).map_err(cannot)?;
         }
-        Ok(Self { file: Some(BufWriter::new(file)), is_regular, length_bytes, noted: 0 })
+        Ok(Self { file: Some(BufWriter::new(file)), is_regular, length_bytes, noted: 0, noted_since: Instant::now() })
     }
 
     /// Takes note of a refusal, and shows it if there are not too many.
@@ -120,6 +124,15 @@ impl Report {
             show(refusal);
         }
         Ok(())
+    }
+
+    /// Begins to show refusals again, if [`SHOWN_PERIOD`] has passed.
+    pub(super) fn renew_limit(&mut self, printer: &mut Printer) {
+        if self.noted_since.elapsed() >= SHOWN_PERIOD {
+            self.conclude(printer);
+            self.noted = 0;
+            self.noted_since = Instant::now();
+        }
     }
 
     /// Says how many refused lines were not shown.

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
 use anyhow::Context as _;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use super::state::Position;
 use super::{form, order};
@@ -111,6 +111,31 @@ impl Chunk {
     pub(super) fn end(&self) -> Position {
         self.end.position()
     }
+
+    /// Whether the chunk that follows fits into the same request.
+    pub(super) fn has_room_for(&self, next: &Self) -> bool {
+        let ends_too_long = self.lines.last().is_some_and(|line| line.text.whole().is_none());
+        !ends_too_long && next.end.lines - self.begin.lines <= CHUNK_LINES && self.raw.len() < CHUNK_BYTES
+    }
+
+    /// Adds the chunk that follows, for which there must be room.
+    pub(super) fn append(&mut self, next: Self) {
+        let offset = self.raw.len();
+        self.lines.extend(next.lines.into_iter().map(|line| Line { start: offset + line.start, ..line }));
+        let mut raw = BytesMut::from(std::mem::take(&mut self.raw));
+        raw.extend_from_slice(&next.raw);
+        self.raw = raw.freeze();
+        self.end = next.end;
+        self.is_open = next.is_open;
+    }
+}
+
+/// Where a chunk ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Until {
+    Full,
+    /// Also before a line that has not arrived in full, because reading it may block.
+    BufferDrained,
 }
 
 /// What was found where a line was looked for.
@@ -122,7 +147,7 @@ enum Found {
 
 /// Reads the file, and knows what of it was read.
 pub(super) struct Source {
-    reader: BufReader<Box<dyn Read>>,
+    reader: BufReader<Box<dyn Read + Send>>,
     length_bytes: Option<u64>,
     place: FilePosition,
     /// The end of the file was seen. What is written after that is for another run.
@@ -139,7 +164,7 @@ impl Source {
         Ok(Self::new(form::lines(open(file)?, again)?, length_bytes))
     }
 
-    pub(super) fn new(reader: Box<dyn Read>, length_bytes: Option<u64>) -> Self {
+    pub(super) fn new(reader: Box<dyn Read + Send>, length_bytes: Option<u64>) -> Self {
         let reader = BufReader::with_capacity(256 * 1024, reader);
         Self { reader, length_bytes, place: FilePosition::default(), is_ended: false, broken: None }
     }
@@ -168,6 +193,15 @@ impl Source {
 
     /// The next lines; `None` at the end.
     pub(super) fn next_chunk(&mut self) -> Result<Option<Chunk>, Failure> {
+        self.read_chunk(Until::Full)
+    }
+
+    /// Like [`Self::next_chunk`], but waits only for the first line.
+    pub(super) fn next_available(&mut self) -> Result<Option<Chunk>, Failure> {
+        self.read_chunk(Until::BufferDrained)
+    }
+
+    fn read_chunk(&mut self, until: Until) -> Result<Option<Chunk>, Failure> {
         if let Some(error) = self.broken.take() {
             return Err(anyhow::Error::new(error).context("cannot read the file").into());
         }
@@ -194,6 +228,9 @@ impl Source {
                 }
             }
             is_open = self.is_ended;
+            if until == Until::BufferDrained && !self.reader.buffer().contains(&b'\n') {
+                break;
+            }
         }
         let raw = Bytes::from(raw);
         let line = |(number, start, end): (u64, usize, Result<usize, Option<String>>)| {
