@@ -5,6 +5,7 @@ mod body;
 mod callers;
 mod condition;
 mod json;
+mod mistaken_version;
 pub mod parameters;
 mod percent;
 mod request_preferences;
@@ -18,6 +19,7 @@ pub(crate) use condition::{check_none_match, expectation, newer_than};
 pub use condition::{expected_version, matches_none};
 pub use json::from_json;
 pub(crate) use json::submission;
+pub(crate) use mistaken_version::explain_if_match;
 pub use parameters::{NoQuery, Parameters, Query, Texts, any_text, number, optional_header, path, time, true_or_false};
 pub(crate) use percent::segment_text;
 pub use request_preferences::{

@@ -4,6 +4,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_domain::ledger::{Expected, Version};
 use plimsoll_domain::projection::{Expectation, Token};
 
+use super::mistaken_version::explain_if_match;
 use crate::http::error::ApiError;
 
 /// What `If-Match` or `If-None-Match` holds.
@@ -19,7 +20,8 @@ struct Tag<'a> {
 
 /// What the headers of a write expect of the artifact.
 pub(crate) fn expectation(headers: &HeaderMap) -> Result<Expectation, ApiError> {
-    let matching = tags(headers, &header::IF_MATCH)?;
+    let matching =
+        tags(headers, &header::IF_MATCH).map_err(|error| explain_if_match(error, headers.get(header::IF_MATCH)))?;
     let none_matching = tags(headers, &header::IF_NONE_MATCH)?;
     match (matching, none_matching) {
         (None, None) => Ok(Expectation::Any),

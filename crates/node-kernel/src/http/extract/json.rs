@@ -5,6 +5,7 @@ use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::problem::Kind;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
+use super::mistaken_version::explain_field;
 use crate::http::error::ApiError;
 
 /// Limits how much of a client's input an error repeats.
@@ -12,8 +13,8 @@ const DETAIL_CHARACTERS_MAX: usize = 300;
 
 /// Reads a transition, whole and valid.
 pub(crate) fn submission(text: &[u8]) -> Result<Submission, ApiError> {
-    let post: NewTransition = from_json(text)?;
-    Ok(Submission::parse(post.into())?)
+    let post: NewTransition = from_json(text).map_err(|error| explain_field(error, text))?;
+    Submission::parse(post.into()).map_err(|invalid| explain_field(invalid.into(), text))
 }
 
 /// Reads a JSON object.
@@ -145,6 +146,21 @@ mod tests {
         }
         for text in ["[]", "1", "\"x\"", "null", r#"["a","t","s",[]]"#] {
             assert_eq!(refusal(text), (Kind::InvalidField, String::new()), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_commit_or_a_time_as_the_version_is_pointed_to_the_right_field() {
+        for (value, advice) in [
+            (r#""4f1c2e9""#, "transition_id"),
+            (r#""2026-04-22T18:04:11Z""#, "occurred_at"),
+            ("1776881051", "occurred_at"),
+            (r#""v1""#, "left out"),
+        ] {
+            let text = GOOD.replace("]}", &format!(r#"],"committed_version":{value}}}"#));
+            assert_eq!(refusal(&text), (Kind::InvalidField, "committed_version".to_owned()));
+            let error = submission(text.as_bytes()).unwrap_err();
+            assert!(error.problem.detail.contains(advice), "{error:?}");
         }
     }
 

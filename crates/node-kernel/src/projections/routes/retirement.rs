@@ -20,7 +20,7 @@ use crate::http::access::{Caller, Scope};
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, RetirementReader, expectation, path, time, wanted_ack};
+use crate::http::extract::{NoQuery, Query, RetirementReader, expectation, explain_if_match, path, time, wanted_ack};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::cacheable_json;
 use crate::parameters;
@@ -67,7 +67,8 @@ pub(super) async fn delete_projection(
     if may_be_repeat && plane.app.projections.retirement(&tenant, &artifact).await?.is_some() {
         replication.of_facts(&[key()]).await.into_iter().collect::<Result<(), _>>()?;
     }
-    let accepted = accepted_write::count_outcome(&plane, outcome)?;
+    let if_match = head.headers.get(http::header::IF_MATCH);
+    let accepted = accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match))?;
     replication.of_write(&accepted, key).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -14,7 +14,7 @@ use plimsoll_wire::http::v1::{Accepted, NewTransition};
 use super::accepted_write::{self, Replication, Written};
 use super::submitting;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, expectation, read_whole, submission, wanted_ack};
+use crate::http::extract::{NoQuery, expectation, explain_if_match, read_whole, submission, wanted_ack};
 use crate::http::response::{entity_tag, json};
 use crate::http::scopes::Need;
 use crate::problems;
@@ -64,6 +64,7 @@ pub(super) async fn post_transition(
     State(plane): State<Arc<ProjectionPlane>>,
     request: Request,
 ) -> Result<Response, ApiError> {
+    let if_match = request.headers().get(header::IF_MATCH).cloned();
     let read = read(&plane, request).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
     let Intent { tenant, ack, post } = read;
     let artifact = post.submission.transition.artifact.clone();
@@ -71,7 +72,8 @@ pub(super) async fn post_transition(
     let replication = Replication::begin(&plane, ack, Written::Transition);
     let outcome =
         submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
-    let accepted = accepted_write::count_outcome(&plane, outcome)?;
+    let accepted =
+        accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match.as_ref()))?;
     replication.of_write(&accepted, || FactKey::of_transition(&tenant, &transition)).await?;
     let body = accepted_write::body(&artifact, &transition, &accepted);
     let entity_tag = entity_tag(&body.committed_version);

@@ -55,6 +55,23 @@ async fn conflicting_transitions_and_refs_are_refused_with_409() {
 }
 
 #[tokio::test]
+async fn a_commit_or_a_time_in_if_match_is_explained() {
+    let node = Node::new();
+    node.accept("a", "t-1", "s").await;
+    for (value, kind, guess) in [
+        ("4f1c2e9", "bad-request", "a git commit"),
+        ("\"4f1c2e9\"", "projection-moved", "a git commit"),
+        ("\"2026-04-22T18:04:11Z\"", "projection-moved", "a time"),
+    ] {
+        for call in [post(&transition_of("a", "t-2", "s")), Call::new(Method::DELETE, "/projections/a")] {
+            let answer = node.send(call.header("if-match", value)).await;
+            answer.problem(kind);
+            assert!(answer.text("detail").contains(guess), "{value}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn posts_honour_if_match_and_if_none_match() {
     let node = Node::new();
     let call = |id: &str, name: &str, value: &str| post(&transition_of("a", id, "s")).header(name, value);
