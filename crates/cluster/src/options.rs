@@ -33,6 +33,13 @@ pub struct ClusterOptions {
     pub legacy: Vec<RosterEntry>,
 }
 
+impl ClusterOptions {
+    /// How long a member may be silent before it counts as out of contact: three missed heartbeats, and a second for the network.
+    pub(crate) fn silence_max(&self) -> Duration {
+        self.pulse * 3 + Duration::from_secs(1)
+    }
+}
+
 /// Whether an empty node that finds no cluster at its seeds may begin one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Bootstrap {

@@ -1,9 +1,8 @@
 //! Reports on the cluster as this node sees it: for `plimsoll status`, probes, metrics and the staleness of reads.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use plimsoll_domain::id::{ClusterId, ClusterName, NodeId, Region};
+use plimsoll_domain::id::{ClusterId, ClusterName, NodeId};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::Skew;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -21,9 +20,7 @@ use crate::projection::joining;
 
 pub use crate::context::contact::{Contact, Contacts};
 pub use crate::counters::{Count, Counters};
-
-/// A region is missing after this many heartbeat intervals. News that comes through a relay can be three intervals old.
-const HEARTBEATS_MISSED_MAX: u32 = 5;
+pub use crate::projection::freshness::Freshness;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeState {
@@ -66,16 +63,6 @@ pub struct MemberStatus {
     pub trouble: Option<String>,
 }
 
-/// How stale a read at this node may be.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Freshness {
-    /// All facts that are older than this are here. `None` if this node has not caught up, or has not heard of some member since it
-    /// started. A gone member counts until all its surviving facts are here, and so do this node's own after a restore.
-    pub staleness: Option<Duration>,
-    /// Other regions from which nothing has come lately.
-    pub regions_missing: Vec<Region>,
-}
-
 impl Cluster {
     /// This node's roster entry.
     pub fn here(&self) -> &Member {
@@ -110,32 +97,7 @@ impl Cluster {
     }
 
     pub fn freshness(&self) -> Freshness {
-        let silence = self.context.options.pulse * HEARTBEATS_MISSED_MAX;
-        if self.context.lifecycle.awaits_contact() {
-            return Freshness::default();
-        }
-        // Until then there may be unknown members, and facts that no feed brings.
-        let has_caught_up = self.context.lifecycle.is_ready() && !self.context.roster.lacks_own_facts();
-        self.context.roster.view(|peers| {
-            let members = || peers.values().filter(|peer| !peer.entry.gone);
-            let ages = peers.values().filter(|peer| peer.counts_for_staleness()).map(|peer| self.context.age_of(peer));
-            let oldest = ages.collect::<Option<Vec<_>>>().map(|ages| ages.into_iter().max().unwrap_or_default());
-            let mut heard: BTreeMap<&str, (bool, &Region)> = BTreeMap::new();
-            let here = &self.context.roster.here().region;
-            for peer in members().filter(|peer| peer.entry.member.region != *here) {
-                let region = &peer.entry.member.region;
-                let is_heard = self.context.age_of(peer).is_some_and(|age| age <= silence);
-                heard.entry(region.as_str()).or_insert((false, region)).0 |= is_heard;
-            }
-            Freshness {
-                staleness: if has_caught_up { oldest } else { None },
-                regions_missing: heard
-                    .into_values()
-                    .filter(|(heard, _)| !heard)
-                    .map(|(_, region)| region.clone())
-                    .collect(),
-            }
-        })
+        Freshness::now(&self.context)
     }
 
     /// Has the members probed for some seconds, and for as long as the receiver lives.

@@ -27,7 +27,7 @@ impl Ticker {
     }
 
     /// The first tick after now.
-    pub(crate) fn next_tick(self, interval: Duration) -> Instant {
+    pub fn next_tick(self, interval: Duration) -> Instant {
         let now = Instant::now();
         let since_origin = now.saturating_duration_since(self.origin);
         let since_last_tick = Duration::from_nanos_u128(since_origin.as_nanos() % interval.as_nanos());

@@ -3,6 +3,7 @@
 pub mod artifact_in_query;
 pub mod artifact_index;
 pub mod export;
+mod freshness_watch;
 mod metrics;
 pub mod plane;
 mod purging;

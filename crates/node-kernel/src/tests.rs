@@ -28,7 +28,7 @@ pub(crate) fn router(more: Router, app: &App, origins: &CorsOrigins) -> Router {
     };
     let projections = Router::from(routes::router()).with_state(Mounted { app: app.clone(), product: plane });
     let probes = Router::from(probes::router()).with_state(Mounted { app: app.clone(), product: Arc::default() });
-    with_fallbacks(projections.merge(probes).route("/metrics", metrics).merge(more), origins)
+    with_fallbacks(projections.merge(probes).route("/metrics", metrics).merge(more), origins, |_, _| None)
 }
 
 /// The same behind the middleware.

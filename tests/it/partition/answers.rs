@@ -76,8 +76,10 @@ fn reads_report_their_staleness_and_the_missing_regions() {
     let staleness = || read().header("plimsoll-staleness-ms").parse::<u64>();
     until("all has been heard of", || staleness().is_ok());
     assert_eq!(read().header("plimsoll-regions-missing"), "");
+    assert_eq!(read().header("plimsoll-freshness"), "");
     cluster.network.cut_off(&[2]);
     until("the region is missing", || read().header("plimsoll-regions-missing") == "us");
+    assert_eq!(read().header("plimsoll-freshness"), "cut_off");
     let before = staleness().unwrap();
     until("staleness grows", || staleness().unwrap() > before + 1_000);
     cluster.network.mend();

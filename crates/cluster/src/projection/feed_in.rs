@@ -38,9 +38,6 @@ const BYTES_IN_FLIGHT_MAX: usize = 768 << 10;
 /// How long a peer may take to say where its feed begins.
 const BEGINNING_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The connection counts as dead after this many missed heartbeats.
-const HEARTBEATS_MISSED_MAX: u32 = 3;
-
 /// The first few heartbeats are answered, and then every eighth, to keep the clock offset current.
 const ECHO_EVERY: u64 = 8;
 const ECHOES_FIRST: u64 = 6;
@@ -163,7 +160,7 @@ impl<'a> Follower<'a> {
     }
 
     async fn listen(&mut self) -> FeedEnd {
-        let silence = self.context.options.pulse * HEARTBEATS_MISSED_MAX + Duration::from_secs(1);
+        let silence = self.context.options.silence_max();
         let mut deadline = Instant::now() + silence;
         loop {
             let has_room = self.has_room();

@@ -257,7 +257,8 @@ impl<'a> FeedSender<'a> {
     /// it covers.
     fn relayed(&mut self, at: Position) -> Vec<Relayed> {
         let Wanted::AllBut(left_out) = &self.wanted else { return Vec::new() };
-        let due = self.relayed.take_if(|(sequence, _)| *sequence <= at.sequence).map(|(_, relayed)| relayed);
+        let is_due = |(sequence, _): &mut (u64, Vec<RemoteProgress>)| *sequence <= at.sequence;
+        let earlier = self.relayed.take_if(is_due);
         if self.relayed.is_none() {
             let snapshot = self.context.roster.view(|peers| {
                 let relayed = peers.iter().filter(|(node, _)| !left_out.contains(node));
@@ -269,6 +270,7 @@ impl<'a> FeedSender<'a> {
             });
             self.relayed = Some((self.context.projections.position().sequence, snapshot));
         }
+        let due = self.relayed.take_if(is_due).or(earlier).map(|(_, relayed)| relayed);
         // The follower knows the offset of this node's time. Read it first, so that the result errs on the old side.
         let time = self.context.clock.time();
         let now = self.context.clock.now();

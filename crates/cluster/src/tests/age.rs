@@ -1,5 +1,7 @@
 //! Staleness of reads: a node never reports fresher or more complete data than it has.
 
+use plimsoll_wire::http::v1::FreshnessState;
+
 use super::*;
 use crate::status::NodeState;
 
@@ -14,6 +16,65 @@ async fn cut_off(net: &Net) -> (Vec<Member>, Instant) {
     let cut = Instant::now();
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     (members, cut)
+}
+
+async fn start_current(net: &Net, regions: &[&'static str]) -> Vec<Member> {
+    let members = net.start_all(regions).await;
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    until("all are current", || members.iter().all(|member| verdict(member).0 == FreshnessState::Current)).await;
+    members
+}
+
+/// The state of a member, and its missing regions.
+fn verdict(member: &Member) -> (FreshnessState, String) {
+    let freshness = member.cluster.freshness();
+    let regions: Vec<&str> = freshness.regions_missing.iter().map(|region| region.as_str()).collect();
+    (freshness.state, regions.join(" "))
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_sides_of_a_cut_know_within_14_seconds() {
+    let net = Net::default();
+    let members = start_current(&net, &["eu", "us", "ap"]).await;
+    members[2].cluster.set_cut(true);
+    tokio::time::sleep(Duration::from_secs(14)).await;
+    assert_eq!(verdict(&members[0]), (FreshnessState::Stale, "ap".to_owned()));
+    assert_eq!(verdict(&members[2]), (FreshnessState::CutOff, "eu us".to_owned()));
+    let no_contact = members[2].cluster.freshness().no_contact.unwrap();
+    assert!((14..=18).contains(&no_contact.as_secs()), "{no_contact:?}");
+    members[2].cluster.set_cut(false);
+    until("all are current", || members.iter().all(|member| verdict(member).0 == FreshnessState::Current)).await;
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cut_within_the_only_region_makes_a_node_stale() {
+    let net = Net::default();
+    let members = start_current(&net, &["eu", "eu"]).await;
+    members[1].cluster.set_cut(true);
+    tokio::time::sleep(Duration::from_secs(14)).await;
+    assert_eq!(verdict(&members[1]), (FreshnessState::Stale, String::new()));
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn news_through_a_relay_is_at_most_two_heartbeats_old() {
+    let net = Net::default();
+    let members = start_current(&net, &["eu", "eu", "us", "us"]).await;
+    for _ in 0..300 {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        for member in &members {
+            let staleness = member.cluster.freshness().staleness.unwrap();
+            assert!(staleness <= Duration::from_millis(8_100), "{staleness:?}");
+        }
+    }
+    for member in members {
+        member.stop().await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -10,7 +10,7 @@ use tower::{Layer, ServiceExt};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use super::extract::PREFER;
-use super::freshness::{REGIONS_MISSING, STALENESS_MS};
+use super::freshness::{FRESHNESS, REGIONS_MISSING, STALENESS_MS};
 use super::response::{NODE, REQUEST_ID};
 
 /// Which origins' pages may call the API from a browser.
@@ -60,6 +60,7 @@ pub fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
         HeaderName::from_static("idempotency-key"),
         header::LOCATION,
         HeaderName::from_static("preference-applied"),
+        FRESHNESS,
         REGIONS_MISSING,
         STALENESS_MS,
         HeaderName::from_static("repr-digest"),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use plimsoll_cluster::status::Freshness;
+use plimsoll_wire::http::v1::FreshnessState;
 
 use crate::http::app::App;
 
@@ -13,11 +14,24 @@ pub const STALENESS_MS: HeaderName = HeaderName::from_static("plimsoll-staleness
 /// The regions from which nothing has come lately.
 pub(crate) const REGIONS_MISSING: HeaderName = HeaderName::from_static("plimsoll-regions-missing");
 
+/// `stale` or `cut_off`. It is absent while the node is current.
+pub(crate) const FRESHNESS: HeaderName = HeaderName::from_static("plimsoll-freshness");
+
 /// Where some member has not been heard of since the node started.
 const UNKNOWN: HeaderValue = HeaderValue::from_static("unknown");
 
 /// A node alone is never behind.
 const NONE: HeaderValue = HeaderValue::from_static("0");
+
+/// How current the node's statuses are now.
+pub(crate) fn of_node(app: &App) -> Freshness {
+    match &app.cluster {
+        Some(cluster) => cluster.freshness(),
+        // A member that was started without its peer settings cannot know how stale it is.
+        None if app.lacks_peer_port => Freshness::default(),
+        None => Freshness::ALONE,
+    }
+}
 
 /// The staleness of reads at the start of a request.
 pub(crate) enum Age {
@@ -29,21 +43,20 @@ pub(crate) enum Age {
 
 impl Age {
     pub(crate) fn now(app: &App) -> Self {
-        match &app.cluster {
-            Some(cluster) => Self::Of(cluster.freshness()),
-            // A member that was started without its peer settings cannot know how stale it is.
-            None if app.lacks_peer_port => Self::Of(Freshness::default()),
-            None => Self::Alone,
-        }
+        let is_alone = app.cluster.is_none() && !app.lacks_peer_port;
+        if is_alone { Self::Alone } else { Self::Of(of_node(app)) }
     }
 
     /// Sets the staleness headers, adding the time that the request `took`.
     pub(crate) fn set_headers(self, took: Duration, headers: &mut HeaderMap) {
-        let Self::Of(Freshness { staleness, regions_missing }) = self else {
+        let Self::Of(Freshness { state, staleness, regions_missing, .. }) = self else {
             headers.insert(STALENESS_MS, NONE);
             return;
         };
         headers.insert(STALENESS_MS, staleness_header(staleness.map(|staleness| staleness + took)));
+        if state != FreshnessState::Current {
+            headers.insert(FRESHNESS, HeaderValue::from_static(state.name()));
+        }
         if !regions_missing.is_empty() {
             let names: Vec<&str> = regions_missing.iter().map(|region| region.as_str()).collect();
             let value = HeaderValue::try_from(names.join(", ")).expect("regions are of visible ASCII");
@@ -52,9 +65,12 @@ impl Age {
     }
 }
 
-/// The value of [`STALENESS_MS`]. It is rounded up, as it is an upper bound.
+/// The value of [`STALENESS_MS`].
 pub fn staleness_header(staleness: Option<Duration>) -> HeaderValue {
-    let Some(staleness) = staleness else { return UNKNOWN };
-    let millis = staleness.as_nanos().div_ceil(1_000_000);
-    HeaderValue::from(u64::try_from(millis).unwrap_or(u64::MAX))
+    staleness.map_or(UNKNOWN, |staleness| HeaderValue::from(millis_rounded_up(staleness)))
+}
+
+/// Staleness is rounded up, as it is an upper bound.
+pub(crate) fn millis_rounded_up(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }

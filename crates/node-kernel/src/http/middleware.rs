@@ -447,9 +447,13 @@ fn foreign_host() -> ApiError {
     ApiError::new(Kind::Forbidden, detail)
 }
 
+/// Says what a request that matches no route probably meant.
+pub type RouteHint = fn(&Method, &Uri) -> Option<String>;
+
 /// Adds CORS, and the problems for an unknown path or method.
-pub fn with_fallbacks(routes: Router, origins: &cors::CorsOrigins) -> Router {
-    let router = routes.fallback(no_such_route).method_not_allowed_fallback(method_not_allowed);
+pub fn with_fallbacks(routes: Router, origins: &cors::CorsOrigins, hint: RouteHint) -> Router {
+    let fallback = move |method: Method, uri: Uri| std::future::ready(no_such_route(&uri, hint(&method, &uri)));
+    let router = routes.fallback(fallback).method_not_allowed_fallback(method_not_allowed);
     match cors::layer(origins) {
         Some(cors) => router.layer(cors),
         None => router,
@@ -457,8 +461,9 @@ pub fn with_fallbacks(routes: Router, origins: &cors::CorsOrigins) -> Router {
 }
 
 /// Answers where no route is.
-pub(crate) async fn no_such_route(uri: Uri) -> ApiError {
-    ApiError::new(Kind::NoSuchRoute, format!("there is no {} here", uri.path()))
+fn no_such_route(uri: &Uri, hint: Option<String>) -> ApiError {
+    let hint = hint.map(|hint| format!(". {hint}")).unwrap_or_default();
+    ApiError::new(Kind::NoSuchRoute, format!("there is no {} here{hint}", uri.path()))
 }
 
 /// Answers where a route takes other methods; the router adds which.

@@ -8,6 +8,7 @@ use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 
 use super::artifact_index::ArtifactIndex;
+use super::freshness_watch::FreshnessWatch;
 use super::metrics::{self, WriteCounters};
 use super::purging;
 use crate::http::app::App;
@@ -22,6 +23,7 @@ const HOUSEKEEPING: Product = "housekeeping";
 pub struct ProjectionPlane {
     pub(super) app: App,
     pub index: Arc<ArtifactIndex>,
+    pub(super) freshness: Arc<FreshnessWatch>,
     pub(super) writes: WriteCounters,
     pub(super) settings: ProjectionSettings,
 }
@@ -40,11 +42,20 @@ pub struct ProjectionSettings {
 
 impl ProjectionPlane {
     pub fn start(app: &App, supervisor: &mut Supervisor, settings: ProjectionSettings) -> Arc<Self> {
-        let plane =
-            Arc::new(Self { app: app.clone(), index: Arc::default(), writes: WriteCounters::default(), settings });
+        let plane = Arc::new(Self {
+            app: app.clone(),
+            index: Arc::default(),
+            freshness: Arc::default(),
+            writes: WriteCounters::default(),
+            settings,
+        });
         supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| {
             Arc::clone(&plane.index).follow(plane.app.projections.clone())
         });
+        if app.cluster.is_some() {
+            supervisor
+                .spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.freshness).run(plane.app.clone()));
+        }
         // A member without its peer port is cut off: it cannot confirm a purge.
         if !app.lacks_peer_port {
             let retention = plane.settings.retention;

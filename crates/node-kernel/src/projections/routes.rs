@@ -14,6 +14,7 @@ mod position;
 mod projection;
 mod reader_progress;
 mod retirement;
+mod stream_lag;
 mod submitting;
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{Metadata, Token, Transition};
-use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 
 use crate::engine::{Direction, KeyRange, Table};
@@ -54,6 +54,8 @@ pub struct Change {
     pub token: Token,
     /// `None` if it is retired.
     pub status: Option<Status>,
+    /// Since when it has that status.
+    pub since: Option<UnixNanos>,
     /// Empty if it is retired.
     pub metadata: Metadata,
 }
@@ -106,6 +108,10 @@ impl Projections {
 
     /// The changes after a position, as far as they are durable. Empty `artifacts` with a `next` that has not moved means there are none.
     pub async fn changes(&self, interest: Interest<'_>, after: Position) -> Result<Changes, ReadError> {
+        // An idle stream asks at each heartbeat, which need not touch the engine.
+        if after == self.position() {
+            return Ok(Changes { artifacts: Vec::new(), next: after, has_gap: false });
+        }
         let Interest { tenant, prefix, seen } = interest;
         let mut latest: BTreeMap<ArtifactId, Touched> = BTreeMap::new();
         let mut reached = after.sequence;
@@ -163,8 +169,9 @@ impl Projections {
                 false if is_only_metadata => continue,
                 false => Metadata::default(),
             };
+            let since = head.projection.winner.as_ref().map(|winner| winner.place.time());
             let status = head.projection.winner.map(|winner| winner.status);
-            changes.push(Change { artifact, position: self.position_at(sequence), token, status, metadata });
+            changes.push(Change { artifact, position: self.position_at(sequence), token, status, since, metadata });
         }
         self.wait_durable(newest).await?;
         changes.sort_by_key(|change| change.position.sequence);

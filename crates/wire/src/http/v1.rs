@@ -8,6 +8,7 @@ mod cluster;
 mod comparison;
 mod directives;
 mod environments;
+mod freshness;
 mod ledger;
 mod listing;
 mod overview;
@@ -38,6 +39,7 @@ pub use directives::{
 pub use environments::{
     Deployment, DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage, PutEnvironment,
 };
+pub use freshness::{FeedHeartbeat, Freshness};
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
 pub use listing::{ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups};
 pub use overview::{
@@ -58,8 +60,9 @@ pub use rollout::{
 use states::typed_fields;
 pub use states::{
     ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,
-    LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState, RefReason,
-    RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy, WaitKind,
+    FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState,
+    RefReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy,
+    WaitKind,
 };
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
 pub use validation::{
@@ -345,6 +348,14 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub status: Option<String>,
+    /// The group of that status, as in the list. Releases before 0.1.7 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub group: Option<String>,
+    /// Since when it has that status, as in the list. Releases before 0.1.7 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub since: Option<String>,
     /// Its title at that version, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -5,15 +5,21 @@
 //! position, even if nothing of its tenant has changed for a day. These two are events too, of the name `position`: there are readers that
 //! pass over a block which is none, and its `id` with it. One more follows the last change of a burst, once all members have promised its
 //! time: with that position, no other member repeats the burst.
+//!
+//! Each `position` event also says how current its reader is. So heartbeats are sent between changes too, and one is sent early when the
+//! freshness changes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::{HeaderMap, HeaderName};
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::projection::status_group;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::Progress;
 use plimsoll_store::error::ReadError;
@@ -24,14 +30,21 @@ use tokio::time::{Instant, sleep_until};
 
 use super::listing::Prefix;
 use super::reader_progress::ReaderProgress;
+use super::stream_lag::{FeedEnd, StreamLag};
 use crate::http::app::{App, stopped};
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, any_text};
-use crate::http::response::{HEARTBEAT, event_stream};
+use crate::http::freshness::{self, millis_rounded_up};
+use crate::http::response::event_stream;
 use crate::http::scopes::Need;
 use crate::parameters;
 use crate::problems;
+use crate::projections::plane::ProjectionPlane;
+
+/// Clients give up on a stream after two and a half heartbeats, and must tell their readers within 15 s. All streams of a node send their
+/// heartbeats at the same ticks, and so share their wakeups.
+const HEARTBEAT: Duration = Duration::from_secs(4);
 
 /// Between two looks at the feed where little happens, and between two pages of a backlog.
 const PAGE_PAUSE: Duration = Duration::from_millis(10);
@@ -67,9 +80,9 @@ problems! {
 ///
 /// Server-sent events, one for each artifact that has changed: `id` is a position, `event` is `change`, and `data` is a `Change` as JSON.
 /// Several changes of one artifact can be combined into one event. The stream starts now, or after the position in `Last-Event-ID`, which
-/// the `EventSource` of a browser sends when it reconnects. The first event, and the heartbeat every 15 seconds, have the type `position`
-/// and only an `id`. A position is valid at every member: another member may repeat changes, and leaves none out. A node that cannot be
-/// sure of that responds with 410, and the client reads the list again.
+/// the `EventSource` of a browser sends when it reconnects. The first event, and the heartbeat every 4 seconds, have the type `position`
+/// and a `FeedHeartbeat` as `data`. A position is valid at every member: another member may repeat changes, and leaves none out. A node
+/// that cannot be sure of that responds with 410, and the client reads the list again.
 #[utoipa::path(
     get,
     path = "/projections/changes",
@@ -89,9 +102,11 @@ problems! {
 pub(super) async fn get_changes(
     app: App,
     ProjectionReader(caller): ProjectionReader,
+    State(plane): State<Arc<ProjectionPlane>>,
     Query((resumption, Prefix { prefix })): Query<(Resumption, Prefix)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    let end = FeedEnd::now(app.projections.position().sequence);
     let reader = ReaderProgress::begin(&app, bookmark(&headers, &resumption)?.as_ref())?;
     if *app.stopping.borrow() {
         return Err(ApiError::stopping());
@@ -102,10 +117,12 @@ pub(super) async fn get_changes(
     let revoked = app.access.revoked(&headers, Need::READ_PROJECTIONS);
     let follower = Follower {
         prefix: prefix.unwrap_or_default(),
+        lag: StreamLag::begin(reader.position.sequence, end),
         reader,
         has_begun: false,
         unclosed: Some(app.projections.progress().latest),
-        heartbeat: Instant::now() + HEARTBEAT,
+        heartbeat: Instant::now(),
+        freshness_changed: plane.freshness.subscribe(),
         next_look: Instant::now(),
         progress: app.projections.watch_progress(),
         stopping: app.stopping.clone(),
@@ -132,11 +149,14 @@ struct Follower {
     tenant: TenantId,
     prefix: String,
     reader: ReaderProgress,
+    lag: StreamLag,
     /// Whether the first position was sent.
     has_begun: bool,
     /// The stamp of the latest change that was sent, until the client has a position with which no member repeats it.
     unclosed: Option<UnixNanos>,
+    /// When the next `position` event is due.
     heartbeat: Instant,
+    freshness_changed: watch::Receiver<()>,
     next_look: Instant,
     progress: watch::Receiver<Progress>,
     stopping: watch::Receiver<bool>,
@@ -167,10 +187,7 @@ impl Follower {
             match action {
                 FeedAction::Look => {}
                 FeedAction::End => return Ok(None),
-                FeedAction::Send(text) => {
-                    self.heartbeat = Instant::now() + HEARTBEAT;
-                    return Ok(Some(text));
-                }
+                FeedAction::Send(text) => return Ok(Some(text)),
             }
         }
     }
@@ -185,6 +202,7 @@ impl Follower {
             return Ok(FeedAction::End);
         }
         let before = self.reader.position;
+        let end = FeedEnd::now(self.app.projections.position().sequence);
         let interest =
             Interest { tenant: &self.tenant, prefix: &self.prefix, seen: self.reader.seen_elsewhere.as_ref() };
         let page = self.app.projections.changes(interest, before).await?;
@@ -194,8 +212,11 @@ impl Follower {
         self.reader.advance(&self.app, &page);
         let ends_later = page.artifacts.last().is_some_and(|last| last.position != page.next);
         let is_closed = self.unclosed.is_some_and(|time| self.reader.has_closed(&self.app, time) == Some(true));
-        let is_silent = text.is_empty() && self.heartbeat <= Instant::now();
-        if ends_later || is_silent || is_closed {
+        let was_catching_up = self.lag.is_catching_up();
+        self.lag.advance(page.next.sequence, end);
+        let has_caught_up = was_catching_up && !self.lag.is_catching_up();
+        let is_due = self.heartbeat <= Instant::now() || self.freshness_changed.borrow().has_changed();
+        if ends_later || is_closed || has_caught_up || is_due {
             text.push_str(&self.position_event());
         }
         Ok(match text.is_empty() {
@@ -212,6 +233,8 @@ impl Follower {
             artifact_id: change.artifact.to_string(),
             committed_version: (!is_retired).then(|| version.clone()),
             status: change.status.as_ref().map(ToString::to_string),
+            group: change.status.as_ref().map(|status| status_group(status.as_str())),
+            since: change.since.map(UnixNanos::to_text),
             title: change.metadata.title.as_ref().map(ToString::to_string),
             url: change.metadata.url.as_ref().map(ToString::to_string),
             retired_version: is_retired.then_some(version),
@@ -222,7 +245,14 @@ impl Follower {
 
     fn position_event(&mut self) -> String {
         self.unclosed.take_if(|time| self.reader.has_closed(&self.app, *time) == Some(true));
-        format!("id: {}\nevent: position\ndata: {{}}\n\n", self.reader.bookmark(&self.app, self.reader.position))
+        self.heartbeat = self.app.clock.ticker().next_tick(HEARTBEAT);
+        self.freshness_changed.mark_unchanged();
+        let data = v1::FeedHeartbeat {
+            heartbeat_ms: Some(millis_rounded_up(HEARTBEAT)),
+            freshness: Some(self.lag.freshness(&freshness::of_node(&self.app))),
+        };
+        let data = serde_json::to_string(&data).expect("texts and numbers are JSON");
+        format!("id: {}\nevent: position\ndata: {data}\n\n", self.reader.bookmark(&self.app, self.reader.position))
     }
 
     /// The pause after a page. It is short for a follower that lags, so that it does not fall back further.
@@ -244,6 +274,10 @@ impl Follower {
             biased;
             () = stopped(&mut self.stopping) => FeedAction::End,
             moved = self.progress.changed() => if moved.is_ok() { FeedAction::Look } else { FeedAction::End },
+            Ok(()) = self.freshness_changed.changed() => {
+                self.heartbeat = Instant::now();
+                FeedAction::Look
+            }
             () = sleep_until(until) => FeedAction::Look,
         }
     }

@@ -63,6 +63,10 @@ fn open_schema(meaning: &str, known: &[&str]) -> RefOr<Schema> {
 }
 
 open_enums! {
+    /// How current the statuses of a node or a change feed are.
+    FreshnessState {
+        Current = "current", CatchingUp = "catching_up", Stale = "stale", CutOff = "cut_off",
+    }
     /// The kind of a step of a change, in their order.
     StepKind {
         AskedFor = "asked_for", Tracked = "tracked", Merged = "merged", Validated = "validated",

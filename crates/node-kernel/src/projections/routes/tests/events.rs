@@ -27,6 +27,13 @@ impl Events {
         }
     }
 
+    /// The next block, which must be a `position` event: its position and its data.
+    async fn heartbeat(&mut self) -> (String, Value) {
+        let block = self.next().await.unwrap();
+        let (id, data) = block.split_once("\nevent: position\ndata: ").expect(&block);
+        (id.strip_prefix("id: ").unwrap().to_owned(), serde_json::from_str(data).unwrap())
+    }
+
     /// The next change, past blocks that only have an id: its position, artifact and token.
     async fn change(&mut self) -> (String, String, Option<String>) {
         loop {
@@ -44,17 +51,12 @@ fn changes() -> Call {
     get("/projections/changes")
 }
 
-/// The event that tells a position alone.
-fn told(position: &str) -> String {
-    format!("id: {position}\nevent: position\ndata: {{}}")
-}
-
 #[tokio::test]
 async fn a_new_stream_starts_at_the_current_position() {
     let node = Node::new();
     node.accept("old", "t-0", "s").await;
     let mut events = Events::open(&node, changes()).await;
-    assert_eq!(events.next().await.unwrap(), told("0000000000000007-0000000000000009-1"));
+    assert_eq!(events.heartbeat().await.0, "0000000000000007-0000000000000009-1");
     let a = node.accept("a", "t-1", "s").await;
     let (position, artifact, token) = events.change().await;
     assert_eq!((position.as_str(), artifact.as_str()), ("0000000000000007-0000000000000009-2", "a"));
@@ -74,14 +76,14 @@ async fn a_stream_is_resumed() {
     }
     let position = |sequence: u64| format!("0000000000000007-0000000000000009-{sequence}");
     let mut events = Events::open(&node, changes().header("last-event-id", &position(0))).await;
-    assert_eq!(events.next().await.unwrap(), told(&position(0)));
+    assert_eq!(events.heartbeat().await.0, position(0));
     assert_eq!(events.change().await.0, position(4), "each artifact once, at its latest change");
     assert_eq!(events.change().await.0, position(5));
     let query = format!("/projections/changes?last_event_id={}", position(4));
     let mut events = Events::open(&node, get(&query)).await;
     assert_eq!(events.change().await.1, "a-1");
     let mut events = Events::open(&node, get(&query).header("last-event-id", &position(5))).await;
-    assert_eq!(events.next().await.unwrap(), told(&position(5)), "the header counts");
+    assert_eq!(events.heartbeat().await.0, position(5), "the header counts");
     for gone in [
         "0000000000000007-0000000000000009-6",
         "0000000000000007-0000000000000008-1",
@@ -97,7 +99,7 @@ async fn a_stream_is_resumed() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_event_has_the_status_or_the_version_of_the_retirement() {
     let node = Node::new();
     let mut events = Events::open(&node, changes()).await;
@@ -106,7 +108,11 @@ async fn an_event_has_the_status_or_the_version_of_the_retirement() {
         serde_json::from_str(events.next().await.unwrap().split_once("data: ").unwrap().1).unwrap()
     };
     let version = node.accept("a", "t-1", "in_review").await;
-    assert_eq!(data().await, json!({"artifact_id": "a", "committed_version": version, "status": "in_review"}));
+    let since = node.send(get("/projections/a")).await.json()["since"].clone();
+    let expected = json!({
+        "artifact_id": "a", "committed_version": version, "status": "in_review", "group": "in review", "since": since,
+    });
+    assert_eq!(data().await, expected);
     node.send(Call::new(Method::DELETE, "/projections/a")).await;
     let retired = node.send(get("/projections/a")).await.json()["retired_version"].clone();
     assert!(retired.as_str().unwrap() > version.as_str());
@@ -141,11 +147,38 @@ async fn a_heartbeat_carries_the_position() {
     let node = Node::new();
     let began = tokio::time::Instant::now();
     let mut events = Events::open(&node, changes()).await;
-    assert_eq!(events.next().await.unwrap(), told("0000000000000007-0000000000000009-0"));
+    assert_eq!(events.heartbeat().await.0, "0000000000000007-0000000000000009-0");
     node.send(post(&transition_of("theirs", "t-1", "s")).token(OTHER)).await;
-    assert_eq!(events.next().await.unwrap(), told("0000000000000007-0000000000000009-1"));
-    assert_eq!(events.next().await.unwrap(), told("0000000000000007-0000000000000009-1"));
-    assert_eq!(began.elapsed().as_secs(), 30);
+    assert_eq!(events.heartbeat().await.0, "0000000000000007-0000000000000009-1");
+    assert_eq!(events.heartbeat().await.0, "0000000000000007-0000000000000009-1");
+    assert_eq!(began.elapsed().as_secs(), 8);
+}
+
+#[tokio::test(start_paused = true)]
+async fn heartbeats_come_between_changes_too() {
+    let node = Node::new();
+    let mut events = Events::open(&node, changes()).await;
+    let freshness = json!({"state": "current", "staleness_ms": 0, "regions_missing": []});
+    assert_eq!(events.heartbeat().await.1, json!({"heartbeat_ms": 4_000, "freshness": freshness}));
+    for second in 1..=4 {
+        tokio::time::advance(Duration::from_secs(1)).await;
+        node.accept("a", &second.to_string(), "s").await;
+        events.change().await;
+    }
+    assert!(events.text.contains("event: position"), "{}", events.text);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resumed_stream_says_at_once_when_it_has_caught_up() {
+    let node = Node::new();
+    node.accept("a", "t-1", "s").await;
+    let began = tokio::time::Instant::now();
+    let mut events =
+        Events::open(&node, changes().header("last-event-id", "0000000000000007-0000000000000009-0")).await;
+    assert_eq!(events.heartbeat().await.1["freshness"]["state"], "catching_up");
+    events.change().await;
+    assert_eq!(events.heartbeat().await.1["freshness"]["state"], "current");
+    assert_eq!(began.elapsed().as_secs(), 0);
 }
 
 #[tokio::test]

@@ -1,0 +1,85 @@
+//! Judges how current this node's statuses are, from the age of its data from each member.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use plimsoll_domain::id::Region;
+use plimsoll_wire::http::v1::FreshnessState;
+
+use crate::context::Context;
+
+/// Lag alone makes a node stale only beyond this, so that a burst of writes raises no alarm where heartbeats are fast.
+const LAG_TOLERATED: Duration = Duration::from_secs(13);
+
+/// How stale a read at this node may be.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Freshness {
+    /// The verdict for readers, which do not know how much staleness is normal with this node's heartbeat interval.
+    pub state: FreshnessState,
+    /// All facts that are older than this are here. `None` if this node has not caught up, or has not heard of some member since it
+    /// started. A gone member counts until all its surviving facts are here, and so do this node's own after a restore.
+    pub staleness: Option<Duration>,
+    /// Other regions from which nothing has come lately.
+    pub regions_missing: Vec<Region>,
+    /// The age of the newest data from any missing region. `None` if there is none.
+    pub no_contact: Option<Duration>,
+}
+
+/// A node that knows nothing about the other members.
+impl Default for Freshness {
+    fn default() -> Self {
+        Self { state: FreshnessState::Stale, staleness: None, regions_missing: Vec::new(), no_contact: None }
+    }
+}
+
+impl Freshness {
+    /// A node that runs alone is never behind.
+    pub const ALONE: Self = Self {
+        state: FreshnessState::Current,
+        staleness: Some(Duration::ZERO),
+        regions_missing: Vec::new(),
+        no_contact: None,
+    };
+
+    pub(crate) fn now(context: &Context) -> Self {
+        if context.lifecycle.awaits_contact() {
+            return Self::default();
+        }
+        // Until then there may be unknown members, and facts that no feed brings.
+        let has_caught_up = context.lifecycle.is_ready() && !context.roster.lacks_own_facts();
+        let here = &context.roster.here().region;
+        context.roster.view(|peers| {
+            let mut staleness = has_caught_up.then_some(Duration::ZERO);
+            let mut regions: BTreeMap<&Region, Option<Duration>> = BTreeMap::new();
+            for peer in peers.values() {
+                let age = context.age_of(peer);
+                if peer.counts_for_staleness() {
+                    staleness = staleness.zip(age).map(|(oldest, age)| oldest.max(age));
+                }
+                let region = &peer.entry.member.region;
+                if !peer.entry.gone && region != here {
+                    let newest = regions.entry(region).or_default();
+                    *newest = [*newest, age].into_iter().flatten().min();
+                }
+            }
+            Self::judge(staleness, regions, context.options.silence_max())
+        })
+    }
+
+    /// `regions` has the age of the newest data from each other region.
+    fn judge(staleness: Option<Duration>, regions: BTreeMap<&Region, Option<Duration>>, silence_max: Duration) -> Self {
+        let region_count = regions.len();
+        let mut missing = regions;
+        missing.retain(|_, age| age.is_none_or(|age| age > silence_max));
+        let is_behind = staleness.is_none_or(|staleness| staleness > silence_max.max(LAG_TOLERATED));
+        let state = if region_count > 0 && missing.len() == region_count {
+            FreshnessState::CutOff
+        } else if is_behind || !missing.is_empty() {
+            FreshnessState::Stale
+        } else {
+            FreshnessState::Current
+        };
+        let no_contact = missing.values().flatten().min().copied();
+        Self { state, staleness, regions_missing: missing.into_keys().cloned().collect(), no_contact }
+    }
+}

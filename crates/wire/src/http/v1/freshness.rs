@@ -1,0 +1,41 @@
+//! The JSON in which the change feed says how current it is.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{FreshnessState, typed_fields};
+
+/// Whether a reader may lack changes that other nodes have accepted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Freshness {
+    /// `current`: replication works normally. `stale`: the reader may lack changes of some members. `cut_off`: the cluster has other
+    /// regions, and all of them are missing. `catching_up`: a resumed feed is still sending the changes that its reader has missed.
+    #[schema(value_type = FreshnessState)]
+    pub state: String,
+    /// The reader has all changes that are older than this many milliseconds; `null` if that is unknown.
+    #[schema(required = true)]
+    pub staleness_ms: Option<u64>,
+    /// The regions from which the node has received no data lately, sorted by name.
+    pub regions_missing: Vec<String>,
+    /// The age of the newest data from any of these regions, in milliseconds. Absent if none has arrived since the node started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub no_contact_ms: Option<u64>,
+}
+
+/// The data of a `position` event in the change feed. Releases before 0.1.7 send an empty object.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FeedHeartbeat {
+    /// The longest time until the next `position` event, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub heartbeat_ms: Option<u64>,
+    /// How current a reader is that has applied all events up to this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub freshness: Option<Freshness>,
+}
+
+typed_fields! {
+    Freshness.state: FreshnessState;
+}
