@@ -7,6 +7,7 @@ mod docs;
 mod openapi;
 #[cfg(test)]
 mod tests;
+mod unescaped_slash;
 
 use std::sync::{Arc, LazyLock};
 
@@ -119,6 +120,7 @@ fn requiring(router: Router, app: &App, products: &'static [Product]) -> Router 
 pub fn openapi_json() -> String {
     let mut description = ROUTES.description.clone();
     openapi::tidy_parameters(&mut description);
+    openapi::name_kinds_of_ref(&mut description);
     artifact_in_query::describe(&mut description);
     let mut text = description.to_pretty_json().expect("a description is JSON");
     text.push('\n');
@@ -149,7 +151,11 @@ fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &C
     let once_joined =
         map_request(move |request: Request| std::future::ready(kernel.require_cluster().map(|()| request)));
     let console = console.route_layer(once_joined).method_not_allowed_fallback(middleware::method_not_allowed);
-    middleware::with_fallbacks(routes.merge(docs::router(openapi_json)), origins).merge(console)
+    middleware::with_fallbacks(routes.merge(docs::router(openapi_json)), origins, route_hint).merge(console)
+}
+
+fn route_hint(method: &Method, uri: &Uri) -> Option<String> {
+    unescaped_slash::hint(&described(&ROUTES.description), method, uri)
 }
 
 /// The routes with the middleware around them.

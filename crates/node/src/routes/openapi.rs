@@ -1,11 +1,11 @@
 //! The OpenAPI description, generated from the attributes of the handlers so that the two cannot drift apart.
 
-use plimsoll_wire::http::v1::{BatchLine, Change, NewTransition, TokenAndTime};
+use plimsoll_wire::http::v1::{BatchLine, Change, FeedHeartbeat, NewTransition, TokenAndTime};
 use plimsoll_wire::problem::Problem;
 use utoipa::openapi::path::{Operation, ParameterIn};
-use utoipa::openapi::schema::SchemaType;
+use utoipa::openapi::schema::{Discriminator, SchemaType};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
-use utoipa::openapi::{OpenApi, RefOr, Schema, Type};
+use utoipa::openapi::{OpenApi, Ref, RefOr, Schema, Type};
 use utoipa::{Modify, OpenApi as _};
 use utoipa_axum::router::OpenApiRouter;
 
@@ -40,7 +40,7 @@ pub(super) fn base() -> OpenApi {
             scope `backup`."),
         (name = "operations", description = "For supervisors, load balancers and Prometheus. No API token is needed."),
     ),
-    components(schemas(Problem, NewTransition, BatchLine, Change, TokenAndTime)),
+    components(schemas(Problem, NewTransition, BatchLine, Change, FeedHeartbeat, TokenAndTime)),
     security(("bearer" = [])),
     modifiers(&Bearer),
 )]
@@ -82,6 +82,26 @@ pub(super) fn tidy_parameters(description: &mut OpenApi) {
             schema.schema_type = SchemaType::Type(present.clone());
         }
     }
+}
+
+/// The `kind` and the schema name of each variant of `ProducedRef`, in the order of the enum.
+const KINDS_OF_REF: [(&str, &str); 2] = [("pending", "PendingRef"), ("resolved", "ResolvedRef")];
+
+/// Makes each variant of `ProducedRef` a named schema. `utoipa` inlines them, and code generators then invent names such as
+/// `ProducedRefType0`.
+pub(super) fn name_kinds_of_ref(description: &mut OpenApi) {
+    let schemas = &mut description.components.get_or_insert_default().schemas;
+    let Some(RefOr::T(Schema::OneOf(produced_ref))) = schemas.get_mut("ProducedRef") else { return };
+    let mut discriminator = Discriminator::new("kind");
+    let mut named = Vec::new();
+    for (variant, (kind, name)) in produced_ref.items.iter_mut().zip(KINDS_OF_REF) {
+        let reference = Ref::from_schema_name(name);
+        discriminator.mapping.insert(kind.to_owned(), reference.ref_location.clone());
+        let schema = std::mem::replace(variant, RefOr::Ref(reference));
+        named.push((name.to_owned(), schema));
+    }
+    produced_ref.discriminator = Some(discriminator);
+    schemas.extend(named);
 }
 
 fn operations(description: &mut OpenApi) -> impl Iterator<Item = &mut Operation> {

@@ -108,3 +108,16 @@ async fn the_pages_load_nothing_from_elsewhere() {
     assert!(script.contains("/openapi.json") && script.contains("\"validatorUrl\": \"none\""), "{script}");
     assert!(get("/docs/nothing.js").await.body.contains("urn:plimsoll:problem:no-such-route"));
 }
+
+#[test]
+fn each_kind_of_ref_has_a_named_schema() {
+    let description: Value = serde_json::from_str(&openapi_json()).unwrap();
+    let produced_ref = &description["components"]["schemas"]["ProducedRef"];
+    assert_eq!(produced_ref["discriminator"]["propertyName"], "kind");
+    for variant in produced_ref["oneOf"].as_array().unwrap() {
+        let reference = variant["$ref"].as_str().unwrap();
+        let schema = description.pointer(reference.trim_start_matches('#')).unwrap();
+        let kind = schema["properties"]["kind"]["enum"][0].as_str().unwrap();
+        assert_eq!(produced_ref["discriminator"]["mapping"][kind], reference);
+    }
+}
