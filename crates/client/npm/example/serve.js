@@ -1,25 +1,16 @@
-// Serves the example to a browser on this machine.
+// Bundles the example at each load, and serves it to a browser on this machine.
 
-import { readFile } from "node:fs/promises";
-import { createServer } from "node:http";
-import { extname } from "node:path";
+import { fileURLToPath } from "node:url";
 
-const FOLDER = new URL("../", import.meta.url);
-const TYPES = { ".html": "text/html", ".js": "text/javascript" };
+import { context } from "esbuild";
 
-const server = createServer(async (request, response) => {
-  const { pathname } = new URL(request.url, "http://localhost");
-  const file = new URL(pathname === "/" ? "example/index.html" : `.${pathname}`, FOLDER);
-  try {
-    if (!file.href.startsWith(FOLDER.href)) throw new Error("outside");
-    const bytes = await readFile(file);
-    response.writeHead(200, { "content-type": TYPES[extname(file.pathname)] ?? "application/octet-stream" });
-    response.end(bytes);
-  } catch {
-    response.writeHead(404).end();
-  }
+const folder = fileURLToPath(new URL(".", import.meta.url));
+const bundler = await context({
+  entryPoints: [`${folder}main.tsx`],
+  outdir: folder,
+  bundle: true,
+  format: "esm",
+  write: false,
 });
-
-server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1", () => {
-  console.log(`http://localhost:${server.address().port}`);
-});
+const { port } = await bundler.serve({ servedir: folder, host: "127.0.0.1", port: Number(process.env.PORT ?? 8080) });
+console.log(`http://localhost:${port}`);

@@ -2,12 +2,16 @@
 
 import type { Call } from "./call.js";
 import type { Endpoint } from "./endpoints.js";
+import { type Freshness, unreported } from "./freshness.js";
 import type { components } from "./generated/api.js";
-import { type Answered, type Nodes, sleep } from "./nodes.js";
+import { Heartbeats } from "./heartbeats.js";
+import type { Answered, Nodes } from "./nodes.js";
+import { PageLife } from "./page.js";
 import { isPortable, positioned } from "./positions.js";
 import { isFinal, isProblem } from "./problem.js";
-import { readEvents } from "./sse.js";
+import { readEvents, SilenceError } from "./sse.js";
 import { RecentVersions } from "./versions.js";
+import { aborted, anyOf, sleep } from "./waiting.js";
 
 type Change = components["schemas"]["Change"];
 type Projection = components["schemas"]["ProjectionSummary"];
@@ -18,7 +22,7 @@ type Projection = components["schemas"]["ProjectionSummary"];
  * - `present`: an artifact that there is.
  * - `ready`: from now on changes come as they happen. `isResumed` says that none was missed since the last `ready`.
  * - `change`: an artifact has this version; `null` if it is retired. It can be a repeat, but not an older one.
- * - `broken`: the connection is lost. What you have may be old until the next `ready`.
+ * - `broken`: the connection is lost, or the page is hidden. What you have may be old until the next `ready`.
  * - `gap`: changes were missed, as no node can go on from the position. Forget what you have: all that there is
  *   follows, unless `listed` is false.
  */
@@ -37,14 +41,18 @@ export interface FollowOptions {
   /** Only the artifacts whose ids begin with this text. Go on from a position only with the same prefix. */
   prefix?: string;
   signal?: AbortSignal;
-  /** How long the node may be silent, in milliseconds; 45,000 if it is left out. It says something every 15 seconds. */
+  /** How long the node may be silent, in milliseconds. By default 10,000, and 45,000 for nodes before 0.1.7. */
   silenceMs?: number;
+  /** Keep the feed open while the page is hidden. It then holds one of the browser's six connections to the node. */
+  whileHidden?: boolean;
+  /** Is told how current the events so far are: when that changes, and at each heartbeat. */
+  onFreshness?: (freshness: Freshness) => void;
 }
 
 /** The pause before the next connection, which doubles up to the longest. */
-const PAUSE_MS = { first: 1_000, longest: 30_000 };
+const PAUSE_MS = { first: 1_000, longest: 10_000 };
 
-/** How often the feed goes back to a nearer node, at most: that one may take other requests, and refuse the feed. */
+/** How often the feed tries a nearer node that takes other requests, but does not serve the feed. */
 const BACK_EVERY_MS = 60_000;
 
 /** How often a portable position is offered to a single URL before it counts as gone: each time may reach another member. */
@@ -54,18 +62,34 @@ const OFFERS_MIN = 3;
 const isRefused = (error: unknown) => isFinal(error) || isProblem(error, "unauthenticated");
 
 export async function* followChanges(nodes: Nodes, options: FollowOptions): AsyncGenerator<Followed, void, undefined> {
-  const { signal } = options;
+  const { signal, onFreshness } = options;
   const follower = new Follower(nodes, options);
-  while (!signal?.aborted) {
-    try {
-      yield* follower.connection();
-      continue;
-    } catch (error) {
-      if (signal?.aborted) return;
-      if (isRefused(error)) throw error;
-      yield { type: "broken", error };
+  const page = new PageLife(options);
+  let hasFailed = false;
+  try {
+    while (!signal?.aborted) {
+      const interrupted = anyOf(signal, page.nextChange);
+      if (!page.isActive) {
+        onFreshness?.(unreported("paused"));
+        await aborted(interrupted);
+        hasFailed = false;
+        continue;
+      }
+      if (!hasFailed) onFreshness?.(unreported("connecting"));
+      try {
+        yield* follower.connection(interrupted);
+        hasFailed = false;
+      } catch (error) {
+        if (signal?.aborted) return;
+        hasFailed = true;
+        onFreshness?.(unreported(page.isActive ? "disconnected" : "paused"));
+        if (isRefused(error)) throw error;
+        yield { type: "broken", error };
+        await sleep(follower.nextPause(), interrupted).catch(() => {});
+      }
     }
-    await sleep(follower.nextPause(), signal).catch(() => {});
+  } finally {
+    page.stop();
   }
 }
 
@@ -80,7 +104,8 @@ class Follower {
   #listing: { page?: string } | undefined;
   #versions = new RecentVersions();
   #pause = PAUSE_MS.first;
-  #wentBackAt = 0;
+  /** The last move to a nearer node, until that has succeeded. */
+  #wentBack: { from: Endpoint; at: number } | undefined;
 
   constructor(nodes: Nodes, options: FollowOptions) {
     this.#nodes = nodes;
@@ -96,32 +121,49 @@ class Follower {
   }
 
   /** Tells what one connection brings. It returns if the next one is to follow at once, and fails if it breaks. */
-  async *connection(): AsyncGenerator<Followed, void, undefined> {
-    const { prefix = "", silenceMs = 45_000 } = this.#options;
-    const answered = await this.#connect();
+  async *connection(interrupted: AbortSignal): AsyncGenerator<Followed, void, undefined> {
+    const answered = await this.#connect(interrupted);
     if (answered === "gone") return yield this.#gap();
+    const { endpoint } = answered;
+    const ended = new AbortController();
+    this.#owner = endpoint;
+    endpoint.openFeeds += 1;
+    try {
+      yield* this.#events(answered, anyOf(interrupted, ended.signal));
+    } catch (error) {
+      if (error instanceof SilenceError) endpoint.noteFailure();
+      throw error;
+    } finally {
+      endpoint.openFeeds -= 1;
+      ended.abort();
+    }
+  }
+
+  async *#events(answered: Answered, signal: AbortSignal): AsyncGenerator<Followed, void, undefined> {
+    const { prefix = "", silenceMs } = this.#options;
     const { endpoint, response } = answered;
-    this.#owner = this.#nodes.endpoints.followed = endpoint;
     if (response.body === null) throw new Error("the feed has no body");
+    const heartbeats = this.#heartbeats(answered, signal);
     let isFirst = true;
-    for await (const { id: position, name, data } of readEvents(response.body, silenceMs)) {
+    for await (const event of readEvents(response.body, () => silenceMs ?? heartbeats.silenceMs, signal)) {
+      const { id: position, name, data } = event;
       this.#position = position;
       // The first event has only a position, which is that of the new node.
       if (isFirst) {
         const isResumed = this.#listing === undefined;
-        yield* this.#list(endpoint);
+        yield* this.#list(endpoint, signal);
         yield { type: "ready", position, isResumed };
       }
       isFirst = false;
       this.#pause = PAUSE_MS.first;
+      heartbeats.note(event);
       if (name === "change") {
         const change: Change = JSON.parse(data);
         const isWanted = change.artifact_id.startsWith(prefix) && this.#versions.note(change.artifact_id, change);
         if (isWanted) yield { type: "change", position, ...change };
       }
       if (this.#shouldGoBack(endpoint)) {
-        this.#wentBackAt = Date.now();
-        this.#nodes.endpoints.followed = undefined;
+        this.#wentBack = { from: endpoint, at: performance.now() };
         if (!isPortable(position)) yield this.#gap();
         return;
       }
@@ -129,10 +171,24 @@ class Follower {
     throw new Error("the node has ended the feed");
   }
 
+  #heartbeats({ endpoint, response }: Answered, signal: AbortSignal): Heartbeats {
+    const { onFreshness } = this.#options;
+    const report = (freshness: Freshness): void => {
+      if (!signal.aborted) onFreshness?.(freshness);
+    };
+    const readHeaders = async (): Promise<Headers> => {
+      const read = await this.#nodes.send("GET", "/projections", { query: { limit: 1 }, signal }, () => [endpoint]);
+      return read.response.headers;
+    };
+    return new Heartbeats(response.headers, report, onFreshness && readHeaders);
+  }
+
   /** A nearer node is worth a gap only if no list follows it. */
   #shouldGoBack(from: Endpoint): boolean {
     const isCheap = isPortable(this.#position) || this.#options.listed === false;
-    return isCheap && Date.now() > this.#wentBackAt + BACK_EVERY_MS && this.#nodes.endpoints.hasNearer(from);
+    if (this.#wentBack?.from !== from) this.#wentBack = undefined;
+    const hasJustTried = this.#wentBack !== undefined && performance.now() < this.#wentBack.at + BACK_EVERY_MS;
+    return isCheap && !hasJustTried && this.#nodes.endpoints.hasNearer(from);
   }
 
   #gap(): Followed {
@@ -144,21 +200,16 @@ class Follower {
   }
 
   /** A request for the artifacts with the prefix. An earlier release sends all, and the others are left out here. */
-  #call(query: Call["query"], header: NonNullable<Call["header"]> = {}): Call {
-    const { prefix, signal } = this.#options;
-    return {
-      query: { ...query, prefix: prefix || undefined },
-      dispensable: ["prefix"],
-      header,
-      ...(signal && { signal }),
-    };
+  #call(query: Call["query"], signal: AbortSignal): Call {
+    return { query: { ...query, prefix: this.#options.prefix || undefined }, dispensable: ["prefix"], signal };
   }
 
-  async #connect(): Promise<Answered | "gone"> {
+  async #connect(signal: AbortSignal): Promise<Answered | "gone"> {
     const position = this.#position;
-    const call = this.#call({}, { accept: "text/event-stream", "last-event-id": position });
+    const call = { ...this.#call({}, signal), header: { accept: "text/event-stream", "last-event-id": position } };
     const open = (asked: readonly Endpoint[]) => this.#nodes.send("GET", "/projections/changes", call, () => asked);
-    const all = this.#nodes.endpoints.inOrder();
+    await this.#nodes.endpoints.measured(signal);
+    const all = this.#nodes.endpoints.nearestFirst();
     if (position === undefined) return open(all);
     return isPortable(position) ? resumeAnywhere(open, all) : resumeAtOwner(open, all, this.#owner);
   }
@@ -167,11 +218,16 @@ class Follower {
    * Tells the rest of the list. A page must have all that the feed has passed: so it waits for the position, or else
    * comes from the endpoint that is followed.
    */
-  async *#list(followed: Endpoint): AsyncGenerator<Followed, void, undefined> {
+  async *#list(followed: Endpoint, signal: AbortSignal): AsyncGenerator<Followed, void, undefined> {
     const { listed = true, prefix = "" } = this.#options;
     const which = isPortable(this.#position) ? undefined : () => [followed];
     while (listed && this.#listing !== undefined) {
-      const call = positioned("GET", "/projections", this.#call({ limit: 1_000, ...this.#listing }), this.#position);
+      const call = positioned(
+        "GET",
+        "/projections",
+        this.#call({ limit: 1_000, ...this.#listing }, signal),
+        this.#position,
+      );
       const { response } = await this.#nodes.send("GET", "/projections", call, which);
       const { items, next }: components["schemas"]["ProjectionPage"] = await response.json();
       for (const projection of items.filter(({ artifact_id }) => artifact_id.startsWith(prefix))) {

@@ -4,9 +4,9 @@ import { ACK_PROBE, needsAckProbe, withAck } from "./ack.js";
 import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components } from "./generated/api.js";
-import { type Answered, isJson, Nodes, type Options } from "./nodes.js";
+import { type Answered, Nodes, type Options, type TokenFunction } from "./nodes.js";
 import { positioned } from "./positions.js";
-import { isProblem, type ProblemName } from "./problem.js";
+import { isJson, isProblem, type ProblemName } from "./problem.js";
 
 type Schemas = components["schemas"];
 export type Accepted = Schemas["Accepted"];
@@ -59,6 +59,19 @@ export class Plimsoll {
     const client = new Plimsoll(this.#options);
     client.#nodes = this.#nodes;
     client.#position = position;
+    return client;
+  }
+
+  /**
+   * A client of the same nodes whose `token` function, if it has one, is wrapped.
+   * @internal
+   */
+  wrappingToken(wrap: (token: TokenFunction) => TokenFunction): Plimsoll {
+    const { token } = this.#options;
+    if (typeof token !== "function") return this;
+    const client = new Plimsoll({ ...this.#options, token: wrap(token) });
+    client.#nodes = new Nodes(client.#options, this.#nodes.endpoints);
+    client.#position = this.#position;
     return client;
   }
 

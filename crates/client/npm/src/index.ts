@@ -25,6 +25,7 @@ export {
   type Whereabouts,
   type WhereStep,
 } from "./client.js";
+export { describeFreshness, type Freshness, type FreshnessState, freshnessOf } from "./freshness.js";
 export type { components, paths } from "./generated/api.js";
 export type { Options } from "./nodes.js";
 export { isPortable } from "./positions.js";

@@ -1,6 +1,14 @@
-// The newest state of each artifact, among the events and the responses of nodes that lag behind each other.
+// The newest known state of one artifact, among the events and the responses of nodes that lag behind each other.
 
 import { isOlderState, type Versioned, versionOf } from "./versions.js";
+
+/** What a response is known to contain. */
+export interface Coverage {
+  /** Whether the feed will report every change that the response lacks. */
+  readonly isFollowed: boolean;
+  /** The response has every change that any node had at this time of `performance.now()`. */
+  readonly completeAsOf: number;
+}
 
 /**
  * Where a state is from: an event, or a response since which the feed has missed nothing. Otherwise it is `unfollowed`,
@@ -8,67 +16,63 @@ import { isOlderState, type Versioned, versionOf } from "./versions.js";
  */
 type Source = "event" | "response" | "unfollowed";
 
-interface Known extends Versioned {
-  source: Source;
-}
-
 export class Newest {
-  readonly #known = new Map<string, Known>();
+  #state: Versioned | undefined;
+  #source: Source = "unfollowed";
+  #learnedAt = 0;
 
-  /** The version of an artifact; `null` if it is not projected, `undefined` if nothing is known. */
-  get(artifact: string): string | null | undefined {
-    return this.#known.get(artifact)?.committed_version;
+  /** `null` if the artifact is not projected, `undefined` if nothing is known. */
+  get version(): string | null | undefined {
+    return this.#state?.committed_version;
   }
 
-  /** Takes an event in, unless a newer version is known. */
-  noteEvent(artifact: string, state: Versioned): void {
-    const known = this.#known.get(artifact);
-    if (known === undefined || !isOlderState(state, known)) this.#set(artifact, state, "event");
+  /** Whether the feed will report the next version. */
+  get isFollowed(): boolean {
+    return this.#source !== "unfollowed";
   }
 
-  /** Takes a response in, unless its node may be behind what is known. Returns whether it is up to date. */
-  noteResponse(artifact: string, state: Versioned, source: Exclude<Source, "event">): boolean {
-    const known = this.#known.get(artifact);
-    if (known !== undefined && isBehind(state, known)) return false;
-    const isNews = known === undefined || known.source === "unfollowed" || isOtherState(state, known);
-    if (isNews) this.#set(artifact, state, source);
+  /** Takes an event in, unless a newer version is known. Returns whether it was taken. */
+  noteEvent(state: Versioned): boolean {
+    if (this.#state !== undefined && isOlderState(state, this.#state)) return false;
+    this.#set(state, "event");
     return true;
   }
 
-  #set(artifact: string, { committed_version, retired_version }: Versioned, source: Source): void {
-    this.#known.set(artifact, { committed_version, retired_version, source });
+  /** Takes a response in, unless its node may be behind what is known. Returns whether it was taken. */
+  noteResponse(state: Versioned, { isFollowed, completeAsOf }: Coverage): boolean {
+    const source = isFollowed ? "response" : "unfollowed";
+    const known = this.#state;
+    if (known !== undefined && confirms(state, known)) {
+      if (!this.isFollowed) this.#source = source;
+      return true;
+    }
+    // Otherwise an older state is the truth: the store was restored from a backup, or has lost a disk.
+    const mayLag = completeAsOf <= this.#learnedAt;
+    if (known !== undefined && mayLag && !this.#supersedes(state, known)) return false;
+    this.#set(state, source);
+    return true;
   }
 
   /** Changes may have been missed. */
   noteGap(): void {
-    for (const known of this.#known.values()) known.source = "unfollowed";
+    this.#source = "unfollowed";
   }
 
-  forget(artifact: string): void {
-    this.#known.delete(artifact);
+  #supersedes(state: Versioned, known: Versioned): boolean {
+    // The artifact has not reached that node, or an earlier release has retired it, which the feed will tell.
+    if (versionOf(state) === undefined) return false;
+    // Where versions have no order, the event counts: if the response has more, another event will tell it.
+    return this.#source === "event" ? isOlderState(known, state) : !isOlderState(state, known);
   }
 
-  /** Forgets an artifact whose changes the feed may have missed. */
-  forgetIfUnfollowed(artifact: string): void {
-    if (this.#known.get(artifact)?.source === "unfollowed") this.forget(artifact);
-  }
-
-  /** Forgets the artifacts that no query shows any more. */
-  keepOnly(artifacts: ReadonlySet<string>): void {
-    for (const artifact of this.#known.keys()) {
-      if (!artifacts.has(artifact)) this.forget(artifact);
-    }
+  #set({ committed_version, retired_version }: Versioned, source: Source): void {
+    this.#state = { committed_version, retired_version };
+    this.#source = source;
+    this.#learnedAt = performance.now();
   }
 }
 
-function isBehind(state: Versioned, known: Known): boolean {
-  // The artifact has not reached that node, or an earlier release has retired it, which the feed will tell.
-  if (versionOf(state) === undefined) return known.committed_version !== null;
-  // Where versions have no order, the event counts: if the response has more, another event will tell it.
-  if (known.source === "event") return isOtherState(state, known) && !isOlderState(known, state);
-  return isOlderState(state, known);
-}
-
-function isOtherState(state: Versioned, known: Known): boolean {
-  return versionOf(state) !== undefined && versionOf(state) !== versionOf(known);
+function confirms(state: Versioned, known: Versioned): boolean {
+  const version = versionOf(state);
+  return version === undefined ? known.committed_version === null : version === versionOf(known);
 }

@@ -3,21 +3,27 @@
 import type { Ack } from "./ack.js";
 import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
-import { isProblem, outcomeUnknown, ProblemError, readProblem, UnansweredError } from "./problem.js";
+import { type Failure, hungToken, refusal, unanswered } from "./failure.js";
+import { isJson, isProblem, outcomeUnknown, ProblemError } from "./problem.js";
+import { anyOf, atMost, sleep } from "./waiting.js";
+
+export type TokenFunction = () => string | Promise<string>;
 
 /** How a client is made. */
 export interface Options {
-  /** The URL of a node or a load balancer, or several of one store, the nearest first. */
+  /** The URL of a node or a load balancer, or several of one store. The client finds the nearest. */
   endpoints: string | readonly string[];
+  /** Prefer the endpoints in their order, at any distance. Otherwise only those about equally near keep it. */
+  keepOrder?: boolean;
   /**
    * An API token or a JWT, or a function that returns the current one. The function is called for each attempt and each
    * connection of the feed, and once more after `unauthenticated`. A page cannot keep a secret: give it a token that can
    * only read, or that of its user.
    */
-  token?: string | (() => string | Promise<string>);
+  token?: string | TokenFunction;
   /** The disks that posts, batches and retirements wait for, such as `"regions=2"`; the node's own if it is left out. */
   ack?: Ack;
-  /** How long a node may take to begin its answer, in milliseconds; 10,000 if it is left out. */
+  /** How long a node may take to begin its answer, or the `token` function to return; 10,000 ms if it is left out. */
   attemptMs?: number;
   /** How long a request is sent again after it has failed, in milliseconds; 10,000 if it is left out. */
   patienceMs?: number;
@@ -35,6 +41,8 @@ const WAITS_MS: Record<string, number> = {
   "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/results": 15_000,
 };
 
+const ATTEMPT_MS = 10_000;
+
 /** How long an answer may take to arrive once it has begun, in milliseconds. */
 const ARRIVAL_MS = 60_000;
 
@@ -47,16 +55,21 @@ const NAMED = /^\/(directives|environments|packages|pull-requests|uploads|valida
 /** What can be posted again as it is. */
 const REPEATABLE = new Set(["/projections/cursors", "/projections/transitions"]);
 
-/** The problems after which a write is stored, or may be. */
-const MAY_HAVE_EFFECT = new Set(["internal", "outcome-unknown", "storage-failed", "under-replicated"]);
-
-/** The codes of Node.js for a connection that was never made. */
-const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"]);
-
 /** An answer, and who gave it. */
 export interface Answered {
   response: Response;
   endpoint: Endpoint;
+}
+
+/** A request that is ready to be sent to any endpoint. */
+interface Prepared {
+  method: string;
+  where: string;
+  headers: Headers;
+  body: BodyInit | undefined;
+  /** How long a node may take to begin its answer. The duration of an upload cannot be predicted. */
+  patienceMs: number | undefined;
+  signal: AbortSignal | undefined;
 }
 
 export class Nodes {
@@ -64,10 +77,9 @@ export class Nodes {
   readonly #options: Options;
   readonly #fetcher: typeof fetch;
 
-  constructor(options: Options) {
-    const { endpoints } = options;
-    this.#fetcher = options.fetch ?? ((...given) => globalThis.fetch(...given));
-    this.endpoints = new Endpoints(typeof endpoints === "string" ? [endpoints] : endpoints, this.#fetcher);
+  constructor(options: Options, shared?: Endpoints) {
+    this.#fetcher = (...given) => (options.fetch ?? globalThis.fetch)(...given);
+    this.endpoints = shared ?? new Endpoints([options.endpoints].flat(), this.#fetcher, options);
     this.#options = options;
   }
 
@@ -101,6 +113,10 @@ export class Nodes {
       headers.set("idempotency-key", uuidV7());
     }
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
+    const isUpload = isBytes(call.body) || body instanceof FormData;
+    const patienceMs = isUpload ? undefined : this.#patience(path, headers);
+    const request = { method, where, headers, body, patienceMs, signal };
+    await this.endpoints.measured(signal);
     let deadline: number | undefined;
     let mayTakeEffect = false;
     // After a lost attempt, a refusal of the next one proves nothing: the first may still arrive.
@@ -110,16 +126,24 @@ export class Nodes {
         : failure?.error;
     for (let pause = PAUSE_MS.first; ; pause = Math.min(2 * pause, PAUSE_MS.longest)) {
       let failure: Failure | undefined;
-      for (const endpoint of which()) {
-        const patience = isBytes(call.body) || body instanceof FormData ? undefined : this.#patience(path, headers);
-        const attempt = () => this.#try(endpoint, where, { method, headers, body }, patience, signal);
-        let tried = await attempt();
-        if ("error" in tried && this.#mayHaveExpired(tried.error)) tried = await attempt();
+      let isWorthWaiting = false;
+      const endpoints = which();
+      for (const [index, endpoint] of endpoints.entries()) {
+        const alternatives = mayRepeat && !isUpload ? endpoints.slice(index + 1) : [];
+        let tried = await this.#try(endpoint, request, alternatives);
+        if ("error" in tried && this.#mayHaveExpired(tried.error))
+          tried = await this.#try(endpoint, request, alternatives);
         if ("response" in tried) return { ...tried, endpoint };
-        if (!mayRepeat || !(tried.isPassing || lacksPosition(call, tried.error))) throw outcome(tried);
+        const isPassing = tried.isPassing || lacksPosition(call, tried.error);
+        const mayGoOn = tried.origin === "node" ? mayRepeat && isPassing : mayRepeat || tried.isWithoutEffect;
+        if (!mayGoOn) throw outcome(tried);
         mayTakeEffect ||= isWrite && !tried.isWithoutEffect;
-        failure = tried;
+        isWorthWaiting ||= mayRepeat && isPassing;
+        // A node's own answer says more than that another endpoint is unreachable.
+        if (tried.origin === "node" || failure?.origin !== "node") failure = tried;
+        if (tried.origin === "token") break;
       }
+      if (!isWorthWaiting) throw outcome(failure);
       // From the first failure on: one node that hangs behind a load balancer must not use up the time of the others.
       deadline ??= Date.now() + (this.#options.patienceMs ?? 10_000);
       const wait = (failure?.retryAfterMs ?? 0) + pause * (0.5 + Math.random() / 2);
@@ -136,20 +160,26 @@ export class Nodes {
   /** How long a node may take to begin its answer. */
   #patience(path: string, headers: Headers): number {
     const asked = 1_000 * Number(/^wait=(\d+)$/.exec(headers.get("prefer") ?? "")?.[1] ?? 0);
-    return (this.#options.attemptMs ?? 10_000) + Math.max(asked, WAITS_MS[path] ?? 0);
+    return (this.#options.attemptMs ?? ATTEMPT_MS) + Math.max(asked, WAITS_MS[path] ?? 0);
   }
 
+  /** Makes one attempt. It is given up early if the node hangs, and one of the `alternatives` is ready. */
   async #try(
     endpoint: Endpoint,
-    where: string,
-    { method, headers, body }: { method: string; headers: Headers; body: BodyInit | undefined },
-    patienceMs: number | undefined,
-    signal: AbortSignal | undefined,
+    { method, where, headers, body, patienceMs, signal }: Prepared,
+    alternatives: readonly Endpoint[],
   ): Promise<{ response: Response } | Failure> {
-    await authorize(headers, this.#options.token);
+    const { token, attemptMs = ATTEMPT_MS } = this.#options;
+    const credential = await atMost(attemptMs, credentialOf(token), signal);
+    if (credential === undefined) return hungToken(attemptMs);
+    authorize(headers, credential.secret);
     signal?.throwIfAborted();
     const attempt = new AbortController();
-    // The duration of an upload cannot be predicted.
+    const watching = new AbortController();
+    if (alternatives.length > 0) {
+      const giveUp = (): void => attempt.abort(new Error("it does not respond to probes either"));
+      endpoint.untilHung(alternatives, watching.signal).then(giveUp, () => {});
+    }
     let timer = patienceMs === undefined ? undefined : setTimeout(() => attempt.abort(), patienceMs);
     let response: Response;
     try {
@@ -157,35 +187,38 @@ export class Nodes {
         method,
         headers,
         ...(body !== undefined && { body }),
-        signal: signal ? AbortSignal.any([signal, attempt.signal]) : attempt.signal,
+        signal: anyOf(signal, attempt.signal),
       });
       clearTimeout(timer);
+      endpoint.noteResponse(response);
       if (isJson(response)) {
         timer = setTimeout(() => attempt.abort(), ARRIVAL_MS);
         const { status, headers } = response;
-        response = new Response(await response.blob(), { status, headers });
+        response = new Response(await response.arrayBuffer(), { status, headers });
       }
     } catch (cause) {
       signal?.throwIfAborted();
-      endpoint.noteFailure();
-      const error = new UnansweredError(`${endpoint.url} has not answered: ${reason(cause)}`, { cause });
-      return { error, isPassing: true, isWithoutEffect: isUnsent(cause) };
+      return unanswered(endpoint, cause);
     } finally {
       clearTimeout(timer);
+      watching.abort();
     }
     // A page to log in, or that of another server.
     const isPage = response.headers.get("content-type")?.startsWith("text/html") && !where.startsWith("/docs");
-    if (isPage) return failure(endpoint, response);
+    if (isPage) return refusal(endpoint, response);
     if (response.ok || response.status === 304) {
       endpoint.noteSuccess();
       return { response };
     }
-    return failure(endpoint, response);
+    return refusal(endpoint, response);
   }
 }
 
-async function authorize(headers: Headers, token: Options["token"]): Promise<void> {
-  const secret = typeof token === "function" ? await token() : token;
+async function credentialOf(token: Options["token"]): Promise<{ secret: string | undefined }> {
+  return { secret: typeof token === "function" ? await token() : token };
+}
+
+function authorize(headers: Headers, secret: string | undefined): void {
   try {
     if (secret !== undefined) headers.set("authorization", `Bearer ${secret}`);
   } catch {
@@ -194,48 +227,10 @@ async function authorize(headers: Headers, token: Options["token"]): Promise<voi
   }
 }
 
-/** An attempt that has not succeeded, as far as is known. */
-interface Failure {
-  error: Error;
-  /** Whether another node may do it, or the same one later. */
-  isPassing: boolean;
-  /** Whether this attempt has certainly changed nothing, and never will. */
-  isWithoutEffect: boolean;
-  retryAfterMs?: number;
-}
-
-/** Whether `fetch` has failed before it had a connection. A browser does not say. */
-function isUnsent(error: unknown): boolean {
-  const { code, cause } = error as Error & { code?: string };
-  return NO_CONNECTION.has(code ?? "") || (cause instanceof Error && isUnsent(cause));
-}
-
-async function failure(endpoint: Endpoint, response: Response): Promise<Failure> {
-  const { status, headers } = response;
-  const problem = await readProblem(response).catch(() => null);
-  if (problem === null) {
-    endpoint.noteFailure();
-    const error = new UnansweredError(`${endpoint.url} has answered with ${status}, and not as a node does`);
-    return { error, isPassing: status >= 500, isWithoutEffect: status < 500 };
-  }
-  const name = problem.type.split(":").pop();
-  if (name === "not-ready" || name === "storage-failed") endpoint.noteFailure();
-  const isPassing = [408, 423, 429, 500, 503].includes(status) || name === "outcome-unknown" || name === "disk-full";
-  const retryAfterMs = 1_000 * (Number(headers.get("retry-after")) || 0);
-  const isWithoutEffect = !MAY_HAVE_EFFECT.has(name ?? "");
-  return { error: new ProblemError(problem, headers), isPassing, isWithoutEffect, retryAfterMs };
-}
-
 /** Whether a read has failed because its node does not have its position. Another member may have it. */
 function lacksPosition(call: Call, error: Error): boolean {
   const isBehind = isProblem(error, "not-yet-replicated") || isProblem(error, "position-gone");
   return isBehind && call.query?.position !== undefined;
-}
-
-/** The innermost reason, which says most. */
-function reason(error: unknown): string {
-  const { cause, message } = error as Error;
-  return cause instanceof Error ? reason(cause) : message;
 }
 
 /** A UUID of version 7 (RFC 9562). `crypto.randomUUID` makes version 4, and pages without TLS do not have it. */
@@ -252,11 +247,6 @@ function isBytes(body: unknown): body is Blob | BufferSource {
   return body instanceof Blob || body instanceof ArrayBuffer || ArrayBuffer.isView(body);
 }
 
-/** Whether an answer is JSON, which a problem is too. */
-export function isJson(response: Response): boolean {
-  return /^application\/(problem\+)?json\b/.test(response.headers.get("content-type") ?? "");
-}
-
 /** A body as `fetch` takes it. Its type is noted in the headers. */
 function write(body: unknown, headers: Headers): BodyInit | undefined {
   if (body === undefined || body instanceof FormData) return body;
@@ -268,19 +258,4 @@ function write(body: unknown, headers: Headers): BodyInit | undefined {
         : ["application/json", JSON.stringify(body)];
   if (!headers.has("content-type")) headers.set("content-type", type);
   return bytes;
-}
-
-/** Waits, unless the signal ends that. */
-export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  signal?.throwIfAborted();
-  await new Promise<void>((resolve) => {
-    const timer = setTimeout(done, ms);
-    function done() {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", done);
-      resolve();
-    }
-    signal?.addEventListener("abort", done);
-  });
-  signal?.throwIfAborted();
 }

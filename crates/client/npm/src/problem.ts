@@ -70,5 +70,12 @@ export function isFinal(error: unknown): boolean {
 /** The problem of an answer; `null` where something else than a node has answered, as a proxy. */
 export async function readProblem(response: Response): Promise<Problem | null> {
   if (!response.headers.get("content-type")?.startsWith("application/problem+json")) return null;
-  return response.json();
+  const problem: Problem = await response.json();
+  // API gateways have problem documents of their own.
+  return String(problem.type).startsWith(PREFIX) ? problem : null;
+}
+
+/** Whether an answer is JSON, which a problem is too. */
+export function isJson(response: Response): boolean {
+  return /^application\/(problem\+)?json\b/.test(response.headers.get("content-type") ?? "");
 }

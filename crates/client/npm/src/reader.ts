@@ -1,51 +1,205 @@
-// Reads that keep up with a change feed, whichever member answers them.
+// The reads of live queries. They keep up with a change feed, whichever member answers them.
 
-import type { Plimsoll } from "./client.js";
-import { isProblem } from "./problem.js";
+import { type Plimsoll, type Projection, type ProjectionSummary, pagesOf } from "./client.js";
+import { freshnessOf } from "./freshness.js";
+import type { Coverage } from "./newest.js";
+import { isEdgeRuntime } from "./page.js";
+import { isProblem, ProblemError } from "./problem.js";
+import type { Versioned } from "./versions.js";
+import { anyOf } from "./waiting.js";
 
-/** A response has all that the feed has told, and the feed tells all that the response lacks. */
+/** A browser has six connections to a node for all pages. One is the feed's. */
+const REQUESTS_AT_ONCE = 3;
+
+/** The largest page of the list. */
+const PAGE_ROWS = 1_000;
+
+/** The statuses with which a node refuses a request for cursors because of an id in it. */
+const BAD_ID = new Set([400, 413, 422]);
+
+/** Where a feed is. */
+export interface FeedProgress {
+  /** `undefined` while the feed has no connection. */
+  readonly position: string | undefined;
+  /** Is aborted when reads have to begin again, as the last node may have died with changes that they wait for. */
+  readonly restarted: AbortSignal;
+}
+
+export interface Read<Value> {
+  value: Value;
+  coverage: Coverage;
+}
+
+/** A value, with the headers of all responses that it is from. */
+interface Fetched<Value> {
+  value: Value;
+  headers: Headers[];
+}
+
+/** The state of an artifact, with its projection if it has one. */
+export type Found = Versioned & { projection: Projection | null };
+
+type Versions = Map<string, Read<Versioned> | { error: unknown }>;
+
 export class Reader {
   readonly #plimsoll: Plimsoll;
-  readonly #isLive: () => boolean;
-  #position: string | undefined;
-  #connection = new AbortController();
+  readonly #feed: FeedProgress | undefined;
+  // A request that an edge runtime drops would never give its turn back.
+  readonly #limit = new Limit(isEdgeRuntime() ? Number.POSITIVE_INFINITY : REQUESTS_AT_ONCE);
+  #batch: { artifacts: Set<string>; versions: Promise<Versions> } | undefined;
 
-  constructor(plimsoll: Plimsoll, isLive: () => boolean) {
+  constructor(plimsoll: Plimsoll, feed?: FeedProgress) {
     this.#plimsoll = plimsoll;
-    this.#isLive = isLive;
+    this.#feed = feed;
   }
 
-  /** Whether there is a feed that will miss nothing from here on. */
-  get hasPosition(): boolean {
-    return this.#position !== undefined;
+  /** Reads a projection, unless it is still the `known` one. */
+  projection(artifact: string, known: Projection | null | undefined, signal?: AbortSignal): Promise<Read<Found>> {
+    return this.#read((plimsoll, signal) => fetchProjection(plimsoll, artifact, known, signal), signal);
   }
 
-  advance(position: string | undefined): void {
-    this.#position = position;
+  list(prefix: string, signal?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+    return this.#read((plimsoll, signal) => fetchList(plimsoll, prefix, signal), signal);
   }
 
-  /** The feed has a new connection. Reads begin again, as the last node may have died with changes that they wait for. */
-  restart(position: string): void {
-    this.advance(position);
-    this.#connection.abort();
-    this.#connection = new AbortController();
+  /** Reads the version of an artifact. All that are asked for at once share their requests. */
+  async version(artifact: string): Promise<Read<Versioned>> {
+    if (this.#batch === undefined) {
+      const artifacts = new Set<string>();
+      this.#batch = { artifacts, versions: Promise.resolve().then(() => this.#readBatch(artifacts)) };
+    }
+    this.#batch.artifacts.add(artifact);
+    const result = (await this.#batch.versions).get(artifact);
+    if (result === undefined || "error" in result) throw result?.error;
+    return result;
   }
 
-  /** Reads at the present position. While the feed is live its node has that position, so this waits for it. */
-  async read<Answer>(
-    ask: (plimsoll: Plimsoll, signal: AbortSignal) => Promise<Answer>,
-    signal?: AbortSignal,
-  ): Promise<Answer> {
-    for (;;) {
-      const connection = this.#connection.signal;
-      const plimsoll = this.#position === undefined ? this.#plimsoll : this.#plimsoll.atLeast(this.#position);
-      try {
-        return await ask(plimsoll, signal ? AbortSignal.any([signal, connection]) : connection);
-      } catch (error) {
-        signal?.throwIfAborted();
-        const isWaiting = this.#isLive() && isProblem(error, "not-yet-replicated");
-        if (!connection.aborted && !isWaiting) throw error;
+  async #readBatch(artifacts: ReadonlySet<string>): Promise<Versions> {
+    this.#batch = undefined;
+    const versions: Versions = new Map();
+    await Promise.all([...pagesOf(artifacts)].map((page) => this.#readVersions(page, versions)));
+    return versions;
+  }
+
+  async #readVersions(artifacts: string[], into: Versions): Promise<void> {
+    try {
+      const { value: states, coverage } = await this.#read((plimsoll, signal) =>
+        fetchVersions(plimsoll, artifacts, signal),
+      );
+      for (const [artifact, value] of states) into.set(artifact, { value, coverage });
+    } catch (error) {
+      if (artifacts.length > 1 && error instanceof ProblemError && BAD_ID.has(error.problem.status)) {
+        // Halving finds the bad ids, so that they fail alone.
+        const middle = Math.floor(artifacts.length / 2);
+        const halves = [artifacts.slice(0, middle), artifacts.slice(middle)];
+        await Promise.all(halves.map((half) => this.#readVersions(half, into)));
+      } else {
+        for (const artifact of artifacts) into.set(artifact, { error });
       }
+    }
+  }
+
+  /** Reads at the feed's position. While the feed is connected its node has that position, so this waits for it. */
+  async #read<Value>(
+    ask: (plimsoll: Plimsoll, signal: AbortSignal) => Promise<Fetched<Value>>,
+    cancelled?: AbortSignal,
+  ): Promise<Read<Value>> {
+    for (;;) {
+      // The position is taken before the wait for a turn: by then most members have reached it.
+      const position = this.#feed?.position;
+      const restarted = this.#feed?.restarted;
+      const plimsoll = position === undefined ? this.#plimsoll : this.#plimsoll.atLeast(position);
+      const signal = anyOf(cancelled, restarted);
+      const askedAt = performance.now();
+      try {
+        const { value, headers } = await this.#limit.run(() => ask(plimsoll, signal));
+        signal.throwIfAborted();
+        const stalenessMs = headers.map((each) => freshnessOf(each).stalenessMs ?? Number.POSITIVE_INFINITY);
+        const coverage = {
+          completeAsOf: askedAt - Math.max(...stalenessMs),
+          // A batch may still wait for its other requests, and the feed can have a gap meanwhile.
+          get isFollowed(): boolean {
+            return position !== undefined && !restarted?.aborted;
+          },
+        };
+        return { value, coverage };
+      } catch (error) {
+        cancelled?.throwIfAborted();
+        const isWaiting = position !== undefined && isProblem(error, "not-yet-replicated");
+        if (!restarted?.aborted && !isWaiting) throw error;
+      }
+    }
+  }
+}
+
+async function fetchProjection(
+  plimsoll: Plimsoll,
+  artifact_id: string,
+  known: Projection | null | undefined,
+  signal: AbortSignal,
+): Promise<Fetched<Found>> {
+  const header = known ? { "If-None-Match": `"${known.committed_version}"` } : {};
+  try {
+    const { data, headers } = await plimsoll.request("get", "/projection", { query: { artifact_id }, header, signal });
+    const projection = data ?? known ?? null;
+    return { value: { projection, committed_version: projection?.committed_version ?? null }, headers: [headers] };
+  } catch (error) {
+    if (!isProblem(error, "not-projected")) throw error;
+    const { retired_version } = error.problem;
+    return { value: { projection: null, committed_version: null, retired_version }, headers: [error.headers] };
+  }
+}
+
+async function fetchList(
+  plimsoll: Plimsoll,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<Fetched<ProjectionSummary[]>> {
+  const list: Fetched<ProjectionSummary[]> = { value: [], headers: [] };
+  const query: { limit: number; prefix?: string; page?: string } = { limit: PAGE_ROWS };
+  if (prefix !== "") query.prefix = prefix;
+  for (;;) {
+    const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
+    list.value.push(...(data?.items ?? []));
+    list.headers.push(headers);
+    if (!data?.next) return list;
+    query.page = data.next;
+  }
+}
+
+async function fetchVersions(
+  plimsoll: Plimsoll,
+  artifact_ids: string[],
+  signal: AbortSignal,
+): Promise<Fetched<[string, Versioned][]>> {
+  const { data, headers } = await plimsoll.request("post", "/projections/cursors", { body: { artifact_ids }, signal });
+  const cursors = new Map(Object.entries(data?.cursors ?? {}));
+  const retired = new Map(Object.entries(data?.retired_versions ?? {}));
+  const stateOf = (artifact: string): Versioned => ({
+    committed_version: cursors.get(artifact)?.committed_version ?? null,
+    retired_version: retired.get(artifact),
+  });
+  return { value: artifact_ids.map((artifact) => [artifact, stateOf(artifact)]), headers: [headers] };
+}
+
+/** Limits how many requests run at a time. */
+class Limit {
+  readonly #waiting: (() => void)[] = [];
+  #free: number;
+
+  constructor(atOnce: number) {
+    this.#free = atOnce;
+  }
+
+  async run<Value>(work: () => Promise<Value>): Promise<Value> {
+    if (this.#free === 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#free--;
+    try {
+      return await work();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#free++;
     }
   }
 }

@@ -1,5 +1,10 @@
 // Reads server-sent events, as the HTML standard has them, from an answer to `fetch`.
 
+import { atMost } from "./waiting.js";
+
+/** The stream is open, but nothing arrives. */
+export class SilenceError extends Error {}
+
 export interface ServerEvent {
   id: string;
   name: string;
@@ -9,19 +14,23 @@ export interface ServerEvent {
 /** Gives the events of a stream. It fails where nothing has come for `silenceMs`, for then the connection is dead. */
 export async function* readEvents(
   body: ReadableStream<Uint8Array>,
-  silenceMs: number,
+  silenceMs: () => number,
+  signal: AbortSignal,
 ): AsyncGenerator<ServerEvent, void, undefined> {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let [rest, id, name, data] = ["", "", "", [] as string[]];
   try {
     for (;;) {
-      const { done, value } = await within(silenceMs, reader.read());
+      const chunk = await atMost(silenceMs(), reader.read(), signal);
+      if (chunk === undefined) throw new SilenceError(`nothing has come for ${silenceMs() / 1_000} seconds`);
+      const { done, value } = chunk;
       if (done) return;
       const lines = (rest + decoder.decode(value, { stream: true })).split(/\r\n|\n|\r(?!$)/);
       rest = lines.pop() ?? "";
       for (const line of lines) {
         if (line === "") {
+          signal.throwIfAborted();
           if (data.length > 0) yield { id, name: name || "message", data: data.join("\n") };
           [name, data] = ["", []];
           continue;
@@ -35,17 +44,5 @@ export async function* readEvents(
   } finally {
     // The connection is closed when the reader stops.
     reader.cancel().catch(() => {});
-  }
-}
-
-async function within<Value>(ms: number, work: Promise<Value>): Promise<Value> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`nothing has come for ${ms / 1_000} seconds`)), ms);
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }

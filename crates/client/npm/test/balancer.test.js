@@ -9,7 +9,7 @@ import { Plimsoll } from "@plimsoll/client";
 import { startBrowser } from "./browser.js";
 import { DistantNodes } from "./distant.js";
 import { Nginx } from "./nginx.js";
-import { TOKEN, transition, until } from "./node.js";
+import { postAll, TOKEN, transition, until } from "./node.js";
 
 /** Each round changes artifacts of its own, so that no later change makes up for one that was missed. */
 const ROUNDS = ["calm", "cut-here", "cut-there", "doomed", "survived", "restart-0", "restart-1", "restart-2"];
@@ -109,8 +109,7 @@ async function fill(cluster) {
   const { nodes } = cluster;
   await cluster.converged();
   const artifacts = [...SHOWN.filter((artifact) => !artifact.endsWith("/new")), ...UNSHOWN];
-  const body = artifacts.map((artifact) => `${JSON.stringify(transition(artifact, "draft").body)}\n`).join("");
-  await (await nodes[0].client.post("/projections/transitions/batch", { body })).text();
+  await postAll(nodes[0].client, artifacts, "draft");
   await cluster.converged();
   for (const [number, { client }] of nodes.entries()) {
     await until("a position is valid at the next node", async () => {
@@ -156,7 +155,7 @@ test("a page and a follower end equal to the list, and read it only once", async
     if (!response.url().endsWith("/projections/changes") || !response.ok()) return;
     followed = nodes.find(({ port }) => response.headers()["x-node"].endsWith(`:${port}`));
   });
-  await page.goto(`${url}/test/balancer.html`);
+  await page.goto(`${url}/test/blank.html`);
   await page.evaluate(showAll, { endpoints: nginx.url, token: TOKEN, artifacts: SHOWN });
   const look = () => page.evaluate(() => globalThis.look());
   const shows = (kind, artifact) => until(`the page has ${artifact}`, async () => (await look())[kind][artifact]);

@@ -57,7 +57,7 @@ test("nothing is missed over a restart of the node, and over one of the page", a
   await post("while-away");
   // The node that knows the position is not the nearest one now.
   const other = await Node.start();
-  const two = new Plimsoll({ endpoints: [other.url, node.url], token: TOKEN });
+  const two = new Plimsoll({ endpoints: [other.url, node.url], token: TOKEN, keepOrder: true });
   const resumed = two.followChanges({ since: told.position });
   assert.equal((await upTo("change", resumed)).at(-1).artifact_id, "while-away");
   await resumed.return();
@@ -131,7 +131,7 @@ test("a node that refuses the feed alone is not asked again and again", async ()
   setTimeout(() => stopping.abort(), 1_500);
   const posting = setInterval(() => post("busy"), 100);
   const { signal } = stopping;
-  const two = new Plimsoll({ endpoints: [urls[0], node.url], token: TOKEN });
+  const two = new Plimsoll({ endpoints: [urls[0], node.url], token: TOKEN, keepOrder: true });
   for await (const event of two.followChanges({ listed: false, signal })) events.push(event.type);
   clearInterval(posting);
   assert.equal(events.filter((type) => type === "gap").length, 1, `${events}`);
@@ -146,7 +146,7 @@ test("a node that refuses the feed alone is not asked again and again", async ()
 test("a page goes back to the nearest node once it is back", async () => {
   const way = await Way.to(node.url);
   const other = await Node.start();
-  const two = new Plimsoll({ endpoints: [way.url, other.url], token: TOKEN, patienceMs: 500 });
+  const two = new Plimsoll({ endpoints: [way.url, other.url], token: TOKEN, patienceMs: 500, keepOrder: true });
   const following = two.followChanges({ listed: false });
   await upTo("ready", following);
   await way.cut();

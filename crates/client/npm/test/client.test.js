@@ -216,7 +216,7 @@ test("the next node is asked where the nearest is away, and the nearest again on
     if (!url.endsWith("/readyz")) asked.push(new URL(url).origin);
     return fetch(url, given);
   };
-  const two = new Plimsoll({ endpoints: [nearest.url, node.url], token: TOKEN, fetch: fetcher });
+  const two = new Plimsoll({ endpoints: [nearest.url, node.url], token: TOKEN, fetch: fetcher, keepOrder: true });
   await nearest.cut();
   await two.cursor("none");
   await two.cursor("none");
@@ -228,7 +228,7 @@ test("the next node is asked where the nearest is away, and the nearest again on
   });
   await nearest.cut();
   const proxy = await serve((response) => response.writeHead(502, { "content-type": "text/html" }).end("<p>bad"));
-  const behind = new Plimsoll({ endpoints: [proxy.url, node.url], token: TOKEN });
+  const behind = new Plimsoll({ endpoints: [proxy.url, node.url], token: TOKEN, keepOrder: true });
   await behind.post("/projections/transitions", transition("behind"));
   await behind.cursor("behind");
   assert.equal(proxy.asked, 1, "it is left alone for a while");

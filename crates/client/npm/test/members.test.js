@@ -2,23 +2,18 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
 
 import { isOlder, isPortable, isProblem, Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { QueryClient, QueryObserver } from "@tanstack/query-core";
 import { until } from "./node.js";
+import { problem } from "./scripted.js";
 
 const version = (second, digest = "5") =>
   `2026-04-22T18:04:0${second}.000000000+00:00/${"a".repeat(16)}/${digest.repeat(16)}`;
 const plain = (node, sequence = 0) => `${node.repeat(16)}-${"0".repeat(16)}-${sequence}`;
 const portable = (node, sequence = 0) => `${plain(node, sequence)}-0-${"0".repeat(32)}`;
 const artifact = (committed_version, artifact_id = "a") => ({ artifact_id, committed_version });
-
-function problem(status, name, more = {}) {
-  const body = { type: `urn:plimsoll:problem:${name}`, status, title: name, detail: "", ...more };
-  return Response.json(body, { status, headers: { "content-type": "application/problem+json" } });
-}
 
 /** One connection to the feed, which begins at a position. */
 class Feed {
@@ -45,7 +40,7 @@ function client(feeds, read, options = {}) {
     if (feed instanceof Feed) signal.addEventListener("abort", () => feed.stream.error(signal.reason));
     return feed.response ?? feed;
   };
-  return new Plimsoll({ endpoints: "http://balancer.test", fetch, ...options });
+  return new Plimsoll({ endpoints: "http://balancer.test", fetch, keepOrder: true, ...options });
 }
 
 async function take(count, following) {
@@ -225,23 +220,24 @@ test("a query takes no lag for a retirement, and no retirement back", async (t) 
   }
 });
 
-test("after a gap, an artifact that an earlier release lacks counts as retired only if that lasts", async (t) => {
+test("after a gap, an artifact that an earlier release lacks counts as retired only if the node is current", async (t) => {
   const feed = new Feed(plain("1"));
-  let isRetired = false;
+  let staleness;
+  let reads = 0;
   const read = ({ path }) => {
-    if (path === "/projections/cursors") return Response.json({ cursors: { a: null } });
-    return isRetired ? problem(404, "not-projected") : Response.json(artifact(version(1)));
+    if (staleness === undefined) return Response.json(artifact(version(1)));
+    reads += 1;
+    const response =
+      path === "/projections/cursors" ? Response.json({ cursors: { a: null } }) : problem(404, "not-projected");
+    response.headers.set("plimsoll-staleness-ms", staleness);
+    return response;
   };
   const { shown, shows } = show(t, client([feed, problem(410, "position-gone"), new Feed(plain("2"))], read));
   await shows(version(1));
-  t.mock.timers.enable({ apis: ["setTimeout"] });
-  isRetired = true;
+  staleness = 600_000;
   feed.stream.close();
-  let seconds = 0;
-  for (; shown.at(-1) !== null && seconds < 600; seconds++) {
-    t.mock.timers.tick(1_000);
-    await setImmediate();
-  }
-  assert.ok(seconds > 60, `after ${seconds} seconds`);
-  assert.deepEqual(shown, [version(1), null]);
+  await until("it has asked twice", () => reads >= 2);
+  assert.deepEqual(shown, [version(1)]);
+  staleness = 0;
+  await shows(null);
 });

@@ -1,12 +1,13 @@
 // Real nodes for the tests.
 
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 
 const BINARY =
   process.env.PLIMSOLL_TEST_BINARY ?? fileURLToPath(new URL("../../../../target/debug/plimsoll", import.meta.url));
@@ -56,9 +57,9 @@ export class Node {
 
 /** The nodes of a cluster that the command line starts, each of which can be cut off from the others. */
 export class Cluster {
-  static async start() {
+  static async start(settings = []) {
     const cluster = new Cluster();
-    const given = ["--output", "json", "dev", "--listen", "127.0.0.1:0"];
+    const given = ["--output", "json", "dev", "--listen", "127.0.0.1:0", ...settings];
     cluster.process = spawn(BINARY, given, { stdio: ["ignore", "pipe", "ignore"] });
     for await (const line of createInterface({ input: cluster.process.stdout })) {
       const { urls } = JSON.parse(line);
@@ -66,6 +67,12 @@ export class Cluster {
       if (urls) break;
     }
     return cluster;
+  }
+
+  /** Runs a command at the first node. */
+  run(...command) {
+    const env = { ...process.env, PLIMSOLL_URL: this.urls[0], PLIMSOLL_TOKEN: "dev-token" };
+    return promisify(execFile)(BINARY, command, { env });
   }
 
   end() {
@@ -121,6 +128,13 @@ export async function until(what, isSo) {
   while (!(await isSo())) {
     if (Date.now() - begun > 60_000) throw new Error(`waited in vain: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+}
+
+export async function postAll(plimsoll, artifacts, status) {
+  for (let first = 0; first < artifacts.length; first += 1_000) {
+    const lines = artifacts.slice(first, first + 1_000).map((id) => `${JSON.stringify(transition(id, status).body)}\n`);
+    await (await plimsoll.post("/projections/transitions/batch", { body: lines.join("") })).text();
   }
 }
 

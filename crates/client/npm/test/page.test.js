@@ -1,38 +1,162 @@
-// The example in a browser, with a node that goes away and comes back.
+// The example in a browser, against the nodes of `cargo demo` and against a single node.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { readFile } from "node:fs/promises";
+import { after, before, test } from "node:test";
 
 import { Plimsoll } from "@plimsoll/client";
-import { startBrowser } from "./browser.js";
-import { Node, TOKEN, transition } from "./node.js";
+import { serveExample, startBrowser } from "./browser.js";
+import { Cluster, Node, postAll, TOKEN, transition, until } from "./node.js";
 
-test("a page shows what changes, and says when it may be old", async () => {
-  const { browser, url, end } = await startBrowser();
-  const node = await Node.start(["--cors-origins", url]);
-  try {
-    const plimsoll = new Plimsoll({ endpoints: node.url, token: TOKEN });
-    await plimsoll.post("/projections/transitions", transition("spec-a", "draft"));
-    const page = await browser.newPage();
-    const errors = [];
-    page.on("pageerror", (error) => errors.push(error));
-    await page.goto(`${url}/?endpoints=${node.url}&token=${TOKEN}`);
-    const status = (artifact) => page.locator(`#${artifact} td:nth-child(2)`);
-    const shows = (locator, text) => locator.filter({ hasText: text }).waitFor();
-    await shows(status("spec-a"), "draft");
-    await shows(status("spec-login-flow"), "no status yet");
-    await page.getByRole("button").click();
-    await shows(status("spec-login-flow"), "merged");
-    await shows(page.getByRole("status"), "Live");
-    await node.kill();
-    await shows(page.getByRole("status"), "may be old");
-    await node.start();
-    await plimsoll.post("/projections/transitions", transition("spec-a", "merged"));
-    await shows(page.getByRole("status"), "Live");
-    await shows(status("spec-a"), "merged");
+let chromium;
+let example;
+let node;
+let plimsoll;
+
+before(async () => {
+  chromium = await startBrowser();
+  example = await serveExample();
+  node = await Node.start(["--cors-origins", example.url]);
+  plimsoll = new Plimsoll({ endpoints: node.url, token: TOKEN });
+});
+
+after(() => Promise.all([chromium.end(), example.end(), node.end()]));
+
+/** A profile of the browser, whose tabs share six connections to a node. No page in it may throw. */
+async function newProfile(t) {
+  const profile = await chromium.browser.newContext();
+  profile.setDefaultTimeout(60_000);
+  const errors = [];
+  profile.on("weberror", (error) => errors.push(error.error()));
+  t.after(async () => {
+    await profile.close();
     assert.deepEqual(errors, []);
-  } finally {
-    await end();
-    await node.end();
+  });
+  return profile;
+}
+
+const address = (settings, artifact = "") =>
+  `${example.url}/?${new URLSearchParams({ endpoints: node.url, token: TOKEN, ...settings })}#${artifact}`;
+const post = (client, artifact, status) => client.post("/projections/transitions", transition(artifact, status));
+const shows = (page, selector, text) => page.locator(selector).filter({ hasText: text }).waitFor();
+const isCurrent = (page) => page.locator("[role=status]:empty").waitFor();
+
+/** A headless browser counts all tabs as visible. */
+function setVisibility(page, state) {
+  return page.evaluate((value) => {
+    Object.defineProperty(document, "visibilityState", { value, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));
+  }, state);
+}
+
+async function openFeeds() {
+  const metrics = await (await fetch(`${node.url}/metrics`)).text();
+  return Number(/^plimsoll_event_streams (\d+)/m.exec(metrics)[1]);
+}
+
+test("the README has the store and the components of the example", async () => {
+  const read = (path) => readFile(new URL(`../${path}`, import.meta.url), "utf8");
+  const readme = await read("README.md");
+  for (const file of ["example/store.ts", "example/components.tsx"]) assert.ok(readme.includes(await read(file)), file);
+});
+
+test("a page in a region that is cut off says so, keeps working, and catches up after the heal", async (t) => {
+  const demo = await Cluster.start(["--cors-origins", example.url]);
+  t.after(() => demo.end());
+  const [eu, , ap] = demo.urls.map((endpoints) => new Plimsoll({ endpoints, token: "dev-token" }));
+  const { body } = transition("specs/login", "draft");
+  await eu.post("/projections/transitions", { body: { ...body, title: "Log in <b>fast</b>" } });
+  await post(eu, "specs/obsolete", "draft");
+  const page = await (await newProfile(t)).newPage();
+  await page.goto(address({ endpoints: demo.urls[2], token: "dev-token", prefix: "specs/" }));
+  await page.getByRole("link", { name: "Log in <b>fast</b>" }).click();
+  await shows(page, "aside", "Status: draft");
+  await shows(page, "tr", "specs/obsolete");
+  await isCurrent(page);
+
+  await demo.run("dev", "cut", "ap");
+  await post(eu, "specs/login", "approved");
+  await eu.delete("/projection", { query: { artifact_id: "specs/obsolete" } });
+  await page.getByText(/No contact with eu and us for \d+ s/).waitFor({ timeout: 15_000 });
+  await post(ap, "specs/search", "in_review");
+  await shows(page, "tr", /specs\/search.*in_review/);
+  await shows(page, "aside", "Status: draft");
+
+  await demo.run("dev", "heal");
+  await shows(page, "aside", "Status: approved");
+  await shows(page, "tr", /Log in.*approved/);
+  await shows(page, "caption", "2 of 2 artifacts");
+  await isCurrent(page);
+});
+
+test("a page keeps its data while its node or its network is away", async (t) => {
+  await post(plimsoll, "away", "draft");
+  const profile = await newProfile(t);
+  const page = await profile.newPage();
+  await page.goto(address({ prefix: "away" }, "away"));
+  await shows(page, "aside", "draft");
+  await node.kill();
+  await shows(page, "[role=status]", "Not connected");
+  await shows(page, "aside", "draft");
+  await node.start();
+  await isCurrent(page);
+  await profile.setOffline(true);
+  await shows(page, "[role=status]", "Not connected");
+  await post(plimsoll, "away", "merged");
+  await profile.setOffline(false);
+  await shows(page, "aside", "merged");
+  await shows(page, "tr", "merged");
+  await isCurrent(page);
+});
+
+test("hidden tabs hold no connection, and catch up when they are shown", async (t) => {
+  await post(plimsoll, "tabs", "draft");
+  const profile = await newProfile(t);
+  for (let count = 0; count < 7; count++) {
+    const tab = await profile.newPage();
+    await tab.goto(address({ prefix: "tabs" }, "tabs"));
+    await shows(tab, "aside", "draft");
+    await setVisibility(tab, "hidden");
   }
+  await until("all feeds are closed", async () => (await openFeeds()) === 0);
+  await post(plimsoll, "tabs", "merged");
+  const [first] = profile.pages();
+  await setVisibility(first, "visible");
+  await shows(first, "aside", "merged");
+  await isCurrent(first);
+});
+
+test("pages that were left hold no connection, and catch up when the reader goes back", async (t) => {
+  await post(plimsoll, "left", "draft");
+  const tab = await (await newProfile(t)).newPage();
+  for (let number = 0; number < 7; number++) {
+    await tab.goto(address({ prefix: "left", number }, "left"));
+    await shows(tab, "aside", "draft");
+  }
+  await until("one feed is open", async () => (await openFeeds()) === 1);
+  await post(plimsoll, "left", "merged");
+  // Playwright loses track of a page that returns from the back/forward cache.
+  const session = await tab.context().newCDPSession(tab);
+  const evaluate = async (expression) => (await session.send("Runtime.evaluate", { expression })).result.value;
+  await evaluate("history.back()");
+  await until("the former page is current", async () => {
+    const text = await evaluate("location.search + document.body.textContent").catch(() => "");
+    return /number=5.*Status: merged/s.test(text);
+  });
+});
+
+test("a list takes one read, and a burst of changes takes none", async (t) => {
+  const ids = Array.from({ length: 10_000 }, (_, number) => `burst/${String(number).padStart(4, "0")}`);
+  await postAll(plimsoll, ids.slice(0, 200), "draft");
+  const page = await (await newProfile(t)).newPage();
+  const requests = [];
+  page.on("request", (request) => request.url().startsWith(node.url) && requests.push(request.url()));
+  await page.goto(address({ prefix: "burst/" }));
+  await shows(page, "caption", "200 of 200");
+  await isCurrent(page);
+  await postAll(plimsoll, ids, "merged");
+  await shows(page, "caption", "200 of 10000");
+  assert.equal(await page.locator("tr").filter({ hasText: "merged" }).count(), 200);
+  // Each has a preflight too.
+  assert.ok(requests.length <= 5, `${requests}`);
 });

@@ -4,7 +4,7 @@ import { after, afterEach, before, test } from "node:test";
 import { Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { QueryClient, QueryObserver } from "@tanstack/query-core";
-import { Cluster, Node, TOKEN, transition, until, Way } from "./node.js";
+import { Cluster, Node, postAll, TOKEN, transition, until, Way } from "./node.js";
 
 let node;
 
@@ -31,7 +31,7 @@ class Page {
         return response;
       });
     };
-    this.plimsoll = new Plimsoll({ endpoints, token, fetch: fetcher });
+    this.plimsoll = new Plimsoll({ endpoints, token, fetch: fetcher, keepOrder: true });
     this.client = new QueryClient();
     this.client.mount();
     this.live = new LiveQueries(this.plimsoll, this.client);
@@ -103,6 +103,37 @@ test("a page with a thousand artifacts asks for their cursors at once", async ()
   await until("all are there", () => shown.every((one) => one().isSuccess));
   assert.equal(shown.filter((one) => one().data !== null).length, 1);
   assert.deepEqual(page.asked, ["POST /projections/cursors"]);
+});
+
+test("a bad id fails only its own query", async () => {
+  const page = new Page(node.url);
+  await page.post("__proto__", "draft");
+  const bad = ["", "x".repeat(2_000), "\ud800", "new\nline"].map((id) => page.show(page.live.cursorQuery(id)));
+  const good = ["__proto__", "constructor"].map((id) => page.show(page.live.cursorQuery(id)));
+  await until("all are answered", () => bad.every((one) => one().isError) && good.every((one) => one().isSuccess));
+  assert.deepEqual([good[0]().data.artifact_id, good[1]().data], ["__proto__", null]);
+  assert.equal(page.live.isLive(), true);
+});
+
+test("a list that has followed changes equals one that is read afterwards", async () => {
+  const page = new Page(node.url);
+  await postAll(
+    page.plimsoll,
+    Array.from({ length: 1_100 }, (_, number) => `list/${number}`),
+    "draft",
+  );
+  const list = page.show(page.live.listQuery("list/"));
+  await until("it is there", () => list().data?.length === 1_100);
+  const post = (artifact, more) =>
+    page.plimsoll.post("/projections/transitions", { body: { ...transition(artifact).body, ...more } });
+  await post("list/1", { status: "Accepted (2026)" });
+  await post("list/2", { status: undefined, title: "Only a title", url: "https://forge.example/2" });
+  await page.plimsoll.delete("/projection", { query: { artifact_id: "list/3" } });
+  await post("listed-elsewhere");
+  await post("list/new", { occurred_at: "2026-01-01T00:00:00Z" });
+  await until("the last change is there", () => list().data.at(-1).since?.startsWith("2026-01-01"));
+  const later = new Page(node.url);
+  assert.deepEqual(list().data, await later.client.fetchQuery(later.live.listQuery("list/")));
 });
 
 test("a page knows whether it is live, and catches up after a break", async () => {
@@ -188,8 +219,7 @@ test("a node that lags takes nothing back", async () => {
   assert.deepEqual([old().data.status, young().data.status], ["merged", "draft"]);
   const { committed_version } = cursor().data;
   await way.cut();
-  await until("the other node is followed", () => !page.live.isLive());
-  await until("the other node is followed", () => page.live.isLive());
+  await until("the other node is followed", () => page.live.freshness().state === "cut_off");
   assert.equal((await behind.projection("old")).status, "draft", "it lags");
   await page.client.refetchQueries();
   const shown = () => [old().data?.status, young().data?.status, cursor().data?.committed_version];

@@ -14,7 +14,7 @@ export function scripted(responses) {
   };
 }
 
-export function problem(status, name) {
-  const body = { type: `urn:plimsoll:problem:${name}`, status, title: name, detail: "as scripted" };
+export function problem(status, name, more = {}) {
+  const body = { type: `urn:plimsoll:problem:${name}`, status, title: name, detail: "as scripted", ...more };
   return Response.json(body, { status, headers: { "content-type": "application/problem+json" } });
 }

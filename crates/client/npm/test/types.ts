@@ -56,6 +56,11 @@ export function queries(client: QueryClient): string | undefined {
   return observer.getCurrentResult().data?.status;
 }
 
+export function lists(client: QueryClient): string | undefined {
+  const live = new LiveQueries(plimsoll, client, { whileHidden: true });
+  return new QueryObserver(client, live.listQuery("specs/")).getCurrentResult().data?.[0]?.since;
+}
+
 export async function follow(): Promise<void> {
   for await (const event of plimsoll.followChanges({ prefix: "specs/" })) {
     if (event.type !== "change") continue;

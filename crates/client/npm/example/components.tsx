@@ -1,0 +1,49 @@
+import { describeFreshness } from "@plimsoll/client";
+import { useQuery } from "@tanstack/react-query";
+import { type ReactNode, useSyncExternalStore } from "react";
+import { live } from "./store.js";
+
+export function FreshnessNotice(): ReactNode {
+  const freshness = useSyncExternalStore(live.subscribeFreshness, live.freshness, live.serverFreshness);
+  const reason = describeFreshness(freshness);
+  return <p role="status">{reason && `${reason}. This page may be out of date.`}</p>;
+}
+
+export function ArtifactList({ prefix }: { prefix: string }): ReactNode {
+  const { data, error } = useQuery(live.listQuery(prefix));
+  if (data === undefined) return <p>{error?.message ?? "Loading…"}</p>;
+  const rows = data.slice(0, 200);
+  return (
+    <table>
+      <caption>{`${rows.length} of ${data.length} artifacts`}</caption>
+      <tbody>
+        {rows.map(({ artifact_id, title, status, since }) => (
+          <tr key={artifact_id}>
+            <th scope="row">
+              <a href={`#${encodeURIComponent(artifact_id)}`}>{title ?? artifact_id}</a>
+            </th>
+            <td>{status}</td>
+            <td>{since?.slice(0, 10)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+export function ArtifactDetail({ artifact }: { artifact: string }): ReactNode {
+  const { data, error } = useQuery(live.projectionQuery(artifact));
+  if (data === undefined) return <p>{error?.message ?? "Loading…"}</p>;
+  if (data === null) return <p>{artifact} has no status.</p>;
+  return (
+    <article>
+      <h2>{data.title ?? artifact}</h2>
+      <p>Status: {data.status}</p>
+      {data.produced_refs.map((ref) => (
+        <p key={`${ref.target_repo} ${ref.idempotency_key}`}>
+          {ref.target_repo} {ref.kind === "resolved" ? `#${ref.number}` : "(pending)"}
+        </p>
+      ))}
+    </article>
+  );
+}

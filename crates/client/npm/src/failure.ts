@@ -1,0 +1,66 @@
+// Why an attempt has failed, and what may be tried next.
+
+import type { Endpoint } from "./endpoints.js";
+import { ProblemError, readProblem, UnansweredError } from "./problem.js";
+
+/** The problems after which a write is stored, or may be. */
+const MAY_HAVE_EFFECT = new Set(["internal", "outcome-unknown", "storage-failed", "under-replicated"]);
+
+/** The codes of Node.js for a connection that was never made. */
+const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"]);
+
+/** With these statuses a proxy refuses one request, as malformed or too large, and still passes others on. */
+const BAD_REQUEST = new Set([400, 413, 414, 431]);
+
+/** An attempt that has not succeeded, as far as is known. */
+export interface Failure {
+  error: Error;
+  /** What has failed: the node itself, the way to it, or the `token` function. */
+  origin: "node" | "route" | "token";
+  /** Whether the same attempt may succeed later. */
+  isPassing: boolean;
+  /** Whether this attempt has certainly changed nothing, and never will. */
+  isWithoutEffect: boolean;
+  retryAfterMs?: number;
+}
+
+export function hungToken(waitedMs: number): Failure {
+  const error = new UnansweredError(`the token function has not returned within ${waitedMs / 1_000} seconds`);
+  return { error, origin: "token", isPassing: true, isWithoutEffect: true };
+}
+
+export function unanswered(endpoint: Endpoint, cause: unknown): Failure {
+  endpoint.noteFailure();
+  const error = new UnansweredError(`${endpoint.url} has not answered: ${reason(cause)}`, { cause });
+  return { error, origin: "route", isPassing: true, isWithoutEffect: isUnsent(cause) };
+}
+
+export async function refusal(endpoint: Endpoint, response: Response): Promise<Failure> {
+  const { status, headers } = response;
+  const retryAfterMs = 1_000 * (Number(headers.get("retry-after")) || 0);
+  const problem = await readProblem(response).catch(() => null);
+  if (problem === null) {
+    response.body?.cancel().catch(() => {});
+    if (!BAD_REQUEST.has(status)) endpoint.noteFailure();
+    const error = new UnansweredError(`${endpoint.url} has answered with ${status}, and not as a node does`);
+    const isPassing = status >= 500 || status === 408 || status === 429;
+    return { error, origin: "route", isPassing, isWithoutEffect: status < 500, retryAfterMs };
+  }
+  const name = problem.type.split(":").pop();
+  if (name === "not-ready" || name === "storage-failed") endpoint.noteFailure();
+  const isPassing = [408, 423, 429, 500, 503].includes(status) || name === "outcome-unknown" || name === "disk-full";
+  const isWithoutEffect = !MAY_HAVE_EFFECT.has(name ?? "");
+  return { error: new ProblemError(problem, headers), origin: "node", isPassing, isWithoutEffect, retryAfterMs };
+}
+
+/** Whether `fetch` has failed before it had a connection. A browser does not say. */
+function isUnsent(error: unknown): boolean {
+  const { code, cause } = error as Error & { code?: string };
+  return NO_CONNECTION.has(code ?? "") || (cause instanceof Error && isUnsent(cause));
+}
+
+/** The innermost reason, which says most. */
+function reason(error: unknown): string {
+  const { cause, message } = error as Error;
+  return cause instanceof Error ? reason(cause) : message;
+}

@@ -1,0 +1,116 @@
+// What live queries are about: the cursor or the projection of an artifact. `list.ts` has the third kind.
+
+import type { Cursor, Projection } from "./client.js";
+import type { components } from "./generated/api.js";
+import { Newest } from "./newest.js";
+import type { Reader } from "./reader.js";
+import { isOlder } from "./versions.js";
+
+export type Change = components["schemas"]["Change"];
+
+/** The length of `updated_at`, with which a version begins. */
+const TIME_LENGTH = 35;
+
+/** Knows the newest version of what a query shows. It keeps nothing about fetches, so a lost fetch cannot mislead it. */
+export interface Subject<Data> {
+  /** Whether data has the newest known version, and the feed will report the next one. */
+  isCurrent(data: Data): boolean;
+  /** The newest data, if that is known without a request. It is the same object until it changes. */
+  latest(): Data | undefined;
+  /** `shown` is the data that the query has now, from any source. */
+  fetch(reader: Reader, shown: Data | undefined, signal?: AbortSignal): Promise<Data>;
+  noteChange(change: Change): void;
+  /** Changes may have been missed. */
+  noteGap(): void;
+  /** What is known may belong to another tenant. */
+  forget(): void;
+}
+
+abstract class ArtifactSubject {
+  protected readonly artifact: string;
+  protected newest = new Newest();
+
+  constructor(artifact: string) {
+    this.artifact = artifact;
+  }
+
+  isCurrent(data: Cursor | Projection | null): boolean {
+    return this.newest.isFollowed && this.isNewest(data);
+  }
+
+  noteChange(change: Change): void {
+    this.newest.noteEvent(change);
+  }
+
+  noteGap(): void {
+    this.newest.noteGap();
+  }
+
+  forget(): void {
+    this.newest = new Newest();
+  }
+
+  protected isNewest(data: Cursor | Projection | null): boolean {
+    return (data === null ? null : data.committed_version) === this.newest.version;
+  }
+
+  protected async readVersion(reader: Reader): Promise<void> {
+    const { value, coverage } = await reader.version(this.artifact);
+    this.newest.noteResponse(value, coverage);
+  }
+}
+
+export class CursorSubject extends ArtifactSubject implements Subject<Cursor | null> {
+  #cursor: Cursor | undefined;
+
+  latest(): Cursor | null | undefined {
+    const { version } = this.newest;
+    if (version === null || version === undefined) return version;
+    if (this.#cursor?.committed_version !== version) {
+      this.#cursor = {
+        artifact_id: this.artifact,
+        committed_version: version,
+        updated_at: version.slice(0, TIME_LENGTH),
+      };
+    }
+    return this.#cursor;
+  }
+
+  async fetch(reader: Reader): Promise<Cursor | null> {
+    do await this.readVersion(reader);
+    while (this.newest.version === undefined);
+    return this.latest() ?? null;
+  }
+}
+
+export class ProjectionSubject extends ArtifactSubject implements Subject<Projection | null> {
+  /** An event lacks the refs. */
+  latest(): undefined {
+    return undefined;
+  }
+
+  async fetch(reader: Reader, shown: Projection | null | undefined, signal?: AbortSignal): Promise<Projection | null> {
+    // After hydration or a gap most data is still current, and one request can confirm that for all queries.
+    if (shown !== undefined && !this.newest.isFollowed) {
+      await this.readVersion(reader);
+      if (this.isNewest(shown)) return shown;
+    }
+    const before = this.newest.version;
+    const projection = await this.#read(reader, shown, signal);
+    const isOvertaken = this.newest.version !== before && !this.isNewest(projection);
+    // Only once, so that an artifact which changes constantly is shown at all.
+    return isOvertaken ? this.#read(reader, projection, signal) : projection;
+  }
+
+  async #read(reader: Reader, shown: Projection | null | undefined, signal?: AbortSignal): Promise<Projection | null> {
+    const { value, coverage } = await reader.projection(this.artifact, shown, signal);
+    const { projection } = value;
+    if (this.newest.noteResponse(value, coverage)) return projection;
+    if (this.newest.version === null) return null;
+    if (shown === undefined) return projection;
+    // The response is behind the newest version, but may be ahead of what the page shows.
+    if (projection === null || this.isNewest(shown)) return shown;
+    if (shown === null) return coverage.isFollowed ? projection : shown;
+    return isOlder(projection.committed_version, shown.committed_version) ? shown : projection;
+  }
+}

@@ -1,0 +1,109 @@
+// One query in TanStack Query's cache, and the rule that keeps it current.
+//
+// The rule looks only at the present: if the data is not the newest known, it is replaced or fetched. It does not matter
+// how that came about, so cancelled fetches, `initialData` and hydration need no code of their own.
+
+import { isFinal } from "./problem.js";
+import type { Subject } from "./subjects.js";
+
+/** The pause after a fetch that has not made its query current, in milliseconds. It doubles up to the longest. */
+const PAUSE_MS = { first: 1_000, longest: 30_000 };
+
+/** How long a query may show outdated data before the reader is told, in milliseconds. A silent feed can add 10 s. */
+const OUTDATED_MS_MAX = 4_000;
+
+/** What is needed of a `Query`. */
+export interface CachedQuery {
+  readonly queryKey: readonly unknown[];
+  readonly state: { data: unknown; error: unknown; fetchStatus: string };
+  getObserversCount(): number;
+  isActive(): boolean;
+  invalidate(): void;
+  onOnline(): void;
+  fetch(): Promise<unknown>;
+  setData(data: unknown, options: { manual: boolean }): unknown;
+}
+
+export class TrackedQuery {
+  readonly query: CachedQuery;
+  readonly subject: Subject<unknown>;
+  /** A query that was removed from the cache, as by `clear()`, is still shown until its components render again. */
+  isCached = false;
+  #fetch = { startedAt: 0, dataBefore: undefined as unknown, hasNews: false };
+  #retryAt = 0;
+  #pauseMs = PAUSE_MS.first;
+  #outdatedSince: number | undefined;
+  /** The data that was last put into the query. With `structuralSharing` the query has a copy of it. */
+  #written: { given: unknown; stored: unknown } | undefined;
+
+  constructor(query: CachedQuery, subject: Subject<unknown>) {
+    this.query = query;
+    this.subject = subject;
+  }
+
+  get isCurrent(): boolean {
+    const { data } = this.query.state;
+    return data !== undefined && this.subject.isCurrent(data);
+  }
+
+  /** Whether the reader has seen outdated data for too long. */
+  get isOverdue(): boolean {
+    return this.#outdatedSince !== undefined && performance.now() - this.#outdatedSince >= OUTDATED_MS_MAX;
+  }
+
+  /** There is a new reason to fetch, so the next fetch need not wait. */
+  noteNews(): void {
+    this.#fetch.hasNews = true;
+    this.#retryAt = 0;
+    this.#pauseMs = PAUSE_MS.first;
+  }
+
+  noteFetchStarted(): void {
+    this.#fetch = { startedAt: performance.now(), dataBefore: this.query.state.data, hasNews: false };
+  }
+
+  noteFetchEnded(): void {
+    const { data, error } = this.query.state;
+    // Data that changes faster than it can be fetched is never the newest, but it is only as old as the last fetch.
+    if (error === null && data !== this.#fetch.dataBefore) {
+      if (this.#outdatedSince !== undefined) this.#outdatedSince = Math.max(this.#outdatedSince, this.#fetch.startedAt);
+      this.#pauseMs = PAUSE_MS.first;
+    }
+    if (this.#fetch.hasNews) return;
+    this.#retryAt = isFinal(error) ? Number.POSITIVE_INFINITY : performance.now() + this.#pauseMs;
+    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS.longest);
+  }
+
+  /** Applies the rule. Versions can be judged only while the feed is caught up. Returns whether to look again later. */
+  reconcile(feed: { isCaughtUp: boolean }): boolean {
+    const { query } = this;
+    if (feed.isCaughtUp && !this.isCurrent) this.#writeLatest();
+    const isOutdated = feed.isCaughtUp && !this.isCurrent;
+    if (isOutdated && query.state.fetchStatus === "idle") query.invalidate();
+
+    const isShown = query.isActive() && query.state.data !== undefined;
+    if (!isShown || this.isCurrent) this.#outdatedSince = undefined;
+    else if (isOutdated) this.#outdatedSince ??= performance.now();
+
+    const needsFetch = query.isActive() && (isOutdated || query.state.error !== null);
+    if (needsFetch && performance.now() >= this.#retryAt) this.#ensureFetch();
+    if (!needsFetch) this.#pauseMs = PAUSE_MS.first;
+    return needsFetch;
+  }
+
+  /** `fetchStatus` proves nothing, as a silent cancellation leaves it unchanged. A fetch that is running is joined. */
+  #ensureFetch(): void {
+    // An error becomes the state of the query.
+    this.query.fetch().catch(() => {});
+    // TanStack Query resumes only the queries in its cache. This does nothing while it is offline.
+    if (!this.isCached) this.query.onOnline();
+  }
+
+  #writeLatest(): void {
+    const latest = this.subject.latest();
+    const { data } = this.query.state;
+    const isWritten = latest === data || (latest === this.#written?.given && data === this.#written?.stored);
+    if (latest === undefined || isWritten) return;
+    this.#written = { given: latest, stored: this.query.setData(latest, { manual: true }) };
+  }
+}

@@ -1,0 +1,33 @@
+// Waits that end after some time, or when a signal is aborted.
+
+/** Waits for a promise, and gives `undefined` if that takes longer than `ms`. */
+export function atMost<Value>(ms: number, work: Promise<Value>, signal?: AbortSignal): Promise<Value | undefined> {
+  let cleanUp = (): void => {};
+  const late = new Promise<undefined>((resolve, reject) => {
+    signal?.throwIfAborted();
+    const timer = setTimeout(() => resolve(undefined), ms);
+    const abort = (): void => reject(signal?.reason);
+    signal?.addEventListener("abort", abort);
+    cleanUp = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+    };
+  });
+  return Promise.race([late, work]).finally(cleanUp);
+}
+
+export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+  await atMost(ms, new Promise(() => {}), signal);
+}
+
+export function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener("abort", () => resolve(), { once: true });
+  });
+}
+
+/** A signal that is aborted when any of these is. */
+export function anyOf(...signals: (AbortSignal | undefined)[]): AbortSignal {
+  return AbortSignal.any(signals.filter((signal) => signal !== undefined));
+}

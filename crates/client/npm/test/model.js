@@ -1,0 +1,344 @@
+// A model of a store and of a browser tab, in simulated time. The client and TanStack Query on top of it are real.
+//
+// It is for faults that must come at an exact moment, and for minutes that must pass in milliseconds.
+
+import { Plimsoll } from "@plimsoll/client";
+import { LiveQueries } from "@plimsoll/client/query";
+import FakeTimers from "@sinonjs/fake-timers";
+import { focusManager, onlineManager, QueryClient, QueryObserver } from "@tanstack/query-core";
+import { problem } from "./scripted.js";
+
+/** As at a real node with the default settings. */
+export const CUT_NOTICED_MS = 13_500;
+
+/** So that short lists have several pages. */
+const PAGE_ROWS = 3;
+
+/** Waits for ever if `ms` is infinite. */
+function delay(ms, signal) {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    if (Number.isFinite(ms)) setTimeout(resolve, ms);
+    signal?.addEventListener("abort", () => reject(signal.reason));
+  });
+}
+
+function stateOf({ artifact_id, status, version }) {
+  if (status === null) return { artifact_id, committed_version: null, retired_version: version };
+  return { artifact_id, committed_version: version, status, since: version.slice(0, 35) };
+}
+
+class ModelNode {
+  /** `up`, `down`, `hung`, `failing_reads`, `hung_reads`, or the status with which a proxy refuses everything. */
+  condition = "up";
+  /** Whether it has the feed of 0.1.6. */
+  isOlder = false;
+  /** How long a request takes at the node, unless it is a probe. */
+  workMs = 0;
+  log = [];
+  feeds = new Set();
+  #newest = new Map();
+
+  constructor(world, name, roundTripMs) {
+    Object.assign(this, { world, name, roundTripMs, url: `http://${name}.test` });
+  }
+
+  set(condition) {
+    this.condition = condition;
+    if (condition === "down" || typeof condition === "number") this.breakFeeds();
+    for (const feed of this.feeds) feed.isSilent ||= condition === "hung";
+  }
+
+  breakFeeds() {
+    for (const feed of this.feeds) feed.fail(new TypeError("connection reset"));
+  }
+
+  apply(fact) {
+    this.log.push(fact);
+    const known = this.#factOf(fact.tenant, fact.artifact_id);
+    if (known === undefined || known.version < fact.version)
+      this.#newest.set(`${fact.tenant} ${fact.artifact_id}`, fact);
+    for (const feed of this.feeds) feed.tell(fact, this.log.length);
+  }
+
+  /** Goes back to the first facts of its log, as after a restore. */
+  restore(count) {
+    this.breakFeeds();
+    this.#newest.clear();
+    for (const fact of this.log.splice(0).slice(0, count)) this.apply(fact);
+  }
+
+  async respond(url, request) {
+    const { signal } = request;
+    await delay(this.condition === "hung" ? Number.POSITIVE_INFINITY : this.roundTripMs / 2, signal);
+    if (this.condition === "down") throw Object.assign(new TypeError("refused"), { code: "ECONNREFUSED" });
+    const response = await this.#route(url, request);
+    await delay(this.roundTripMs / 2, signal);
+    return response;
+  }
+
+  async #route({ pathname, searchParams }, { method, headers, body, signal }) {
+    if (typeof this.condition === "number") return new Response("proxy", { status: this.condition });
+    if (pathname === "/readyz") return Response.json({ ready: true });
+    // A token is the name of its tenant, and may go on like a JWT.
+    const [tenant] = headers.get("authorization").slice("Bearer ".length).split(".");
+    const query = Object.fromEntries(searchParams);
+    if (pathname === "/projections/changes")
+      return this.#stamped(this.#openFeed(tenant, headers.get("last-event-id"), signal));
+    if (this.condition === "failing_reads") return problem(503, "overloaded");
+    if (this.condition === "hung_reads") await delay(Number.POSITIVE_INFINITY, signal);
+    if (query.position && this.#factsAt(query.position)?.some((fact) => !this.log.includes(fact))) {
+      await delay(5_000, signal);
+      return problem(504, "not-yet-replicated");
+    }
+    const isWrite = method === "DELETE" || pathname === "/projections/transitions";
+    const response = isWrite ? Response.json({}) : this.#stamped(this.#read(tenant, pathname, query, headers, body));
+    await delay(this.workMs, signal);
+    return response;
+  }
+
+  #read(tenant, path, { artifact_id, prefix = "", page = "" }, headers, body) {
+    if (path === "/projections") {
+      const facts = [...this.#newest.values()].filter((fact) => fact.tenant === tenant && fact.status !== null);
+      const rest = facts.filter((fact) => fact.artifact_id.startsWith(prefix) && fact.artifact_id > page);
+      const items = rest.sort((a, b) => (a.artifact_id < b.artifact_id ? -1 : 1)).slice(0, PAGE_ROWS);
+      return Response.json({
+        items: items.map(stateOf),
+        next: rest.length > PAGE_ROWS ? items.at(-1).artifact_id : null,
+      });
+    }
+    const ids = path === "/projections/cursors" ? JSON.parse(body).artifact_ids : [artifact_id];
+    if (ids.includes("")) return problem(422, "invalid-field");
+    if (path === "/projections/cursors") {
+      const answer = { cursors: {}, retired_versions: {} };
+      for (const id of ids) {
+        const fact = this.#factOf(tenant, id);
+        answer.cursors[id] = fact?.status ? stateOf(fact) : null;
+        if (fact?.status === null) answer.retired_versions[id] = fact.version;
+      }
+      return Response.json(answer);
+    }
+    const fact = this.#factOf(tenant, artifact_id);
+    if (!fact?.status) return problem(404, "not-projected", { retired_version: fact?.version });
+    if (headers.get("if-none-match") === `"${fact.version}"`) return new Response(null, { status: 304 });
+    return Response.json(stateOf(fact));
+  }
+
+  #openFeed(tenant, since, signal) {
+    if (since && this.#factsAt(since) === undefined) return problem(410, "position-gone");
+    let stream;
+    const close = () => {
+      clearInterval(heartbeats);
+      this.feeds.delete(feed);
+    };
+    const body = new ReadableStream({ start: (controller) => (stream = controller), cancel: close });
+    const send = (name, data, sequence) => {
+      const text = `id: ${this.name}-${this.world.epoch}-${sequence}-0-0\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
+      if (!feed.isSilent) stream.enqueue(new TextEncoder().encode(text));
+    };
+    const feed = {
+      tell: (fact, sequence) => {
+        if (fact.tenant !== tenant) return;
+        const change = stateOf(this.#factOf(tenant, fact.artifact_id));
+        send("change", this.isOlder ? { ...change, since: undefined } : change, sequence);
+      },
+      beat: (sequence = this.log.length) => {
+        const freshness = this.#freshness();
+        if (sequence < this.log.length && freshness.state === "current") freshness.state = "catching_up";
+        send("position", this.isOlder ? {} : { heartbeat_ms: 4_000, freshness }, sequence);
+      },
+      fail: (error) => {
+        close();
+        stream.error(error);
+      },
+    };
+    const heartbeats = setInterval(feed.beat, this.isOlder ? 15_000 : 4_000);
+    signal.addEventListener("abort", () => feed.fail(signal.reason));
+    this.feeds.add(feed);
+    const seen = new Set(since ? this.#factsAt(since) : this.log);
+    const firstUnseen = this.log.findIndex((fact) => !seen.has(fact));
+    if (firstUnseen >= 0) {
+      feed.beat(firstUnseen);
+      for (let index = firstUnseen; index < this.log.length; index++) feed.tell(this.log[index], index + 1);
+    }
+    feed.beat();
+    return new Response(body, { headers: { "content-type": "text/event-stream" } });
+  }
+
+  #freshness() {
+    const staleness_ms = Date.now() - (this.world.cutAt ?? Date.now());
+    if (staleness_ms < CUT_NOTICED_MS) return { state: "current", staleness_ms, regions_missing: [] };
+    const regions_missing = this.world.nodes.filter((node) => node !== this).map(({ name }) => name);
+    return { state: "cut_off", staleness_ms, regions_missing, no_contact_ms: staleness_ms };
+  }
+
+  #stamped(response) {
+    const { staleness_ms, regions_missing } = this.#freshness();
+    response.headers.set("plimsoll-staleness-ms", staleness_ms);
+    if (regions_missing.length > 0) response.headers.set("plimsoll-regions-missing", regions_missing.join(", "));
+    return response;
+  }
+
+  #factOf(tenant, artifact) {
+    return this.#newest.get(`${tenant} ${artifact}`);
+  }
+
+  /** `undefined` if the position is gone. */
+  #factsAt(position) {
+    const [name, epoch, sequence] = position.split("-");
+    return Number(epoch) === this.world.epoch ? this.world[name].log.slice(0, Number(sequence)) : undefined;
+  }
+}
+
+export class World {
+  clock = FakeTimers.install({
+    now: new Date("2026-04-22"),
+    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
+  });
+  facts = [];
+  requests = [];
+  /** Positions of an earlier epoch are gone. */
+  epoch = 0;
+  cutAt;
+  isOnline = true;
+  #stores = [];
+
+  /** Takes the round trip to each node, by its name. */
+  constructor(roundTripsMs = { near: 10, far: 200 }) {
+    this.nodes = Object.entries(roundTripsMs).map(([name, ms]) => new ModelNode(this, name, ms));
+    for (const node of this.nodes) this[node.name] = node;
+  }
+
+  /** A world that ends with a test. */
+  static of(t, roundTripsMs) {
+    const world = new World(roundTripsMs);
+    t.after(() => world.end());
+    return world;
+  }
+
+  client(options = {}) {
+    const fetch = async (address, request) => {
+      const url = new URL(address);
+      const node = this.nodes.find((node) => node.url === url.origin);
+      if (url.pathname !== "/readyz") this.requests.push(`${node.name} ${url.pathname}`);
+      if (!this.isOnline) throw new TypeError("offline");
+      return node.respond(url, request);
+    };
+    return new Plimsoll({ endpoints: this.nodes.map(({ url }) => url), token: "acme", fetch, ...options });
+  }
+
+  /** The `store.ts` of the README. `mount` does what `useQuery` does. */
+  store(clientOptions, liveOptions) {
+    const queries = new QueryClient();
+    queries.mount();
+    const live = new LiveQueries(this.client(clientOptions), queries, liveOptions);
+    const mount = (options, listener = () => {}) => {
+      const observer = new QueryObserver(queries, options);
+      const result = () => observer.getCurrentResult();
+      return { result, data: () => result().data, unmount: observer.subscribe(listener) };
+    };
+    this.#stores.push({ queries, live });
+    return { queries, live, mount };
+  }
+
+  /** A status of `null` retires the artifact. */
+  post(artifact_id, status, { at = this.nodes[0], tenant = "acme" } = {}) {
+    const time = `2026-04-22T00:00:00.${String(this.facts.length).padStart(9, "0")}+00:00`;
+    const fact = {
+      tenant,
+      artifact_id,
+      status,
+      version: `${time}/${"0".repeat(16)}/${"0".repeat(16)}`,
+      at: Date.now(),
+    };
+    this.facts.push(fact);
+    for (const node of this.cutAt === undefined ? this.nodes : [at]) node.apply(fact);
+    return stateOf(fact);
+  }
+
+  /** Cuts all nodes off from each other. */
+  cut() {
+    this.cutAt ??= Date.now();
+    setTimeout(() => this.#beat(), CUT_NOTICED_MS);
+  }
+
+  heal() {
+    this.cutAt = undefined;
+    for (const node of this.nodes) {
+      for (const fact of this.facts.filter((fact) => !node.log.includes(fact))) node.apply(fact);
+    }
+    this.#beat();
+  }
+
+  /** Breaks all feeds so that they cannot be resumed. */
+  gap() {
+    this.epoch += 1;
+    for (const node of this.nodes) node.breakFeeds();
+  }
+
+  get openFeeds() {
+    return this.nodes.flatMap(({ name, feeds }) => [...feeds].map(() => name));
+  }
+
+  openTab() {
+    globalThis.document = Object.assign(new EventTarget(), {
+      visibilityState: "visible",
+      defaultView: new EventTarget(),
+    });
+  }
+
+  setVisibility(state) {
+    document.visibilityState = state;
+    document.dispatchEvent(new Event("visibilitychange"));
+    focusManager.setFocused(state === "visible");
+  }
+
+  setOnline(isOnline) {
+    this.isOnline = isOnline;
+    for (const node of this.nodes) node.breakFeeds();
+    this.dispatch(isOnline ? "online" : "offline");
+    onlineManager.setOnline(isOnline);
+  }
+
+  dispatch(name) {
+    document.defaultView.dispatchEvent(new Event(name));
+  }
+
+  pass(ms) {
+    return this.clock.tickAsync(ms);
+  }
+
+  /** Lets time pass until a promise is settled. */
+  async settle(promise) {
+    const startedAt = Date.now();
+    let outcome;
+    promise.then(
+      (value) => (outcome = { value, ms: Date.now() - startedAt }),
+      (error) => (outcome = { error, ms: Date.now() - startedAt }),
+    );
+    while (outcome === undefined) {
+      if (Date.now() - startedAt > 120_000) throw new Error("the promise is never settled");
+      await this.pass(20);
+    }
+    return outcome;
+  }
+
+  async end() {
+    for (const { queries, live } of this.#stores) {
+      live.stop();
+      queries.unmount();
+      queries.clear();
+    }
+    await this.pass(0);
+    delete globalThis.document;
+    onlineManager.setOnline(true);
+    focusManager.setFocused(undefined);
+    this.clock.uninstall();
+  }
+
+  #beat() {
+    for (const { feeds, isOlder } of this.nodes) {
+      if (!isOlder) for (const feed of feeds) feed.beat();
+    }
+  }
+}

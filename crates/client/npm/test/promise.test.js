@@ -1,0 +1,222 @@
+// The promise of live queries, under random steps: what a page shows is current, or it is told within 15 s.
+//
+// PLIMSOLL_TEST_SEEDS=17 repeats one seed, and PLIMSOLL_TEST_SEEDS=1-5000 tries more.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { dehydrate, hydrate, onlineManager } from "@tanstack/query-core";
+import { CUT_NOTICED_MS, World } from "./model.js";
+
+const PROMISE_MS = 15_000;
+const STEPS = 80;
+const ARTIFACTS = ["a/1", "a/2", "a/3", "a/4", "b/1"];
+const TENANTS = ["acme", "other"];
+
+/** The multiplicative generator of Park and Miller. */
+function seeded(seed) {
+  let state = (seed * 7_919_993) % 2_147_483_647;
+  return () => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state / 2_147_483_647;
+  };
+}
+
+const pick = (items) => items[Math.floor(Math.random() * items.length)];
+
+class Run {
+  world = new World();
+  views = [];
+  trace = [];
+  /** All data that any view has shown, by key, as a source of old data. */
+  earlier = new Map();
+  dehydrated = [];
+  user = { tenant: "acme", since: 0 };
+  hungTokens = 0;
+
+  constructor() {
+    this.world.openTab();
+    const token = () => (this.hungTokens-- > 0 ? new Promise(() => {}) : this.user.tenant);
+    Object.assign(this, this.world.store({ token }));
+  }
+
+  show(optionsFor = () => ({})) {
+    const kind = pick(["cursor", "projection", "projection", "list"]);
+    const id = pick(kind === "list" ? ["", "a/"] : ARTIFACTS);
+    const name = `${kind} ${id}`;
+    const view = this.mount({ ...this.live[`${kind}Query`](id), ...optionsFor(name) });
+    this.views.push({ ...view, kind, id, name, untoldSince: Date.now() });
+    return name;
+  }
+
+  /** Since when a view has shown anything else than the truth; infinite if it shows the truth. */
+  wrongSince({ kind, id, data }) {
+    const ids = kind === "list" ? ARTIFACTS.filter((artifact) => artifact.startsWith(id)) : [id];
+    const times = ids.map((artifact) => {
+      const row = kind === "list" ? data().find(({ artifact_id }) => artifact_id === artifact) : data();
+      const facts = this.world.facts.filter(
+        (fact) => fact.tenant === this.user.tenant && fact.artifact_id === artifact,
+      );
+      const isShown = ({ version, status }) => (row ? version === row.committed_version : status === null);
+      const index = facts.findLastIndex(isShown);
+      if (row && index < 0) return this.user.since;
+      if (row && kind !== "cursor") assert.equal(row.status, facts[index].status);
+      return Math.max(this.user.since, facts[index + 1]?.at ?? Number.POSITIVE_INFINITY);
+    });
+    return Math.min(...times);
+  }
+
+  check() {
+    for (const view of this.views) {
+      if (view.data() === undefined || this.live.freshness().state !== "current") {
+        view.untoldSince = Date.now();
+        continue;
+      }
+      this.earlier.set(view.name, (this.earlier.get(view.name) ?? new Set()).add(view.data()));
+      const silentMs = Date.now() - Math.max(view.untoldSince, this.wrongSince(view));
+      assert.ok(silentMs <= PROMISE_MS, `${view.name} is silently stale: ${JSON.stringify(view.data())}`);
+    }
+  }
+
+  /** The page itself puts old data in, which counts as a new mount. */
+  noteOldData() {
+    for (const view of this.views) view.untoldSince = Date.now();
+  }
+
+  async pass(ms) {
+    for (let left = ms; left > 0; left -= 500) {
+      await this.world.pass(Math.min(left, 500));
+      this.check();
+    }
+  }
+
+  repair() {
+    for (const node of this.world.nodes) Object.assign(node, { condition: "up", workMs: 0 });
+    this.world.heal();
+    if (!this.world.isOnline) this.world.setOnline(true);
+    onlineManager.setOnline(true);
+    this.world.dispatch("pageshow");
+    this.world.setVisibility("visible");
+  }
+
+  /** A client that always warns would keep the promise too. So without faults it must become current, and quiet. */
+  async checkRecovery() {
+    this.repair();
+    this.show();
+    await this.pass(90_000);
+    assert.equal(this.live.freshness().state, "current");
+    for (const view of this.views) {
+      assert.equal(view.result().status, "success", view.name);
+      assert.equal(this.wrongSince(view), Number.POSITIVE_INFINITY, view.name);
+    }
+    this.world.requests.length = 0;
+    await this.pass(35_000);
+    assert.deepEqual([this.world.requests, this.world.openFeeds], [[], ["near"]]);
+  }
+}
+
+/** Each has a weight, and returns what the trace says about it. */
+const ACTIONS = {
+  mount: [6, (run) => run.show()],
+  mountWithInitialData: [2, (run) => run.show((name) => ({ initialData: pick([...(run.earlier.get(name) ?? [])]) }))],
+  mountWithoutFetch: [2, (run) => run.show(() => ({ staleTime: Number.POSITIVE_INFINITY }))],
+  mountBadId: [
+    1,
+    (run) => {
+      run.mount(run.live.cursorQuery(""));
+      return run.show();
+    },
+  ],
+  unmount: [6, ({ views }) => views.splice(views.indexOf(pick(views)), 1)[0]?.unmount()],
+  post: [
+    16,
+    ({ world, user }) => {
+      const where = { at: pick(world.nodes), tenant: pick([user.tenant, ...TENANTS]) };
+      const state = world.post(pick(ARTIFACTS), pick(["draft", "approved", "merged", null]), where);
+      return `${JSON.stringify(state)} of ${where.tenant} at ${where.at.name}`;
+    },
+  ],
+  cancel: [3, ({ queries }) => void queries.cancelQueries()],
+  invalidate: [2, ({ queries }) => void queries.invalidateQueries()],
+  clear: [1, ({ queries }) => queries.clear()],
+  reset: [
+    1,
+    (run) => {
+      void run.queries.resetQueries();
+      run.noteOldData();
+    },
+  ],
+  dehydrate: [1, ({ dehydrated, queries }) => dehydrated.push(structuredClone(dehydrate(queries)))],
+  hydrate: [
+    2,
+    (run) => {
+      const state = pick(run.dehydrated) ?? { queries: [] };
+      // The server's clock may be ahead, so that old data looks new.
+      for (const query of state.queries) query.state.dataUpdatedAt = Date.now() + 1_000;
+      hydrate(run.queries, state);
+      run.noteOldData();
+    },
+  ],
+  outage: [
+    4,
+    ({ world }) => {
+      const condition = pick(["down", "hung", "failing_reads", "hung_reads", 404]);
+      const nodes = pick([[world.near], world.nodes]);
+      for (const node of nodes) node.set(condition);
+      return `${condition} at ${nodes.length}`;
+    },
+  ],
+  slowReads: [2, ({ world }) => (world.near.workMs = pick([300, 3_000]))],
+  gap: [1, ({ world }) => world.gap()],
+  // The times of two faults in a row add up, so no other begins until the node has noticed this one.
+  cut: [
+    1,
+    (run) => {
+      run.world.cut();
+      run.world.post(pick(ARTIFACTS), "elsewhere", { at: run.world.far, tenant: run.user.tenant });
+      return run.pass(CUT_NOTICED_MS + 500);
+    },
+  ],
+  offline: [1, ({ world }) => world.setOnline(false)],
+  pauseFetches: [1, () => onlineManager.setOnline(false)],
+  changeTab: [2, ({ world }) => world.setVisibility(pick(["hidden", "visible"]))],
+  leavePage: [1, ({ world }) => world.dispatch("pagehide")],
+  hangToken: [1, (run) => (run.hungTokens = 1)],
+  changeUser: [
+    1,
+    (run) => {
+      run.user = { tenant: pick(TENANTS), since: Date.now() };
+      return run.user.tenant;
+    },
+  ],
+  repair: [8, (run) => run.repair()],
+};
+
+const WEIGHTED = Object.entries(ACTIONS).flatMap(([name, [weight]]) => Array(weight).fill(name));
+
+async function runSeed(seed) {
+  // The client's jitter comes from the seed too.
+  Math.random = seeded(seed);
+  const run = new Run();
+  try {
+    for (let step = 0; step < STEPS; step++) {
+      const name = pick(WEIGHTED);
+      const before = `${performance.now()} ms, ${run.live.freshness().state}`;
+      run.trace.push(`${before}: ${name} ${(await ACTIONS[name][1](run)) ?? ""}`);
+      run.check();
+      await run.pass(pick([0, 0, 3, 8, 60, 60, 300, 2_000, 6_000, 17_000]));
+    }
+    await run.checkRecovery();
+  } catch (error) {
+    throw new Error(`seed ${seed}, at ${performance.now()} ms: ${error.message}\n${run.trace.join("\n")}`, {
+      cause: error,
+    });
+  } finally {
+    await run.world.end();
+  }
+}
+
+test("a page is current, or is told within 15 s", async () => {
+  const [first, last = first] = (process.env.PLIMSOLL_TEST_SEEDS ?? "1-60").split("-").map(Number);
+  for (let seed = first; seed <= last; seed++) await runSeed(seed);
+});
