@@ -14,11 +14,14 @@ const PROBE_TIMEOUT_MS = 3_000;
 /** How long the first requests wait for a measurement, in milliseconds. */
 const FIRST_CHOICE_MS = 1_500;
 
+/** How much longer than another an equally near endpoint may take to connect, as for its DNS lookup. */
+const CONNECTING_JITTER_MS = 100;
+
 /** The distance is the shortest of this many round trips, because a busy page or node only ever adds to them. */
 const SAMPLES_MAX = 4;
 
 /** An endpoint is about as near as the nearest if its round trip exceeds that by no more than this. */
-const marginMs = (nearestMs: number): number => nearestMs / 3 + 10;
+const marginMs = (nearestMs: number): number => nearestMs / 3 + 15;
 
 /** A silent node is probed after this many milliseconds, and has as long again, plus some round trips, to respond. */
 const SILENCE_MS = 400;
@@ -175,9 +178,10 @@ export class Endpoints {
     const startedAt = performance.now();
     const measurements = this.#all.map((endpoint) => endpoint.measureIfDue());
     await isAnyTrue(measurements);
-    // An endpoint that the caller prefers may be about as near, and a measurement has two round trips.
-    const roundTripMs = (performance.now() - startedAt) / 2;
-    await atMost(2 * marginMs(roundTripMs), Promise.all(measurements));
+    // An endpoint that the caller has listed earlier may be about as near.
+    const fastest = this.#all.findIndex(({ roundTripMs }) => Number.isFinite(roundTripMs));
+    const elapsedMs = performance.now() - startedAt;
+    await atMost(marginMs(elapsedMs) + CONNECTING_JITTER_MS, Promise.all(measurements.slice(0, fastest)));
   }
 
   #ranked(): Endpoint[] {

@@ -30,7 +30,7 @@ test("even the first post goes to the nearest node, without a wait for far or hu
   world.hung.set("hung");
   const { nodes, ms } = await outcomeOf(world, post(world.client()));
   assert.deepEqual(nodes, ["near"]);
-  assert.ok(ms < 100, `${ms} ms`);
+  assert.ok(ms < world.far.roundTripMs, `${ms} ms`);
 });
 
 test("nodes that are about equally near keep their order, and with keepOrder all do", async (t) => {
@@ -45,6 +45,12 @@ test("nodes that are about equally near keep their order, and with keepOrder all
       await world.pass(60_000);
     }
   }
+});
+
+test("a slow first connection does not change the order", async (t) => {
+  const world = World.of(t, { first: 160, second: 2 });
+  setTimeout(() => (world.first.roundTripMs = 2), 10);
+  assert.deepEqual((await outcomeOf(world, post(world.client()))).nodes, ["first"]);
 });
 
 test("a client that has moved finds its new nearest node", async (t) => {
