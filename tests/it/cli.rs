@@ -7,6 +7,7 @@ mod import;
 mod mirror;
 mod order;
 mod spellings;
+mod staleness;
 mod titles;
 mod tokens_and_regions;
 mod track;

@@ -7,8 +7,8 @@ use std::fmt;
 use std::future::ready;
 use std::time::Duration;
 
-use clap::Args;
-use plimsoll_client::{Ack, Client, Consistency, RetryPolicy};
+use clap::{Args, ValueEnum};
+use plimsoll_client::{Ack, Client, Consistency, EndpointOrder, RetryPolicy};
 
 use crate::failure::Failure;
 use crate::printer::{Format, Notices};
@@ -22,6 +22,9 @@ pub(crate) struct Global {
     #[arg(long, global = true, env = "PLIMSOLL_URL", default_value = "http://127.0.0.1:7171", value_name = "URL")]
     #[arg(value_delimiter = ',', help_heading = GLOBAL)]
     pub(crate) url: Vec<String>,
+    /// Which of several URLs to prefer: the nearest, or the first in the given order that works.
+    #[arg(long, global = true, env = "PLIMSOLL_URL_ORDER", default_value = "nearest", value_name = "ORDER", help_heading = GLOBAL)]
+    pub(crate) url_order: UrlOrder,
     /// Your API token or JWT. Prefer the variable: other users of the machine can read command lines.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN", hide_env_values = true, value_name = "SECRET", help_heading = GLOBAL)]
     pub(crate) token: Option<String>,
@@ -38,15 +41,22 @@ pub(crate) struct Global {
     pub(crate) timeout: Duration,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum UrlOrder {
+    Nearest,
+    Given,
+}
+
 pub(crate) const GLOBAL: &str = "Global options";
 
 impl fmt::Debug for Global {
     /// Without the secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { url, token, token_file, output, timeout } = self;
+        let Self { url, url_order, token, token_file, output, timeout } = self;
         formatter
             .debug_struct("Global")
             .field("url", url)
+            .field("url_order", url_order)
             .field("token", &token.as_ref().map(|_| "redacted"))
             .field("token_file", token_file)
             .field("output", output)
@@ -68,6 +78,10 @@ impl Global {
     /// The client these options describe. It prints a notice when it switches to another node.
     pub(crate) fn client(&self, retry: RetryPolicy, notices: Notices) -> Result<Client, Failure> {
         let mut builder = Client::builder_of(&self.url).timeout(self.timeout).retry(retry).retry_for_whole_budget();
+        builder = builder.endpoint_order(match self.url_order {
+            UrlOrder::Nearest => EndpointOrder::Nearest,
+            UrlOrder::Given => EndpointOrder::Given,
+        });
         let waits = notices.clone();
         builder = builder.on_switch(move |switch| notices.switched(switch)).on_retry(move |retry| waits.retries(retry));
         // A connection is given less, so that "cannot connect" is told from "does not answer".

@@ -101,6 +101,14 @@ impl Notices {
         }
     }
 
+    /// Writes a remark for people, or its value for programs.
+    pub(crate) fn remark_or<Text: Into<Lines>>(&self, value: &impl Serialize, text: impl FnOnce() -> Text) {
+        match (self.format, serde_json::to_string(value)) {
+            (Format::Json, Ok(line)) => self.write(&plain_json(&line)),
+            _ => self.remark(text()),
+        }
+    }
+
     /// Errors are ignored: there is no other stream to report them on.
     fn write(&self, line: &str) {
         self.remarks(|Remarks { stream, bar, .. }| {
@@ -216,10 +224,7 @@ impl Printer {
 
     /// Writes a remark for people, or its value for programs.
     pub(crate) fn remark_or<Text: Into<Lines>>(&mut self, value: &impl Serialize, text: impl FnOnce() -> Text) {
-        match (self.format(), serde_json::to_string(value)) {
-            (Format::Json, Ok(line)) => self.notices.write(&plain_json(&line)),
-            _ => self.remark(text()),
-        }
+        self.notices.remark_or(value, text);
     }
 
     /// Tells why a command failed.

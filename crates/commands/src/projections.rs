@@ -11,6 +11,7 @@ pub(crate) mod post;
 pub(crate) mod read;
 mod retired;
 pub(crate) mod set;
+mod staleness;
 #[cfg(test)]
 mod tests;
 pub(crate) mod track;

@@ -6,6 +6,7 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, ListOrder, ListQuery};
 use plimsoll_domain::projection::status_group;
 
+use super::staleness;
 use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, print_pages};
@@ -55,6 +56,10 @@ pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &m
     if arguments.count {
         return count(client, arguments, printer).await;
     }
+    staleness::with_warning(client, printer, async |client, printer| print_list(client, arguments, printer).await).await
+}
+
+async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut query = ListQuery::default();
     query.prefix.clone_from(&arguments.prefix);
     query.status.clone_from(&arguments.status);
@@ -114,7 +119,8 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
         printer.flush()?;
         printer.remark("Only the first 250,000 artifacts are counted: narrow the --prefix.");
     }
-    Ok(())
+    // The counts come without staleness headers.
+    staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
 
 fn failure(tried: &str, error: Error) -> Failure {

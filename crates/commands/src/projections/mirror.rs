@@ -20,6 +20,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::database::{Database, Found, State};
+use super::staleness::{self, FeedWarnings};
 use crate::failure::Failure;
 use crate::options::Token;
 use crate::printer::{Lines, Printer};
@@ -77,12 +78,15 @@ pub(crate) async fn mirror(
     let identity = token.identity()?;
     let mut database = Database::open(file)?;
     database.set_reader(&reader(&identity))?;
-    let mut mirror = Mirror { database, token, identity, is_troubled: false, has_gap: false };
+    let mut mirror = Mirror { database, token, identity, trouble: None, has_gap: false };
     if arguments.once {
-        return print_changed(mirror.catch_up(client).await?, printer);
+        let catch_up =
+            async |client: &Client, printer: &mut Printer| print_changed(mirror.catch_up(client).await?, printer);
+        return staleness::with_warning(client, printer, catch_up).await;
     }
+    let mut warnings = FeedWarnings::new(printer.notices());
     loop {
-        let failure = match mirror.follow(client, printer).await {
+        let failure = match mirror.follow(client, &mut warnings, printer).await {
             Ok(()) => continue,
             Err(failure) => failure,
         };
@@ -98,8 +102,10 @@ pub(crate) async fn mirror(
             _ => return Err(failure),
         }
         let text = failure.text().unwrap_or_default();
-        printer.remark(Lines::of(&format!("plimsoll: {text}\n  Still trying.")));
-        mirror.is_troubled = true;
+        if mirror.trouble.as_ref() != Some(&text) {
+            printer.remark(Lines::of(&format!("plimsoll: {text}\n  Still trying.")));
+            mirror.trouble = Some(text);
+        }
         sleep(TROUBLE_PAUSE).await;
     }
 }
@@ -129,8 +135,8 @@ struct Mirror<'a> {
     token: &'a Token,
     /// The identity of the token that the rows were read with.
     identity: String,
-    /// Whether the user was warned that the file is not being updated.
-    is_troubled: bool,
+    /// Why the file is not being updated, as the user was last told.
+    trouble: Option<String>,
     /// Whether changes were missed, and the file does not say so yet.
     has_gap: bool,
 }
@@ -162,7 +168,12 @@ impl Mirror<'_> {
     }
 
     /// Writes what changes, from where the file is, until that fails or the token has another identity.
-    async fn follow(&mut self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    async fn follow(
+        &mut self,
+        client: &Client,
+        warnings: &mut FeedWarnings,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
         let failed = || Failure::request("follow the changes");
         self.adopt_new_identity()?;
         if self.has_gap {
@@ -173,8 +184,8 @@ impl Mirror<'_> {
         let mut needs_comparing = position.is_none();
         let mut was_portable = position.as_deref().is_some_and(is_portable);
         let mut changes = client.changes(position);
-        changes.begin().await.map_err(failed())?;
-        if std::mem::take(&mut self.is_troubled) {
+        warnings.begin(&mut changes).await.map_err(failed())?;
+        if self.trouble.take().is_some() {
             printer.remark("plimsoll: the file is being updated again");
         }
         let mut artifacts = BTreeSet::new();
@@ -194,25 +205,31 @@ impl Mirror<'_> {
                 return Ok(());
             }
             (needs_comparing, was_portable) = (false, is_now_portable);
-            let first = match timeout(SETTLED_AFTER, changes.next()).await {
+            let first = match timeout(SETTLED_AFTER, warnings.next(&mut changes)).await {
                 Ok(first) => first,
-                Err(_) if changes.position() == position.as_deref() => match self.next_change(&mut changes).await? {
-                    Some(first) => first,
-                    None => return Ok(()),
-                },
+                Err(_) if changes.position() == position.as_deref() => {
+                    match self.next_change(&mut changes, warnings).await? {
+                        Some(first) => first,
+                        None => return Ok(()),
+                    }
+                }
                 // The position has moved without a change.
                 Err(_) => {
                     artifacts = BTreeSet::new();
                     continue;
                 }
             };
-            artifacts = gather(first.map_err(failed())?, &mut changes).await.map_err(failed())?;
+            artifacts = gather(first.map_err(failed())?, &mut changes, warnings).await.map_err(failed())?;
         }
     }
 
     /// Waits for a change. Returns `None` if the token gets another identity first.
-    async fn next_change(&mut self, changes: &mut Changes) -> Result<Option<Result<ChangeEvent, Error>>, Failure> {
-        let mut next = pin!(changes.next());
+    async fn next_change(
+        &mut self,
+        changes: &mut Changes,
+        warnings: &mut FeedWarnings,
+    ) -> Result<Option<Result<ChangeEvent, Error>>, Failure> {
+        let mut next = pin!(warnings.next(changes));
         while !self.adopt_new_identity()? {
             if let Ok(next) = timeout(TOKEN_CHECK_INTERVAL, &mut next).await {
                 return Ok(Some(next));
@@ -264,11 +281,15 @@ impl Mirror<'_> {
 }
 
 /// The artifacts of a change, and of those that follow it at once.
-async fn gather(first: ChangeEvent, changes: &mut Changes) -> Result<BTreeSet<String>, Error> {
+async fn gather(
+    first: ChangeEvent,
+    changes: &mut Changes,
+    warnings: &mut FeedWarnings,
+) -> Result<BTreeSet<String>, Error> {
     let mut artifacts = BTreeSet::from([first.change.artifact_id]);
     let written_at = Instant::now() + GATHERED_FOR;
     while artifacts.len() < ARTIFACTS_AT_ONCE as usize
-        && let Ok(next) = timeout_at(written_at, changes.next()).await
+        && let Ok(next) = timeout_at(written_at, warnings.next(changes)).await
     {
         artifacts.insert(next?.change.artifact_id);
     }

@@ -7,7 +7,7 @@ use plimsoll_client::{Client, CursorQuery, CursorState, PageQuery};
 use serde_json::json;
 
 use super::arguments::CursorArguments;
-use super::retired;
+use super::{retired, staleness};
 use crate::failure::Failure;
 use crate::printer::{Format, Lines, Printer};
 
@@ -15,6 +15,11 @@ use crate::printer::{Format, Lines, Printer};
 const AUTHOR_ROWS: u32 = 16;
 
 pub(crate) async fn get(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {
+    staleness::with_warning(client, printer, async |client, printer| print_artifact(client, artifact_id, printer).await)
+        .await
+}
+
+async fn print_artifact(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {
     let projection = match client.projection(artifact_id).await {
         Ok(projection) => projection,
         Err(error) => return Err(retired::failure(client, artifact_id, format!("read {artifact_id:?}"), error).await),

@@ -1,10 +1,10 @@
-//! `plimsoll set`: posts a transition without JSON. It posts only what differs from the store.
+//! `plimsoll set`: posts a transition without JSON. It posts only what differs from the store, unless the node is stale.
 
 use anyhow::Context as _;
 use clap::Args;
 use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef, Projection};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, PostOptions, UnixNanos};
+use plimsoll_client::{Client, FreshnessTracker, PostOptions, UnixNanos};
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
@@ -13,6 +13,7 @@ use plimsoll_node::platform::system_time;
 use serde_json::json;
 
 use super::retired::{self, command_for};
+use super::staleness;
 use crate::failure::Failure;
 use crate::options::AckArguments;
 use crate::printer::Printer;
@@ -78,12 +79,19 @@ fn day_or_time(text: &str) -> Result<UnixNanos, &'static str> {
 
 pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
     let (client, id) = (&client.with_ack(arguments.replication.ack), &arguments.artifact_id);
-    let before = match client.projection(id).await {
+    let tracker = FreshnessTracker::default();
+    let before = client.with_freshness_tracker(&tracker).projection(id).await;
+    staleness::warn_if_stale(tracker.worst(), printer)?;
+    let before = match before {
         Ok(projection) => Some(projection),
-        Err(error) if error.kind() == Some(Kind::NotProjected) && arguments.status.is_some() => None,
+        Err(error) if error.kind() != Some(Kind::NotProjected) => {
+            return Err(Failure::request(format!("set {id:?}"))(error));
+        }
+        Err(_) if arguments.status.is_some() => None,
         Err(error) => return Err(retired::failure(client, id, format!("change {id:?} without a STATUS"), error).await),
     };
-    let transitions = transitions(arguments, before.as_ref())?;
+    let values = if tracker.is_stale() { Values::All } else { Values::Changed };
+    let transitions = transitions(arguments, before.as_ref(), values)?;
     for transition in &transitions {
         client.post(transition, &PostOptions::default()).await.map_err(Failure::request(format!("set {id:?}")))?;
     }
@@ -131,14 +139,30 @@ impl SetArguments {
     }
 }
 
-fn transitions(arguments: &SetArguments, stored: Option<&Projection>) -> Result<Vec<NewTransition>, Failure> {
+/// Which of the given status, title and link are posted.
+#[derive(Clone, Copy)]
+enum Values {
+    Changed,
+    /// For a stale node. Another node may have accepted other values, and the last writer has to win.
+    All,
+}
+
+fn transitions(
+    arguments: &SetArguments,
+    stored: Option<&Projection>,
+    values: Values,
+) -> Result<Vec<NewTransition>, Failure> {
     let stored_refs = stored.map_or(&[][..], |stored| &stored.produced_refs);
     let pull_request = arguments.pull_request.as_ref().filter(|pull_request| !pull_request.is_among(stored_refs));
     let refs = pull_request.map(|pull_request| pull_request.refs(arguments.at.unwrap_or_else(system_time)));
     let mut main = NewTransition::without_status(&arguments.artifact_id, draw_id("set-")?);
-    main.status = arguments.new_status(stored);
-    main.title = arguments.new_title(stored);
-    main.url = arguments.new_url(stored);
+    let baseline = match values {
+        Values::Changed => stored,
+        Values::All => None,
+    };
+    main.status = arguments.new_status(baseline);
+    main.title = arguments.new_title(baseline);
+    main.url = arguments.new_url(baseline);
     main.occurred_at = arguments.at.map(UnixNanos::to_text);
     // So it is later than what was read, also at a node whose clock is behind.
     main.committed_version = stored.map(|stored| stored.committed_version.clone());

@@ -3,6 +3,7 @@
 use plimsoll_client::{Cause, Client, Error};
 use serde_json::json;
 
+use super::staleness::FeedWarnings;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
@@ -15,14 +16,16 @@ pub(crate) async fn watch(
 ) -> Result<(), Failure> {
     let mut has_position = from.is_some();
     let mut changes = client.changes_with_prefix(prefix, from);
+    let mut warnings = FeedWarnings::new(printer.notices());
+    let mut last_trouble = String::new();
     loop {
         let next = async {
             if !has_position {
-                changes.begin().await?;
+                warnings.begin(&mut changes).await?;
                 printer.remark(format!("{}  following from here", changes.position().unwrap_or_default()));
                 has_position = true;
             }
-            changes.next().await
+            warnings.next(&mut changes).await
         };
         match next.await {
             Ok(event) => {
@@ -45,7 +48,11 @@ pub(crate) async fn watch(
                 printer.flush()?;
             }
             Err(error) if error.is_transient() => {
-                printer.remark(format!("plimsoll: cannot follow the changes at the moment ({error}); still trying"));
+                let text = format!("plimsoll: cannot follow the changes at the moment ({error}); still trying");
+                if text != last_trouble {
+                    printer.remark(text.clone());
+                    last_trouble = text;
+                }
             }
             Err(error) => {
                 moved(error, printer)?;

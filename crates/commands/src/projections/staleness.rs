@@ -1,0 +1,136 @@
+//! Warns on standard error when the statuses that a command shows may be stale. Results and exit codes stay the same.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use plimsoll_client::wire::http::v1::{Freshness, FreshnessState};
+use plimsoll_client::{ChangeEvent, Changes, Client, Error, FeedStatus, FeedUpdate, FreshnessTracker};
+use serde_json::json;
+use tokio::time::{Instant, timeout_at};
+
+use crate::failure::Failure;
+use crate::printer::age::age;
+use crate::printer::{Notices, Printer};
+
+/// A feed that is back within this time, as after the expiry of a token, causes no warning. A silent feed is noticed after 10 s, and the
+/// sum has to stay below 15 s.
+const RECONNECT_GRACE: Duration = Duration::from_secs(3);
+
+/// Runs a command, and then warns if one of its reads came from a stale node. It also warns after a failure such as "not found".
+pub(super) async fn with_warning(
+    client: &Client,
+    printer: &mut Printer,
+    command: impl AsyncFnOnce(&Client, &mut Printer) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let tracker = FreshnessTracker::default();
+    let result = command(&client.with_freshness_tracker(&tracker), printer).await;
+    let warned = warn_if_stale(tracker.worst(), printer);
+    result.and(warned)
+}
+
+pub(super) fn warn_if_stale(freshness: Option<Freshness>, printer: &mut Printer) -> Result<(), Failure> {
+    let Some(freshness) = freshness.filter(|freshness| freshness.state() != FreshnessState::Current) else {
+        return Ok(());
+    };
+    // On a terminal, the warning belongs below the result, where a long list does not hide it.
+    let flushed = printer.flush();
+    report(&freshness, &printer.notices());
+    flushed
+}
+
+/// Reads the change feed for a long-running command, and reports each change of its state once.
+pub(super) struct FeedWarnings {
+    notices: Notices,
+    /// The state of the warning that is in force.
+    warned: Option<FeedStatus>,
+    disconnected_since: Option<Instant>,
+}
+
+impl FeedWarnings {
+    pub(super) const fn new(notices: Notices) -> Self {
+        Self { notices, warned: None, disconnected_since: None }
+    }
+
+    /// [`Changes::begin`], with warnings.
+    pub(super) async fn begin(&mut self, changes: &mut Changes) -> Result<(), Error> {
+        self.note(changes.status());
+        self.wait_for(changes.begin()).await?;
+        self.note(changes.status());
+        Ok(())
+    }
+
+    /// [`Changes::next`], with warnings. Cancelling loses nothing.
+    pub(super) async fn next(&mut self, changes: &mut Changes) -> Result<ChangeEvent, Error> {
+        loop {
+            self.note(changes.status());
+            if let FeedUpdate::Change(event) = self.wait_for(changes.next_update()).await? {
+                return Ok(event);
+            }
+        }
+    }
+
+    /// Waits for a step of the feed, and warns meanwhile if the feed stays disconnected.
+    async fn wait_for<T>(&mut self, step: impl Future<Output = T>) -> T {
+        let mut step = pin!(step);
+        if let Some(since) = self.disconnected_since
+            && self.warned != Some(FeedStatus::Disconnected)
+        {
+            if let Ok(result) = timeout_at(since + RECONNECT_GRACE, &mut step).await {
+                return result;
+            }
+            self.warned = Some(FeedStatus::Disconnected);
+            let value = json!({"freshness": {"state": "disconnected"}});
+            self.notices.remark_or(&value, || warning("no connection to the change feed; still trying"));
+        }
+        step.await
+    }
+
+    fn note(&mut self, status: &FeedStatus) {
+        let FeedStatus::Connected(freshness) = status else {
+            self.disconnected_since.get_or_insert_with(Instant::now);
+            return;
+        };
+        self.disconnected_since = None;
+        match freshness.state() {
+            // The node reports a backlog as stale if it takes too long.
+            FreshnessState::CatchingUp => {}
+            FreshnessState::Current => {
+                if self.warned.take().is_some() {
+                    report(freshness, &self.notices);
+                }
+            }
+            _ => {
+                if self.warned.as_ref().is_none_or(|warned| !warned.is_same_state(status)) {
+                    self.warned = Some(status.clone());
+                    report(freshness, &self.notices);
+                }
+            }
+        }
+    }
+}
+
+fn report(freshness: &Freshness, notices: &Notices) {
+    notices.remark_or(&json!({"freshness": freshness}), || match freshness.state() {
+        FreshnessState::Current => "plimsoll: statuses are current again".to_owned(),
+        _ => warning(&reason(freshness)),
+    });
+}
+
+fn warning(reason: &str) -> String {
+    format!("plimsoll: warning: statuses may be stale: {reason}")
+}
+
+fn reason(freshness: &Freshness) -> String {
+    let lag = match freshness.staleness_ms {
+        Some(staleness_ms) => {
+            format!("changes of the last {} may be missing", age(Duration::from_millis(staleness_ms)))
+        }
+        None => "it is unknown how far behind they are".to_owned(),
+    };
+    let regions = match freshness.regions_missing.as_slice() {
+        [] => return lag,
+        [region] => format!("region {region}"),
+        [others @ .., last] => format!("regions {} and {last}", others.join(", ")),
+    };
+    format!("the node has no contact with {regions}; {lag}")
+}

@@ -1,0 +1,112 @@
+//! The commands at a node that is cut off or silent.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+
+use plimsoll_tests::cli::{command, run, text};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::node::TOKEN;
+use serde_json::Value;
+
+use super::dev::Dev;
+
+/// A long-running command whose standard error goes to a file.
+struct Follower {
+    process: Child,
+    log: PathBuf,
+}
+
+impl Follower {
+    /// Starts `watch` and `mirror`.
+    fn both(url: &str, token: &str, folder: &Path) -> [Self; 2] {
+        let file = folder.join("following.db");
+        [vec!["watch"], vec!["mirror", "--sqlite", text(&file)]].map(|arguments| {
+            let log = folder.join(arguments[0]);
+            let mut command = command(url, &arguments);
+            command.env("PLIMSOLL_TOKEN", token).stdout(Stdio::null()).stderr(File::create(&log).unwrap());
+            Self { process: command.spawn().unwrap(), log }
+        })
+    }
+
+    fn states(&self) -> Vec<String> {
+        states(&fs::read_to_string(&self.log).unwrap())
+    }
+
+    fn wait_for(&self, state: &str) {
+        until(state, || self.states().last().is_some_and(|last| last == state));
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+fn states(remarks: &str) -> Vec<String> {
+    let values = remarks.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    values.filter_map(|value| value["freshness"]["state"].as_str().map(str::to_owned)).collect()
+}
+
+#[test]
+fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
+    let dev = Dev::start(&["--output", "json"]);
+    let [eu, _, ap] = &dev.urls()[..] else { panic!("three regions") };
+    let folder = tempfile::tempdir().unwrap();
+    assert_eq!(dev.run(ap, &["set", "spec", "draft"]).code, 0);
+    until("ap is current", || dev.run(ap, &["list"]).remarks.is_empty());
+    assert_eq!(dev.run(ap, &["set", "spec", "draft"]).json()["posted"], 0);
+    let followers = Follower::both(ap, "dev-token", folder.path());
+
+    assert_eq!(dev.run(eu, &["dev", "cut", "ap"]).code, 0);
+    assert_eq!(dev.run(eu, &["set", "spec", "approved"]).code, 0);
+    followers.iter().for_each(|follower| follower.wait_for("cut_off"));
+    let file = folder.path().join("once.db");
+    for (arguments, code) in [
+        (vec!["list"], 0),
+        (vec!["list", "--count"], 0),
+        (vec!["get", "spec"], 0),
+        (vec!["get", "unknown"], 5),
+        (vec!["mirror", "--once", "--sqlite", text(&file)], 0),
+        (vec!["set", "spec", "draft"], 0),
+    ] {
+        let result = dev.run(ap, &arguments);
+        assert_eq!(result.code, code, "{result:?}");
+        assert_eq!(states(&result.remarks), ["cut_off"], "{arguments:?}");
+    }
+
+    assert_eq!(dev.run(eu, &["dev", "heal"]).code, 0);
+    until("the last writer wins", || dev.run(eu, &["get", "spec"]).json()["status"] == "draft");
+    for follower in &followers {
+        follower.wait_for("current");
+        assert_eq!(follower.states().iter().filter(|state| *state == "cut_off").count(), 1);
+    }
+    dev.ends_with("INT");
+}
+
+#[test]
+fn followers_of_a_silent_node_are_warned_once() {
+    let (node, _data) = super::node();
+    let folder = tempfile::tempdir().unwrap();
+    node.signal("STOP");
+    let followers = Follower::both(&node.url, TOKEN, folder.path());
+    followers.iter().for_each(|follower| follower.wait_for("disconnected"));
+    for (signal, state) in [("CONT", "current"), ("STOP", "disconnected"), ("CONT", "current")] {
+        node.signal(signal);
+        followers.iter().for_each(|follower| follower.wait_for(state));
+    }
+    for follower in &followers {
+        assert_eq!(follower.states(), ["disconnected", "current", "disconnected", "current"]);
+    }
+}
+
+#[test]
+fn set_with_a_wrong_token_blames_the_token() {
+    let (node, _data) = super::node();
+    let refused = run(&node.url, &["set", "spec", "draft", "--token", "wrong", "--output", "text"]);
+    assert_eq!(refused.code, 2);
+    assert!(refused.remarks.starts_with("plimsoll: cannot set \"spec\": "), "{refused:?}");
+    assert!(refused.remarks.contains("token"), "{refused:?}");
+}
