@@ -8,7 +8,7 @@ use plimsoll_wire::http::v1::FreshnessState;
 
 use crate::context::Context;
 
-/// Lag alone makes a node stale only beyond this, so that a burst of writes raises no alarm where heartbeats are fast.
+/// A member that is connected may lag by this much, so that a burst of writes raises no alarm even when heartbeats are fast.
 const LAG_TOLERATED: Duration = Duration::from_secs(13);
 
 /// How stale a read at this node may be.
@@ -48,9 +48,11 @@ impl Freshness {
         // Until then there may be unknown members, and facts that no feed brings.
         let has_caught_up = context.lifecycle.is_ready() && !context.roster.lacks_own_facts();
         let here = &context.roster.here().region;
+        let silence_max = context.options.silence_max();
+        let lag_max = silence_max.max(LAG_TOLERATED);
         context.roster.view(|peers| {
             let mut staleness = has_caught_up.then_some(Duration::ZERO);
-            let mut regions: BTreeMap<&Region, Option<Duration>> = BTreeMap::new();
+            let mut regions: BTreeMap<&Region, RegionContact> = BTreeMap::new();
             for peer in peers.values() {
                 let age = context.age_of(peer);
                 if peer.counts_for_staleness() {
@@ -58,20 +60,19 @@ impl Freshness {
                 }
                 let region = &peer.entry.member.region;
                 if !peer.entry.gone && region != here {
-                    let newest = regions.entry(region).or_default();
-                    *newest = [*newest, age].into_iter().flatten().min();
+                    let age_max = if peer.link.is_some() { lag_max } else { silence_max };
+                    regions.entry(region).or_default().add_member(age, age_max);
                 }
             }
-            Self::judge(staleness, regions, context.options.silence_max())
+            Self::judge(staleness, regions, lag_max)
         })
     }
 
-    /// `regions` has the age of the newest data from each other region.
-    fn judge(staleness: Option<Duration>, regions: BTreeMap<&Region, Option<Duration>>, silence_max: Duration) -> Self {
+    fn judge(staleness: Option<Duration>, regions: BTreeMap<&Region, RegionContact>, lag_max: Duration) -> Self {
         let region_count = regions.len();
         let mut missing = regions;
-        missing.retain(|_, age| age.is_none_or(|age| age > silence_max));
-        let is_behind = staleness.is_none_or(|staleness| staleness > silence_max.max(LAG_TOLERATED));
+        missing.retain(|_, contact| !contact.is_recent);
+        let is_behind = staleness.is_none_or(|staleness| staleness > lag_max);
         let state = if region_count > 0 && missing.len() == region_count {
             FreshnessState::CutOff
         } else if is_behind || !missing.is_empty() {
@@ -79,7 +80,23 @@ impl Freshness {
         } else {
             FreshnessState::Current
         };
-        let no_contact = missing.values().flatten().min().copied();
+        let no_contact = missing.values().filter_map(|contact| contact.newest).min();
         Self { state, staleness, regions_missing: missing.into_keys().cloned().collect(), no_contact }
+    }
+}
+
+/// What has arrived from the members of another region.
+#[derive(Default)]
+struct RegionContact {
+    /// The age of the newest data.
+    newest: Option<Duration>,
+    is_recent: bool,
+}
+
+impl RegionContact {
+    fn add_member(&mut self, age: Option<Duration>, age_max: Duration) {
+        let Some(age) = age else { return };
+        self.newest = Some(self.newest.map_or(age, |newest| newest.min(age)));
+        self.is_recent |= age <= age_max;
     }
 }
