@@ -19,6 +19,7 @@
 //! A follower with a portable position returns to the client's preferred endpoint when that is back. It opens the new connection before
 //! it closes the old one, so a failed return does not interrupt the feed.
 
+mod delay;
 mod status;
 mod stream;
 
@@ -361,9 +362,7 @@ impl Changes {
             let data = event.data.as_deref().unwrap_or_default();
             let heartbeat: FeedHeartbeat = serde_json::from_str(data).unwrap_or_default();
             self.heartbeat_ms = heartbeat.heartbeat_ms;
-            if let Some(freshness) = heartbeat.freshness {
-                stream.freshness.set_from_heartbeat(freshness);
-            }
+            stream.freshness.note_heartbeat(heartbeat);
         }
         let is_first_position = !stream.has_position && event.id.is_some();
         if is_heartbeat || is_first_position {

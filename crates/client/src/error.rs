@@ -203,7 +203,7 @@ impl Cause {
         matches!(self, Self::UnexpectedAnswer { .. })
     }
 
-    /// Whether another endpoint may do what this one cannot, although it will not pass here: a proxy refuses, or the disk is full.
+    /// Whether another endpoint may succeed where a retry at this one would not: a proxy refuses, or the disk is full.
     pub(crate) fn may_pass_elsewhere(&self) -> bool {
         self.is_foreign() || matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::DiskFull))
     }
@@ -246,6 +246,8 @@ impl Cause {
         match self {
             Self::InvalidArgument { .. } | Self::Connect(_) | Self::FeedMoved { .. } => Outcome::NotApplied,
             Self::Timeout { .. } | Self::Dropped(_) | Self::AnswerTooLarge { .. } => Outcome::Unknown,
+            // A proxy that has timed out or lost its client may have passed the request on.
+            Self::UnexpectedAnswer { status, .. } if matches!(status.as_u16(), 408 | 499) => Outcome::Unknown,
             Self::UnexpectedAnswer { status, .. } if status.is_client_error() => Outcome::NotApplied,
             Self::UnexpectedAnswer { .. } => Outcome::Unknown,
             Self::Problem(problem) => problem_outcome(problem),

@@ -12,6 +12,9 @@ use crate::call::{Call, Client};
 use crate::endpoint_choice::EndpointIndex;
 use crate::error::Error;
 
+/// Nodes before 0.1.7 miss a region after this long by default.
+const STALE_AFTER_MS: u64 = 20_000;
+
 /// Records how current a group of reads was, such as the pages of a list. Clones share the record.
 ///
 /// ```no_run
@@ -78,13 +81,15 @@ pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Freshness> {
     if stated.is_none() && staleness.is_none() && regions.is_none() {
         return None;
     }
-    let staleness_ms = staleness.and_then(|text| text.parse().ok());
+    let staleness_ms: Option<u64> = staleness.and_then(|text| text.parse().ok());
     let names = regions.unwrap_or_default().split(',').map(str::trim);
     let regions_missing: Vec<String> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
     let state = match stated {
         Some(text) => known_state(text),
         // Releases before 0.1.7 send only the other two headers.
-        None if staleness_ms.is_none() || !regions_missing.is_empty() => FreshnessState::Stale,
+        None if staleness_ms.is_none_or(|ms| ms > STALE_AFTER_MS) || !regions_missing.is_empty() => {
+            FreshnessState::Stale
+        }
         None => FreshnessState::Current,
     };
     Some(Freshness { state: state.to_string(), staleness_ms, regions_missing, no_contact_ms: None })

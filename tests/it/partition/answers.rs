@@ -76,7 +76,7 @@ fn reads_report_their_staleness_and_the_missing_regions() {
     let staleness = || read().header("plimsoll-staleness-ms").parse::<u64>();
     until("all has been heard of", || staleness().is_ok());
     assert_eq!(read().header("plimsoll-regions-missing"), "");
-    assert_eq!(read().header("plimsoll-freshness"), "");
+    assert_eq!(read().header("plimsoll-freshness"), "current");
     cluster.network.cut_off(&[2]);
     until("the region is missing", || read().header("plimsoll-regions-missing") == "us");
     assert_eq!(read().header("plimsoll-freshness"), "cut_off");

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use http::HeaderMap;
-use plimsoll_wire::http::v1::{Freshness, FreshnessState};
+use plimsoll_wire::http::v1::{FeedHeartbeat, Freshness, FreshnessState};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::delay::Delay;
 use crate::call::Client;
 use crate::endpoint_choice::EndpointIndex;
 use crate::freshness::{from_headers, known_state};
@@ -41,11 +42,12 @@ impl FeedStatus {
 /// The freshness of one connection. It comes from the heartbeats, or from the headers of reads if the heartbeats have none.
 pub(super) struct StreamFreshness {
     latest: Freshness,
+    delay: Delay,
     polling: Option<Polling>,
 }
 
 struct Polling {
-    /// Reaches the node of the stream, also behind a load balancer.
+    /// Reaches the node of the stream, even behind a load balancer.
     client: Client,
     next_at: Instant,
     response: Option<oneshot::Receiver<Freshness>>,
@@ -57,18 +59,25 @@ impl StreamFreshness {
         let Some(latest) = from_headers(headers) else {
             let state = FreshnessState::Current.to_string();
             let latest = Freshness { state, staleness_ms: None, regions_missing: Vec::new(), no_contact_ms: None };
-            return Self { latest, polling: None };
+            return Self { latest, delay: Delay::begin(), polling: None };
         };
         let client = client.with_affinity(headers.get(NODE).cloned().map_or(Affinity::Any, Affinity::Only));
         let polling = Polling { client, next_at: Instant::now() + POLL_INTERVAL, response: None };
-        Self { latest, polling: Some(polling) }
+        Self { latest, delay: Delay::begin(), polling: Some(polling) }
     }
 
     pub(super) fn status(&self) -> FeedStatus {
-        FeedStatus::Connected(self.latest.clone())
+        if self.delay.is_excessive() {
+            return FeedStatus::Connected(doubted(&self.latest));
+        }
+        let delay_ms = u64::try_from(self.delay.duration.as_millis()).unwrap_or(u64::MAX);
+        let staleness_ms = self.latest.staleness_ms.map(|reported| reported.saturating_add(delay_ms));
+        FeedStatus::Connected(Freshness { staleness_ms, ..self.latest.clone() })
     }
 
-    pub(super) fn set_from_heartbeat(&mut self, freshness: Freshness) {
+    pub(super) fn note_heartbeat(&mut self, heartbeat: FeedHeartbeat) {
+        self.delay.note_heartbeat(&heartbeat);
+        let Some(freshness) = heartbeat.freshness else { return };
         self.latest = Freshness { state: known_state(&freshness.state).to_string(), ..freshness };
         self.polling = None;
     }
@@ -89,11 +98,20 @@ impl StreamFreshness {
         polling.response = Some(response);
         polling.next_at = Instant::now() + POLL_INTERVAL;
         let client = polling.client.clone();
+        let unconfirmed = doubted(&self.latest);
         tokio::spawn(async move {
-            if let Ok(Some(freshness)) = client.freshness_at(at).await {
-                // The stream may have ended meanwhile.
-                let _ = sender.send(freshness);
-            }
+            let freshness = client.freshness_at(at).await.ok().flatten();
+            // The stream may have ended meanwhile.
+            let _ = sender.send(freshness.unwrap_or(unconfirmed));
         });
     }
+}
+
+/// What remains of a report that is too old to be trusted.
+fn doubted(reported: &Freshness) -> Freshness {
+    let state = match reported.state() {
+        FreshnessState::CutOff => FreshnessState::CutOff,
+        _ => FreshnessState::Stale,
+    };
+    Freshness { state: state.to_string(), staleness_ms: None, ..reported.clone() }
 }

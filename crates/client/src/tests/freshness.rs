@@ -34,6 +34,8 @@ async fn a_tracker_keeps_the_least_current_read_even_if_that_found_nothing() {
     for (headers, expected) in [
         (vec![RECENT], "current"),
         (vec![RECENT, MISSING], "stale"),
+        (vec![("plimsoll-staleness-ms", "30000")], "stale"),
+        (vec![("plimsoll-staleness-ms", "30000"), ("plimsoll-freshness", "current")], "current"),
         (vec![("plimsoll-staleness-ms", "unknown")], "stale"),
         (vec![RECENT, MISSING, ("plimsoll-freshness", "cut_off")], "cut_off"),
         (vec![RECENT, ("plimsoll-freshness", "a_later_state")], "stale"),
@@ -70,6 +72,20 @@ async fn each_change_of_state_is_reported_once_among_the_changes() {
         assert_eq!(update(&mut changes).await, expected);
     }
     timeout(Duration::from_mins(5), changes.next_update()).await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_falls_behind_its_feed_is_stale_until_it_has_caught_up() {
+    let sent_at = |ms: u64| heartbeat("a", "current").replacen('{', &format!("{{\"elapsed_ms\":{ms},"), 1);
+    let change = || event(&portable("a", 1), "spec");
+    let events = [sent_at(0), change(), sent_at(4_000), change(), sent_at(20_000)];
+    let node = Node::new([Reply::open_stream(EVENTS, &[&events.concat()])]);
+    let mut changes = node.client().changes(None);
+    assert_eq!(update(&mut changes).await, "current");
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    for expected in ["stale", "spec", "spec", "current"] {
+        assert_eq!(update(&mut changes).await, expected);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,6 +5,7 @@ use plimsoll_client::{Client, PageQuery, UnixNanos};
 
 use super::arguments::HistoryArguments;
 use super::retired::{self, count_refs, when_and_who};
+use super::staleness;
 use crate::failure::Failure;
 use crate::printer::pagination::{Layout, print_pages};
 use crate::printer::table::to_the_second;
@@ -20,6 +21,11 @@ pub(crate) async fn history(
     arguments: &HistoryArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
+    staleness::with_warning(client, printer, async |client, printer| print_history(client, arguments, printer).await)
+        .await
+}
+
+async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &mut Printer) -> Result<(), Failure> {
     let HistoryArguments { artifact_id, pages, .. } = arguments;
     let notices = printer.notices();
     let fetch = async |query: &PageQuery| {

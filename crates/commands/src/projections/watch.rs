@@ -29,6 +29,7 @@ pub(crate) async fn watch(
         };
         match next.await {
             Ok(event) => {
+                last_trouble.clear();
                 let change = &event.change;
                 let value = json!({
                     "position": event.position,

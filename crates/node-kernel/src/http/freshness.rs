@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use plimsoll_cluster::status::Freshness;
-use plimsoll_wire::http::v1::FreshnessState;
 
 use crate::http::app::App;
 
@@ -14,7 +13,7 @@ pub const STALENESS_MS: HeaderName = HeaderName::from_static("plimsoll-staleness
 /// The regions from which nothing has come lately.
 pub(crate) const REGIONS_MISSING: HeaderName = HeaderName::from_static("plimsoll-regions-missing");
 
-/// `stale` or `cut_off`. It is absent while the node is current.
+/// The verdict of a member of a cluster: `current`, `stale` or `cut_off`.
 pub(crate) const FRESHNESS: HeaderName = HeaderName::from_static("plimsoll-freshness");
 
 /// Where some member has not been heard of since the node started.
@@ -54,9 +53,7 @@ impl Age {
             return;
         };
         headers.insert(STALENESS_MS, staleness_header(staleness.map(|staleness| staleness + took)));
-        if state != FreshnessState::Current {
-            headers.insert(FRESHNESS, HeaderValue::from_static(state.name()));
-        }
+        headers.insert(FRESHNESS, HeaderValue::from_static(state.name()));
         if !regions_missing.is_empty() {
             let names: Vec<&str> = regions_missing.iter().map(|region| region.as_str()).collect();
             let value = HeaderValue::try_from(names.join(", ")).expect("regions are of visible ASCII");

@@ -1,6 +1,6 @@
 //! Wakes the event streams when the node's freshness changes, so that their readers need not wait for a heartbeat.
 //!
-//! Silence is no event, so it has to be polled for. One task does that for all streams, and only while any is open.
+//! Nothing happens when a peer goes silent, so the freshness has to be polled. One task does that for all streams, and only while any is open.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -119,6 +119,7 @@ pub(super) async fn get_changes(
         prefix: prefix.unwrap_or_default(),
         lag: StreamLag::begin(reader.position.sequence, end),
         reader,
+        opened_at: Instant::now(),
         has_begun: false,
         unclosed: Some(app.projections.progress().latest),
         heartbeat: Instant::now(),
@@ -150,6 +151,7 @@ struct Follower {
     prefix: String,
     reader: ReaderProgress,
     lag: StreamLag,
+    opened_at: Instant,
     /// Whether the first position was sent.
     has_begun: bool,
     /// The stamp of the latest change that was sent, until the client has a position with which no member repeats it.
@@ -249,6 +251,7 @@ impl Follower {
         self.freshness_changed.mark_unchanged();
         let data = v1::FeedHeartbeat {
             heartbeat_ms: Some(millis_rounded_up(HEARTBEAT)),
+            elapsed_ms: Some(millis_rounded_up(self.opened_at.elapsed())),
             freshness: Some(self.lag.freshness(&freshness::of_node(&self.app))),
         };
         let data = serde_json::to_string(&data).expect("texts and numbers are JSON");

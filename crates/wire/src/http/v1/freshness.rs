@@ -30,6 +30,10 @@ pub struct FeedHeartbeat {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub heartbeat_ms: Option<u64>,
+    /// The age of the stream when the node sent this event, in milliseconds. With it a reader can tell how long the event was delayed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub elapsed_ms: Option<u64>,
     /// How current a reader is that has applied all events up to this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

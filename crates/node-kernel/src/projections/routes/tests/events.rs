@@ -159,13 +159,13 @@ async fn heartbeats_come_between_changes_too() {
     let node = Node::new();
     let mut events = Events::open(&node, changes()).await;
     let freshness = json!({"state": "current", "staleness_ms": 0, "regions_missing": []});
-    assert_eq!(events.heartbeat().await.1, json!({"heartbeat_ms": 4_000, "freshness": freshness}));
+    assert_eq!(events.heartbeat().await.1, json!({"heartbeat_ms": 4_000, "elapsed_ms": 0, "freshness": freshness}));
     for second in 1..=4 {
         tokio::time::advance(Duration::from_secs(1)).await;
         node.accept("a", &second.to_string(), "s").await;
         events.change().await;
     }
-    assert!(events.text.contains("event: position"), "{}", events.text);
+    assert!(events.text.contains(r#""elapsed_ms":4000"#), "{}", events.text);
 }
 
 #[tokio::test(start_paused = true)]
