@@ -16,6 +16,13 @@ export function ArtifactList({ prefix }: { prefix: string }): ReactNode {
   return (
     <table>
       <caption>{`${rows.length} of ${data.length} artifacts`}</caption>
+      <thead>
+        <tr>
+          <th>Artifact</th>
+          <th>Status</th>
+          <th>Since</th>
+        </tr>
+      </thead>
       <tbody>
         {rows.map(({ artifact_id, title, status, since }) => (
           <tr key={artifact_id}>

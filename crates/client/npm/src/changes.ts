@@ -52,8 +52,8 @@ export interface FollowOptions {
 /** The pause before the next connection, which doubles up to the longest. */
 const PAUSE_MS = { first: 1_000, longest: 10_000 };
 
-/** How often the feed tries a nearer node that takes other requests, but does not serve the feed. */
-const BACK_EVERY_MS = 60_000;
+/** The pause after a nearer node has not served the feed, although it is ready. It doubles up to the longest. */
+const RETURN_PAUSE_MS = { first: 60_000, longest: 3_600_000 };
 
 /** How often a portable position is offered to a single URL before it counts as gone: each time may reach another member. */
 const OFFERS_MIN = 3;
@@ -105,7 +105,7 @@ class Follower {
   #versions = new RecentVersions();
   #pause = PAUSE_MS.first;
   /** The last move to a nearer node, until that has succeeded. */
-  #wentBack: { from: Endpoint; at: number } | undefined;
+  #wentBack: { from: Endpoint; at: number; pauseMs: number } | undefined;
 
   constructor(nodes: Nodes, options: FollowOptions) {
     this.#nodes = nodes;
@@ -163,7 +163,8 @@ class Follower {
         if (isWanted) yield { type: "change", position, ...change };
       }
       if (this.#shouldGoBack(endpoint)) {
-        this.#wentBack = { from: endpoint, at: performance.now() };
+        const doubled = this.#wentBack === undefined ? RETURN_PAUSE_MS.first : 2 * this.#wentBack.pauseMs;
+        this.#wentBack = { from: endpoint, at: performance.now(), pauseMs: Math.min(doubled, RETURN_PAUSE_MS.longest) };
         if (!isPortable(position)) yield this.#gap();
         return;
       }
@@ -172,22 +173,18 @@ class Follower {
   }
 
   #heartbeats({ endpoint, response }: Answered, signal: AbortSignal): Heartbeats {
-    const { onFreshness } = this.#options;
-    const report = (freshness: Freshness): void => {
-      if (!signal.aborted) onFreshness?.(freshness);
-    };
     const readHeaders = async (): Promise<Headers> => {
       const read = await this.#nodes.send("GET", "/projections", { query: { limit: 1 }, signal }, () => [endpoint]);
       return read.response.headers;
     };
-    return new Heartbeats(response.headers, report, onFreshness && readHeaders);
+    return new Heartbeats({ headers: response.headers, readHeaders, ended: signal }, this.#options.onFreshness);
   }
 
   /** A nearer node is worth a gap only if no list follows it. */
   #shouldGoBack(from: Endpoint): boolean {
     const isCheap = isPortable(this.#position) || this.#options.listed === false;
     if (this.#wentBack?.from !== from) this.#wentBack = undefined;
-    const hasJustTried = this.#wentBack !== undefined && performance.now() < this.#wentBack.at + BACK_EVERY_MS;
+    const hasJustTried = this.#wentBack !== undefined && performance.now() < this.#wentBack.at + this.#wentBack.pauseMs;
     return isCheap && !hasJustTried && this.#nodes.endpoints.hasNearer(from);
   }
 

@@ -9,6 +9,9 @@ import { atMost, sleep } from "./waiting.js";
 /** How often an endpoint is measured, in milliseconds. */
 const MEASURE_EVERY_MS = { healthy: 30_000, failed: 5_000 };
 
+/** A failure is forgotten unless probes confirm it, so that a client which is seldom used returns to its node too. */
+const FAILURE_KEPT_MS = 60_000;
+
 const PROBE_TIMEOUT_MS = 3_000;
 
 /** How long the first requests wait for a measurement, in milliseconds. */
@@ -34,7 +37,7 @@ export class Endpoint {
   readonly url: string;
   openFeeds = 0;
   readonly #fetcher: typeof fetch;
-  #hasFailed = false;
+  #failedAt = Number.NEGATIVE_INFINITY;
   #roundTripsMs: number[] = [];
   #measuredAt = Number.NEGATIVE_INFINITY;
   #respondedAt = Number.NEGATIVE_INFINITY;
@@ -49,7 +52,7 @@ export class Endpoint {
   }
 
   get hasFailed(): boolean {
-    return this.#hasFailed;
+    return performance.now() - this.#failedAt < FAILURE_KEPT_MS;
   }
 
   /** Infinite until it has been measured. */
@@ -58,12 +61,12 @@ export class Endpoint {
   }
 
   noteFailure(): void {
-    this.#hasFailed = true;
+    this.#failedAt = performance.now();
     this.#measuredAt = performance.now();
   }
 
   noteSuccess(): void {
-    this.#hasFailed = false;
+    this.#failedAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Any response but a server error shows that the node does not hang. */
@@ -74,14 +77,14 @@ export class Endpoint {
   /** Measures the round trip, and finds out whether a failed node is back. Returns whether it has got a measurement. */
   async measureIfDue(): Promise<boolean> {
     const startedAt = performance.now();
-    const interval = this.#hasFailed ? MEASURE_EVERY_MS.failed : MEASURE_EVERY_MS.healthy;
+    const interval = this.hasFailed ? MEASURE_EVERY_MS.failed : MEASURE_EVERY_MS.healthy;
     if (startedAt - this.#measuredAt < interval) return false;
     this.#measuredAt = startedAt;
     // The first probe may have to open a connection.
     const first = await this.#probe();
     const second = first === undefined ? undefined : await this.#probe();
     if (first === undefined || second === undefined) {
-      if (this.#respondedAt < startedAt) this.noteFailure();
+      if (this.hasFailed || this.#respondedAt < startedAt) this.noteFailure();
       return false;
     }
     this.#roundTripsMs = [...this.#roundTripsMs, first, second].slice(-SAMPLES_MAX);

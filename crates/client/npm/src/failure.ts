@@ -44,7 +44,9 @@ export async function refusal(endpoint: Endpoint, response: Response): Promise<F
     if (!BAD_REQUEST.has(status)) endpoint.noteFailure();
     const error = new UnansweredError(`${endpoint.url} has answered with ${status}, and not as a node does`);
     const isPassing = status >= 500 || status === 408 || status === 429;
-    return { error, origin: "route", isPassing, isWithoutEffect: status < 500, retryAfterMs };
+    // A proxy that has timed out or lost its client (499) may have passed the request on.
+    const isWithoutEffect = status >= 400 && status < 499 && status !== 408;
+    return { error, origin: "route", isPassing, isWithoutEffect, retryAfterMs };
   }
   const name = problem.type.split(":").pop();
   if (name === "not-ready" || name === "storage-failed") endpoint.noteFailure();

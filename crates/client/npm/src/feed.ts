@@ -60,9 +60,13 @@ export class Feed implements FeedProgress {
     return this.#running !== undefined;
   }
 
-  /** Whether the listener has heard of every change that the node has. */
+  get isPaused(): boolean {
+    return this.#freshness.state === "paused";
+  }
+
+  /** Whether the feed is connected, and has sent what was missed before that. */
   get isCaughtUp(): boolean {
-    return ["current", "stale", "cut_off"].includes(this.#freshness.state);
+    return ["current", "stale", "cut_off", "behind"].includes(this.#freshness.state);
   }
 
   get position(): string | undefined {
@@ -151,7 +155,15 @@ export class Feed implements FeedProgress {
   async #watchUser(signal: AbortSignal): Promise<void> {
     while (this.#checkUser !== undefined) {
       await sleep(USER_CHECK_MS, signal);
-      if (this.#freshness.state !== "paused") this.#checkUser().catch(() => {});
+      if (!this.#isConnected) continue;
+      const checking = this.#checkUser().then(
+        () => true,
+        () => false,
+      );
+      if (await atMost(USER_CHECK_MS, checking, signal)) continue;
+      // The user may have signed out. A new connection needs a token.
+      this.stop();
+      this.start();
     }
   }
 

@@ -2,6 +2,9 @@
 
 import type { components } from "./generated/api.js";
 
+/** Nodes before 0.1.7 send no verdict. By default they miss a region after this many milliseconds. */
+const STALE_AFTER_MS = 20_000;
+
 /**
  * In every state but `current`, the data may be out of date.
  *
@@ -11,7 +14,7 @@ import type { components } from "./generated/api.js";
  * - `cut_off`: the node has no contact with any other region.
  * - `disconnected`: the feed is broken, or was stopped.
  * - `paused`: the page is hidden.
- * - `behind`: the feed works, but a live query has been unable to fetch its newest version for some seconds.
+ * - `behind`: the feed is connected, but its events or the fetches of a live query take too long.
  */
 export type FreshnessState = "connecting" | "current" | "stale" | "cut_off" | "disconnected" | "paused" | "behind";
 
@@ -43,11 +46,12 @@ export function freshnessOfHeartbeat(reported: components["schemas"]["Freshness"
 export function freshnessOf(headers: Headers): Freshness {
   const staleness = headers.get("plimsoll-staleness-ms") ?? "";
   const regionsMissing = headers.get("plimsoll-regions-missing")?.split(/\s*,\s*/) ?? [];
-  // Nodes before 0.1.7 send no verdict.
-  const derived = staleness === "unknown" || regionsMissing.length > 0 ? "stale" : "current";
+  const stalenessMs = /^\d+$/.test(staleness) ? Number(staleness) : null;
+  const isLagging = staleness === "unknown" || (stalenessMs ?? 0) > STALE_AFTER_MS;
+  const derived = isLagging || regionsMissing.length > 0 ? "stale" : "current";
   return {
     state: stateOf(headers.get("plimsoll-freshness") ?? derived),
-    stalenessMs: /^\d+$/.test(staleness) ? Number(staleness) : null,
+    stalenessMs,
     regionsMissing,
     noContactMs: null,
   };

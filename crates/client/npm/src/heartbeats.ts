@@ -1,4 +1,4 @@
-// What the node of one feed connection says about itself: when its next event is due, and how current it is.
+// What the heartbeats of one feed connection say: when the next event is due, and how current the reader is.
 
 import { type Freshness, freshnessOf, freshnessOfHeartbeat, unreported } from "./freshness.js";
 import type { components } from "./generated/api.js";
@@ -10,54 +10,93 @@ const FIRST_EVENT_MS = 10_000;
 /** A connection is dead after this many of the heartbeat intervals that its node has announced. */
 const HEARTBEATS_MISSED_MAX = 2.5;
 
+/** The reader is behind once the last heartbeat that it has handled was sent this many intervals ago. */
+const HEARTBEATS_BEHIND_MAX = 3;
+
+/** How much faster than the node's clock this one may run. In some virtual machines that is several percent. */
+const CLOCK_DRIFT_MAX = 0.05;
+
 /** Nodes before 0.1.7 send a heartbeat every 15 s, and have their freshness only in the headers of responses. */
-const OLDER_NODE = { silenceMs: 45_000, pollEveryMs: 5_000, staleAfterMs: 20_000 };
+const OLDER_NODE = { silenceMs: 45_000, pollEveryMs: 5_000 };
+
+export interface Connection {
+  /** Those of the feed. */
+  headers: Headers;
+  /** Makes a cheap read at the same node. */
+  readHeaders(): Promise<Headers>;
+  ended: AbortSignal;
+}
 
 export class Heartbeats {
-  readonly #report: (freshness: Freshness) => void;
-  readonly #readHeaders: (() => Promise<Headers>) | undefined;
-  /** The headers of the feed, until its first event. */
-  #headers: Headers | undefined;
+  readonly #connection: Connection;
+  readonly #onFreshness: ((freshness: Freshness) => void) | undefined;
+  #hasBegun = false;
   #intervalMs: number | undefined;
+  #last = { handledAt: performance.now(), elapsedMs: 0, delayMs: 0 };
+  #overdue: ReturnType<typeof setTimeout> | undefined;
   #polledAt = performance.now();
 
-  /** `readHeaders` makes a cheap read at the same node. Without it, an older node is not polled. */
-  constructor(headers: Headers, report: (freshness: Freshness) => void, readHeaders?: () => Promise<Headers>) {
-    this.#headers = headers;
-    this.#report = report;
-    this.#readHeaders = readHeaders;
+  constructor(connection: Connection, onFreshness: ((freshness: Freshness) => void) | undefined) {
+    this.#connection = connection;
+    this.#onFreshness = onFreshness;
+    connection.ended.addEventListener("abort", () => clearTimeout(this.#overdue));
   }
 
   /** How long the next event may take. */
   get silenceMs(): number {
-    if (this.#headers !== undefined) return FIRST_EVENT_MS;
+    if (!this.#hasBegun) return FIRST_EVENT_MS;
     return this.#intervalMs === undefined ? OLDER_NODE.silenceMs : HEARTBEATS_MISSED_MAX * this.#intervalMs;
   }
 
   note({ name, data }: ServerEvent): void {
-    if (name === "position") {
-      const { heartbeat_ms, freshness }: components["schemas"]["FeedHeartbeat"] = JSON.parse(data);
-      this.#intervalMs = heartbeat_ms;
-      if (freshness !== undefined) this.#report(freshnessOfHeartbeat(freshness));
-    }
-    if (this.#intervalMs === undefined) this.#checkOlderNode();
-    this.#headers = undefined;
-  }
-
-  #checkOlderNode(): void {
-    if (this.#headers !== undefined) {
-      this.#report(ofOlderNode(this.#headers));
-    } else if (performance.now() - this.#polledAt >= OLDER_NODE.pollEveryMs) {
-      this.#polledAt = performance.now();
-      void this.#readHeaders?.()
-        .then(ofOlderNode, () => unreported("stale"))
-        .then(this.#report);
+    const heartbeat: components["schemas"]["FeedHeartbeat"] = name === "position" ? JSON.parse(data) : {};
+    const isFirst = !this.#hasBegun;
+    this.#hasBegun = true;
+    this.#intervalMs = heartbeat.heartbeat_ms ?? this.#intervalMs;
+    if (this.#onFreshness === undefined || this.#connection.ended.aborted) return;
+    if (this.#intervalMs === undefined) {
+      if (isFirst) this.#report(freshnessOf(this.#connection.headers));
+      else this.#pollOlderNode();
+    } else if (heartbeat.freshness !== undefined) {
+      const delayMs = this.#measureDelay(heartbeat.elapsed_ms ?? 0);
+      this.#judge(freshnessOfHeartbeat(heartbeat.freshness), delayMs, this.#intervalMs);
     }
   }
-}
 
-function ofOlderNode(headers: Headers): Freshness {
-  const freshness = freshnessOf(headers);
-  const isLagging = freshness.stalenessMs !== null && freshness.stalenessMs > OLDER_NODE.staleAfterMs;
-  return isLagging ? { ...freshness, state: "stale" } : freshness;
+  /** How long a heartbeat has waited behind changes, on a slow link or for a slow reader. The node cannot see that. */
+  #measureDelay(elapsedMs: number): number {
+    const handledAt = performance.now();
+    const passedHere = (handledAt - this.#last.handledAt) * (1 - CLOCK_DRIFT_MAX);
+    const passedAtNode = elapsedMs - this.#last.elapsedMs;
+    const delayMs = Math.max(0, this.#last.delayMs + passedHere - passedAtNode);
+    this.#last = { handledAt, elapsedMs, delayMs };
+    return delayMs;
+  }
+
+  #judge(reported: Freshness, delayMs: number, intervalMs: number): void {
+    const behind: Freshness = { ...reported, state: "behind", stalenessMs: null };
+    const validMs = HEARTBEATS_BEHIND_MAX * intervalMs - delayMs;
+    clearTimeout(this.#overdue);
+    // A report that expires before the next heartbeat would make the notice flicker.
+    if (validMs <= intervalMs) {
+      this.#report(behind);
+      return;
+    }
+    this.#overdue = setTimeout(() => this.#report(behind), validMs);
+    const stalenessMs = reported.stalenessMs === null ? null : reported.stalenessMs + Math.ceil(delayMs);
+    this.#report({ ...reported, stalenessMs });
+  }
+
+  #pollOlderNode(): void {
+    if (performance.now() - this.#polledAt < OLDER_NODE.pollEveryMs) return;
+    this.#polledAt = performance.now();
+    this.#connection.readHeaders().then(
+      (headers) => this.#report(freshnessOf(headers)),
+      () => this.#report(unreported("stale")),
+    );
+  }
+
+  #report(freshness: Freshness): void {
+    if (!this.#connection.ended.aborted) this.#onFreshness?.(freshness);
+  }
 }

@@ -68,7 +68,7 @@ interface Prepared {
   headers: Headers;
   body: BodyInit | undefined;
   /** How long a node may take to begin its answer. The duration of an upload cannot be predicted. */
-  patienceMs: number | undefined;
+  timeoutMs: number | undefined;
   signal: AbortSignal | undefined;
 }
 
@@ -114,8 +114,11 @@ export class Nodes {
     }
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
     const isUpload = isBytes(call.body) || body instanceof FormData;
-    const patienceMs = isUpload ? undefined : this.#patience(path, headers);
-    const request = { method, where, headers, body, patienceMs, signal };
+    const timeoutMs = isUpload ? undefined : this.#patience(path, headers);
+    const request = { method, where, headers, body, timeoutMs, signal };
+    // Each node checks the condition of a post by itself, so the next may refuse what the hung one goes on to accept.
+    const isConditional = REPEATABLE.has(path) && (headers.has("if-match") || headers.has("if-none-match"));
+    const maySkipHung = mayRepeat && !isUpload && !isConditional;
     await this.endpoints.measured(signal);
     let deadline: number | undefined;
     let mayTakeEffect = false;
@@ -129,7 +132,7 @@ export class Nodes {
       let isWorthWaiting = false;
       const endpoints = which();
       for (const [index, endpoint] of endpoints.entries()) {
-        const alternatives = mayRepeat && !isUpload ? endpoints.slice(index + 1) : [];
+        const alternatives = maySkipHung ? endpoints.slice(index + 1) : [];
         let tried = await this.#try(endpoint, request, alternatives);
         if ("error" in tried && this.#mayHaveExpired(tried.error))
           tried = await this.#try(endpoint, request, alternatives);
@@ -166,7 +169,7 @@ export class Nodes {
   /** Makes one attempt. It is given up early if the node hangs, and one of the `alternatives` is ready. */
   async #try(
     endpoint: Endpoint,
-    { method, where, headers, body, patienceMs, signal }: Prepared,
+    { method, where, headers, body, timeoutMs, signal }: Prepared,
     alternatives: readonly Endpoint[],
   ): Promise<{ response: Response } | Failure> {
     const { token, attemptMs = ATTEMPT_MS } = this.#options;
@@ -180,7 +183,7 @@ export class Nodes {
       const giveUp = (): void => attempt.abort(new Error("it does not respond to probes either"));
       endpoint.untilHung(alternatives, watching.signal).then(giveUp, () => {});
     }
-    let timer = patienceMs === undefined ? undefined : setTimeout(() => attempt.abort(), patienceMs);
+    let timer = timeoutMs === undefined ? undefined : setTimeout(() => attempt.abort(), timeoutMs);
     let response: Response;
     try {
       response = await this.#fetcher(endpoint.url + where, {

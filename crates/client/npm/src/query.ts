@@ -8,6 +8,7 @@ import { type Freshness, unreported } from "./freshness.js";
 import type { ListRow } from "./list.js";
 import { isEdgeRuntime, isPage } from "./page.js";
 import { Reader } from "./reader.js";
+import type { CachedQuery } from "./tracked.js";
 import { type Cache, type Key, type Kind, newSubject, Tracker } from "./tracker.js";
 
 export type { ListRow };
@@ -32,7 +33,7 @@ interface QueryOptions<K extends Kind, Data> {
 export interface LiveQuery<Data> extends QueryOptions<"cursor" | "projection", Data | null> {}
 
 /** The options of a query for a list. */
-export interface LiveListQuery extends QueryOptions<"list", readonly ListRow[]> {}
+export interface LiveListQuery extends QueryOptions<"live-list", readonly ListRow[]> {}
 
 export interface LiveOptions {
   /** Keep the feed open while the page is hidden. It then holds one of the browser's six connections to the node. */
@@ -44,6 +45,9 @@ const LINGER_MS = 5_000;
 
 const CONNECTING = unreported("connecting");
 
+/** The query functions that any instance has made. */
+const LIVE_FUNCTIONS = new WeakSet<object>();
+
 /** Makes the queries of a page. They share one feed. */
 export class LiveQueries {
   readonly #queries: Queries;
@@ -53,7 +57,7 @@ export class LiveQueries {
   readonly #plainReader: Reader;
   readonly #listeners = new Set<() => void>();
   #freshness = CONNECTING;
-  #wasCaughtUp = false;
+  #feedState = CONNECTING.state;
   #isUpdateQueued = false;
   #isStopped = false;
   #lingering: ReturnType<typeof setTimeout> | undefined;
@@ -65,13 +69,16 @@ export class LiveQueries {
       plimsoll,
       {
         onChange: (change) => this.#tracker.noteChange(change),
-        onGap: () => this.#tracker.updateAll((subject) => subject.noteGap()),
-        onOtherUser: () => this.#tracker.updateAll((subject) => subject.forget()),
+        onGap: () => this.#tracker.noteGap(),
+        onOtherUser: () => this.#tracker.forgetAll(),
         onFreshness: () => this.#noteFreshness(),
       },
       options,
     );
-    this.#tracker = new Tracker(this.#feed, () => this.#queueUpdate());
+    this.#tracker = new Tracker(this.#feed, {
+      fetch: (key, query) => this.#refetch(key, query),
+      onUpdate: () => this.#queueUpdate(),
+    });
   }
 
   /** The cursor of an artifact; `null` if it is not projected. */
@@ -81,7 +88,7 @@ export class LiveQueries {
   readonly projectionQuery = (artifact: string): LiveQuery<Projection> => this.#options("projection", artifact);
 
   /** The artifacts whose ids begin with a prefix, sorted by id. */
-  readonly listQuery = (prefix = ""): LiveListQuery => this.#options("list", prefix);
+  readonly listQuery = (prefix = ""): LiveListQuery => this.#options("live-list", prefix);
 
   /** Whether the queries are current, and if not, why. It is the same object until it changes. */
   readonly freshness = (): Freshness => this.#freshness;
@@ -94,6 +101,7 @@ export class LiveQueries {
 
   /** Calls a function whenever `freshness` has another value. Returns a function that unsubscribes. */
   readonly subscribeFreshness = (listener: () => void): (() => void) => {
+    this.#startTracking();
     this.#listeners.add(listener);
     this.#queueUpdate();
     return () => {
@@ -120,14 +128,21 @@ export class LiveQueries {
     this.#feed.stop();
   }
 
-  #options<K extends Kind, Data>(kind: K, id: string): QueryOptions<K, Data> {
-    // Not in the constructor: React's strict mode constructs a second instance, and never uses or stops it.
+  /** Not in the constructor: React's strict mode constructs a second instance, and never uses or stops it. */
+  #startTracking(): void {
     if (!this.#isStopped) this.#tracker.start(this.#queries.getQueryCache());
+  }
+
+  #options<K extends Kind, Data>(kind: K, id: string): QueryOptions<K, Data> {
+    this.#startTracking();
     const queryKey = ["plimsoll", kind, id] as const;
+    // TanStack Query cancels only fetches that read their signal. Cursors share a request, which goes on anyway.
+    const queryFn = (context: { signal: AbortSignal }): Promise<Data> =>
+      this.#fetch(queryKey, kind === "cursor" ? undefined : context.signal) as Promise<Data>;
+    LIVE_FUNCTIONS.add(queryFn);
     return {
       queryKey,
-      // TanStack Query cancels only fetches that read their signal. Cursors share a request, which goes on anyway.
-      queryFn: (context) => this.#fetch(queryKey, kind === "cursor" ? undefined : context.signal) as Promise<Data>,
+      queryFn,
       staleTime: () => (this.#isFresh(queryKey) ? Number.POSITIVE_INFINITY : 0),
       structuralSharing: false,
       // Requests that fail in passing have been sent again already.
@@ -136,6 +151,13 @@ export class LiveQueries {
       refetchOnWindowFocus: false,
       refetchOnReconnect: false,
     };
+  }
+
+  /** A query may have the function of another instance, as after hot reloading. This one would learn nothing from it. */
+  #refetch([, kind, id]: Key, query: CachedQuery): Promise<unknown> {
+    const { queryFn } = query.options;
+    const isCustom = typeof queryFn === "function" && !LIVE_FUNCTIONS.has(queryFn);
+    return query.fetch({ ...query.options, queryFn: isCustom ? queryFn : this.#options(kind, id).queryFn });
   }
 
   #isFresh(key: Key): boolean {
@@ -179,8 +201,9 @@ export class LiveQueries {
   }
 
   #noteFreshness(): void {
-    if (this.#feed.isCaughtUp && !this.#wasCaughtUp) this.#tracker.updateAll();
-    this.#wasCaughtUp = this.#feed.isCaughtUp;
+    const { state } = this.#feed.freshness;
+    if (state !== this.#feedState) this.#tracker.reconcileAll();
+    this.#feedState = state;
     this.#publish();
   }
 

@@ -53,9 +53,8 @@ export class Reader {
     this.#feed = feed;
   }
 
-  /** Reads a projection, unless it is still the `known` one. */
-  projection(artifact: string, known: Projection | null | undefined, signal?: AbortSignal): Promise<Read<Found>> {
-    return this.#read((plimsoll, signal) => fetchProjection(plimsoll, artifact, known, signal), signal);
+  projection(artifact: string, signal?: AbortSignal): Promise<Read<Found>> {
+    return this.#read((plimsoll, signal) => fetchProjection(plimsoll, artifact, signal), signal);
   }
 
   list(prefix: string, signal?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
@@ -132,16 +131,10 @@ export class Reader {
   }
 }
 
-async function fetchProjection(
-  plimsoll: Plimsoll,
-  artifact_id: string,
-  known: Projection | null | undefined,
-  signal: AbortSignal,
-): Promise<Fetched<Found>> {
-  const header = known ? { "If-None-Match": `"${known.committed_version}"` } : {};
+async function fetchProjection(plimsoll: Plimsoll, artifact_id: string, signal: AbortSignal): Promise<Fetched<Found>> {
   try {
-    const { data, headers } = await plimsoll.request("get", "/projection", { query: { artifact_id }, header, signal });
-    const projection = data ?? known ?? null;
+    const { data, headers } = await plimsoll.request("get", "/projection", { query: { artifact_id }, signal });
+    const projection = data ?? null;
     return { value: { projection, committed_version: projection?.committed_version ?? null }, headers: [headers] };
   } catch (error) {
     if (!isProblem(error, "not-projected")) throw error;

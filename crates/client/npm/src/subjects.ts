@@ -103,8 +103,9 @@ export class ProjectionSubject extends ArtifactSubject implements Subject<Projec
   }
 
   async #read(reader: Reader, shown: Projection | null | undefined, signal?: AbortSignal): Promise<Projection | null> {
-    const { value, coverage } = await reader.projection(this.artifact, shown, signal);
-    const { projection } = value;
+    const { value, coverage } = await reader.projection(this.artifact, signal);
+    const isUnchanged = shown !== undefined && JSON.stringify(shown) === JSON.stringify(value.projection);
+    const projection = isUnchanged ? shown : value.projection;
     if (this.newest.noteResponse(value, coverage)) return projection;
     if (this.newest.version === null) return null;
     if (shown === undefined) return projection;

@@ -9,24 +9,34 @@ import type { Subject } from "./subjects.js";
 /** The pause after a fetch that has not made its query current, in milliseconds. It doubles up to the longest. */
 const PAUSE_MS = { first: 1_000, longest: 30_000 };
 
-/** How long a query may show outdated data before the reader is told, in milliseconds. A silent feed can add 10 s. */
-const OUTDATED_MS_MAX = 4_000;
+/** How long a query may show outdated data before the reader is told, in milliseconds. */
+const OUTDATED_MS_MAX = 8_000;
 
 /** What is needed of a `Query`. */
 export interface CachedQuery {
   readonly queryKey: readonly unknown[];
   readonly state: { data: unknown; error: unknown; fetchStatus: string };
+  readonly options: { queryFn?: unknown };
   getObserversCount(): number;
   isActive(): boolean;
   invalidate(): void;
   onOnline(): void;
-  fetch(): Promise<unknown>;
+  fetch(options: object): Promise<unknown>;
+  setState(state: object): void;
   setData(data: unknown, options: { manual: boolean }): unknown;
+}
+
+/** What is needed of the feed. */
+export interface FeedState {
+  readonly isRunning: boolean;
+  readonly isCaughtUp: boolean;
+  readonly isPaused: boolean;
 }
 
 export class TrackedQuery {
   readonly query: CachedQuery;
   readonly subject: Subject<unknown>;
+  readonly #startFetch: () => Promise<unknown>;
   /** A query that was removed from the cache, as by `clear()`, is still shown until its components render again. */
   isCached = false;
   #fetch = { startedAt: 0, dataBefore: undefined as unknown, hasNews: false };
@@ -36,7 +46,8 @@ export class TrackedQuery {
   /** The data that was last put into the query. With `structuralSharing` the query has a copy of it. */
   #written: { given: unknown; stored: unknown } | undefined;
 
-  constructor(query: CachedQuery, subject: Subject<unknown>) {
+  constructor(query: CachedQuery, subject: Subject<unknown>, startFetch: () => Promise<unknown>) {
+    this.#startFetch = startFetch;
     this.query = query;
     this.subject = subject;
   }
@@ -58,6 +69,11 @@ export class TrackedQuery {
     this.#pauseMs = PAUSE_MS.first;
   }
 
+  /** Unlike `reset()`, this cancels no fetch, and does not bring `initialData` back. */
+  dropData(): void {
+    this.query.setState({ data: undefined, dataUpdatedAt: 0, error: null, status: "pending" });
+  }
+
   noteFetchStarted(): void {
     this.#fetch = { startedAt: performance.now(), dataBefore: this.query.state.data, hasNews: false };
   }
@@ -70,12 +86,13 @@ export class TrackedQuery {
       this.#pauseMs = PAUSE_MS.first;
     }
     if (this.#fetch.hasNews) return;
-    this.#retryAt = isFinal(error) ? Number.POSITIVE_INFINITY : performance.now() + this.#pauseMs;
+    const isHopeless = data === undefined && isFinal(error);
+    this.#retryAt = isHopeless ? Number.POSITIVE_INFINITY : performance.now() + this.#pauseMs;
     this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS.longest);
   }
 
   /** Applies the rule. Versions can be judged only while the feed is caught up. Returns whether to look again later. */
-  reconcile(feed: { isCaughtUp: boolean }): boolean {
+  reconcile(feed: FeedState): boolean {
     const { query } = this;
     if (feed.isCaughtUp && !this.isCurrent) this.#writeLatest();
     const isOutdated = feed.isCaughtUp && !this.isCurrent;
@@ -85,16 +102,17 @@ export class TrackedQuery {
     if (!isShown || this.isCurrent) this.#outdatedSince = undefined;
     else if (isOutdated) this.#outdatedSince ??= performance.now();
 
-    const needsFetch = query.isActive() && (isOutdated || query.state.error !== null);
+    const isUnloaded = query.state.data === undefined || query.state.error !== null;
+    const needsFetch = query.isActive() && !feed.isPaused && (isOutdated || isUnloaded);
     if (needsFetch && performance.now() >= this.#retryAt) this.#ensureFetch();
     if (!needsFetch) this.#pauseMs = PAUSE_MS.first;
     return needsFetch;
   }
 
-  /** `fetchStatus` proves nothing, as a silent cancellation leaves it unchanged. A fetch that is running is joined. */
+  /** Joins a running fetch, or starts one. `fetchStatus` cannot decide that: a silent cancellation leaves it unchanged. */
   #ensureFetch(): void {
     // An error becomes the state of the query.
-    this.query.fetch().catch(() => {});
+    this.#startFetch().catch(() => {});
     // TanStack Query resumes only the queries in its cache. This does nothing while it is offline.
     if (!this.isCached) this.query.onOnline();
   }
@@ -102,6 +120,8 @@ export class TrackedQuery {
   #writeLatest(): void {
     const latest = this.subject.latest();
     const { data } = this.query.state;
+    // The page may have reset the query because its user has changed.
+    if (data === undefined) return;
     const isWritten = latest === data || (latest === this.#written?.given && data === this.#written?.stored);
     if (latest === undefined || isWritten) return;
     this.#written = { given: latest, stored: this.query.setData(latest, { manual: true }) };

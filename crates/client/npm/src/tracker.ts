@@ -2,9 +2,9 @@
 
 import { ListSubject } from "./list.js";
 import { type Change, CursorSubject, ProjectionSubject, type Subject } from "./subjects.js";
-import { type CachedQuery, TrackedQuery } from "./tracked.js";
+import { type CachedQuery, type FeedState, TrackedQuery } from "./tracked.js";
 
-export type Kind = "cursor" | "projection" | "list";
+export type Kind = "cursor" | "projection" | "live-list";
 export type Key = readonly ["plimsoll", Kind, string];
 
 /** The shortest time between two rounds, in milliseconds. A burst of changes causes few renders. */
@@ -26,7 +26,7 @@ export interface Cache {
 }
 
 export function newSubject([, kind, id]: Key): Subject<unknown> {
-  if (kind === "list") return new ListSubject(id);
+  if (kind === "live-list") return new ListSubject(id);
   return kind === "cursor" ? new CursorSubject(id) : new ProjectionSubject(id);
 }
 
@@ -36,10 +36,20 @@ interface Group {
   queries: Map<CachedQuery, TrackedQuery>;
 }
 
+interface Owner {
+  fetch(key: Key, query: CachedQuery): Promise<unknown>;
+  /** `hasQueries`, `hasObservers` or `isOverdue` may have changed. */
+  onUpdate(): void;
+}
+
 export class Tracker {
-  readonly #feed: { isRunning: boolean; isCaughtUp: boolean };
-  readonly #onUpdate: () => void;
-  readonly #groups: Record<Kind, Map<string, Group>> = { cursor: new Map(), projection: new Map(), list: new Map() };
+  readonly #feed: FeedState;
+  readonly #owner: Owner;
+  readonly #groups: Record<Kind, Map<string, Group>> = {
+    cursor: new Map(),
+    projection: new Map(),
+    "live-list": new Map(),
+  };
   readonly #observed = new Set<TrackedQuery>();
   readonly #changed = new Set<TrackedQuery>();
   readonly #waiting = new Set<TrackedQuery>();
@@ -48,10 +58,9 @@ export class Tracker {
   #isOverdue = false;
   #lastRoundAt = Number.NEGATIVE_INFINITY;
 
-  /** `onUpdate` is called when `hasQueries`, `hasObservers` or `isOverdue` may have changed. */
-  constructor(feed: { isRunning: boolean; isCaughtUp: boolean }, onUpdate: () => void) {
+  constructor(feed: FeedState, owner: Owner) {
     this.#feed = feed;
-    this.#onUpdate = onUpdate;
+    this.#owner = owner;
   }
 
   get hasQueries(): boolean {
@@ -83,13 +92,13 @@ export class Tracker {
   }
 
   noteChange(change: Change): void {
-    const { cursor, projection, list } = this.#groups;
+    const { cursor, projection, "live-list": lists } = this.#groups;
     for (const group of [cursor.get(change.artifact_id), projection.get(change.artifact_id)]) {
       if (group === undefined) continue;
       group.subject.noteChange(change);
       this.#noteNews(group);
     }
-    for (const [prefix, { subject, queries }] of list) {
+    for (const [prefix, { subject, queries }] of lists) {
       if (!change.artifact_id.startsWith(prefix)) continue;
       subject.noteChange(change);
       // A list is too large to be read again for each change, so it keeps its pause.
@@ -97,14 +106,25 @@ export class Tracker {
     }
   }
 
-  /** Updates all subjects, and reconciles their queries. */
-  updateAll(update?: (subject: Subject<unknown>) => void): void {
-    for (const groups of Object.values(this.#groups)) {
-      for (const group of groups.values()) {
-        update?.(group.subject);
-        this.#noteNews(group);
-      }
+  /** Changes may have been missed. */
+  noteGap(): void {
+    for (const { subject } of this.#allGroups()) subject.noteGap();
+  }
+
+  /** All data may belong to another tenant. */
+  forgetAll(): void {
+    for (const { subject, queries } of this.#allGroups()) {
+      subject.forget();
+      for (const tracked of queries.values()) tracked.dropData();
     }
+  }
+
+  reconcileAll(): void {
+    for (const group of this.#allGroups()) this.#noteNews(group);
+  }
+
+  #allGroups(): Group[] {
+    return Object.values(this.#groups).flatMap((groups) => [...groups.values()]);
   }
 
   #noteNews({ queries }: Group): void {
@@ -128,14 +148,15 @@ export class Tracker {
     else this.#observed.delete(tracked);
     if (isObserved || tracked.isCached) this.#markChanged(tracked);
     else this.#untrack(key, tracked);
-    this.#onUpdate();
+    this.#owner.onUpdate();
   }
 
   #track(key: Key, query: CachedQuery): TrackedQuery {
     const [, kind, id] = key;
     const group: Group = this.#groups[kind].get(id) ?? { subject: newSubject(key), queries: new Map() };
     this.#groups[kind].set(id, group);
-    const tracked = group.queries.get(query) ?? new TrackedQuery(query, group.subject);
+    const tracked =
+      group.queries.get(query) ?? new TrackedQuery(query, group.subject, () => this.#owner.fetch(key, query));
     group.queries.set(query, tracked);
     return tracked;
   }
@@ -177,12 +198,12 @@ export class Tracker {
     }
     this.#isOverdue = [...this.#waiting].some((tracked) => tracked.isOverdue);
     if (this.#waiting.size > 0) this.#scheduleRound(this.#lastRoundAt + RECHECK_MS);
-    this.#onUpdate();
+    this.#owner.onUpdate();
   }
 }
 
 function isLiveKey(key: readonly unknown[]): key is Key {
   const [name, kind, id] = key;
-  const isKnownKind = kind === "cursor" || kind === "projection" || kind === "list";
-  return name === "plimsoll" && isKnownKind && typeof id === "string";
+  const isKnownKind = kind === "cursor" || kind === "projection" || kind === "live-list";
+  return key.length === 3 && name === "plimsoll" && isKnownKind && typeof id === "string";
 }

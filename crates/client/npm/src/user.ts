@@ -3,32 +3,40 @@
 import type { TokenFunction } from "./nodes.js";
 
 /** The claims that differ between two JWTs of one user: the standard ones, and those of Microsoft Entra. */
-const VOLATILE_CLAIMS = new Set(["at_hash", "auth_time", "exp", "iat", "jti", "nbf", "nonce", "aio", "rh", "uti"]);
+const VOLATILE_CLAIMS = ["at_hash", "auth_time", "exp", "iat", "jti", "nbf", "nonce", "aio", "rh", "uti"];
+
+/** The claims of a JWT, each as JSON. Any other token is its own only claim. */
+type Claims = Map<string, string>;
 
 /** Wraps a `token` function. `onChange` is called before the first token of another user is used. */
 export function watchingUser(token: TokenFunction, onChange: () => void): () => Promise<string> {
-  let user: string | undefined;
+  let user: Claims | undefined;
   return async () => {
     const first = await token();
-    user ??= userOf(first);
-    if (userOf(first) === user) return first;
-    // If each call gave a token that looks like another user's, the page would reload its data without end.
+    user ??= claimsOf(first);
+    if (differences(user, claimsOf(first)).length === 0) return first;
+    // A claim that differs at each call does not identify the user, and would reload the page's data without end.
     const second = await token();
-    if (userOf(second) === userOf(first) && userOf(second) !== user) {
-      user = userOf(second);
+    const unstable = differences(claimsOf(first), claimsOf(second));
+    if (differences(user, claimsOf(second)).some((name) => !unstable.includes(name))) {
+      user = claimsOf(second);
       onChange();
     }
     return second;
   };
 }
 
-/** A text that stays the same when a JWT is renewed. Any other token stands for itself. */
-function userOf(token: string): string {
+function claimsOf(token: string): Claims {
   try {
     const payload = (token.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/");
     const claims = Object.entries(JSON.parse(atob(payload)));
-    return JSON.stringify(claims.filter(([name]) => !VOLATILE_CLAIMS.has(name)).sort());
+    return new Map(claims.map(([name, value]) => [name, JSON.stringify(value)]));
   } catch {
-    return String(token);
+    return new Map([["token", token]]);
   }
+}
+
+function differences(one: Claims, other: Claims): string[] {
+  const names = [...one.keys(), ...other.keys()];
+  return names.filter((name) => one.get(name) !== other.get(name) && !VOLATILE_CLAIMS.includes(name));
 }

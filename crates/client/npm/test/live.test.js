@@ -50,7 +50,7 @@ test("a paused fetch is reported, and goes on when TanStack Query is online agai
   const { world, live, detail } = await openPage(t);
   onlineManager.setOnline(false);
   world.post("a", "merged");
-  await world.pass(5_000);
+  await world.pass(9_000);
   assert.deepEqual([live.freshness().state, live.isLive(), detail.data().status], ["behind", false, "draft"]);
   onlineManager.setOnline(true);
   await world.pass(200);
@@ -206,7 +206,7 @@ test("the end of a long time offline cuts the back-off short", async (t) => {
 
 test("a renewed JWT changes nothing, and another user's brings that tenant's data", async (t) => {
   let tenant = "acme";
-  const token = () => jwt(tenant, { sub: tenant, exp: Date.now(), jti: crypto.randomUUID() });
+  const token = () => jwt(tenant, { sub: tenant, exp: Date.now(), trace: crypto.randomUUID() });
   const { world, states, detail, list } = await openPage(t, { client: { token } });
   world.post("b", "theirs", { tenant: "other" });
   await world.pass(60_000);
@@ -214,6 +214,78 @@ test("a renewed JWT changes nothing, and another user's brings that tenant's dat
   tenant = "other";
   await world.pass(5_500);
   assert.deepEqual([detail.data(), statuses(list.data())], [null, ["b theirs"]]);
+});
+
+test("no query keeps the data of a former user, even when the new user's cannot be read", async (t) => {
+  let token = "acme";
+  const { world, live, queries, detail, list } = await openPage(t, { client: { token: () => token } });
+  detail.unmount();
+  for (const node of world.nodes) node.set("failing_reads");
+  token = "other";
+  await world.pass(5_500);
+  assert.deepEqual([list.data(), queries.getQueryData(live.projectionQuery("a").queryKey)], [undefined, undefined]);
+});
+
+test("after a sign-out, reset queries stay empty and the feed closes", async (t) => {
+  let isSignedIn = true;
+  const token = () => (isSignedIn ? "acme" : Promise.reject(new Error("signed out")));
+  const { world, live, queries, list } = await openPage(t, { client: { token } });
+  isSignedIn = false;
+  void queries.resetQueries();
+  world.post("b", "draft");
+  await world.pass(6_000);
+  assert.deepEqual([list.data(), world.openFeeds, live.isLive()], [undefined, [], false]);
+});
+
+test("an invalidation takes an optimistic update back", async (t) => {
+  const { world, live, queries, detail } = await openPage(t);
+  queries.setQueryData(live.projectionQuery("a").queryKey, (data) => ({ ...data, status: "saving" }));
+  await world.settle(queries.invalidateQueries());
+  assert.equal(detail.data().status, "draft");
+});
+
+test("a second instance, and the page's own queries with similar keys, disturb nothing", async (t) => {
+  const { world, live, queries, mount } = await openPage(t);
+  const second = new LiveQueries(world.client(), queries);
+  mount(second.projectionQuery("b"));
+  const queryFn = t.mock.fn(() => ({}));
+  mount({ queryKey: [...live.projectionQuery("a").queryKey, "history"], queryFn });
+  await world.pass(5_000);
+  world.requests.length = 0;
+  await world.pass(60_000);
+  assert.deepEqual([live.isLive(), second.isLive(), world.requests, queryFn.mock.callCount()], [true, true, [], 1]);
+  second.stop();
+});
+
+test("a reader that falls behind its feed is told, and a node's slow clock raises no alarm", async (t) => {
+  const world = World.of(t, { near: 10 });
+  world.near.clockRate = 0.97;
+  const states = [];
+  const onFreshness = ({ state }) => state === states.at(-1) || states.push(state);
+  const stopping = new AbortController();
+  const readSlowly = async () => {
+    for await (const _ of world.client().followChanges({ onFreshness, signal: stopping.signal })) {
+      await new Promise((resolve) => setTimeout(resolve, 1_000));
+    }
+  };
+  void readSlowly();
+  await world.pass(3_600_000);
+  assert.deepEqual(states.splice(0), ["connecting", "current"]);
+  // In one burst, and bit by bit with heartbeats in between. The reader ends up 15 s behind.
+  for (const [count, pauseMs, restMs] of [
+    [60, 0, 15_000],
+    [60, 500, 0],
+  ]) {
+    for (let number = 0; number < count; number++) {
+      world.post(`a/${number}`, "draft");
+      await world.pass(pauseMs);
+    }
+    await world.pass(restMs);
+    assert.equal(states.at(-1), "behind");
+    await world.pass(60_000);
+    assert.equal(states.at(-1), "current");
+  }
+  stopping.abort();
 });
 
 test("opaque tokens that differ at each call do not reload the page", async (t) => {

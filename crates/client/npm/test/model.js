@@ -35,6 +35,7 @@ class ModelNode {
   isOlder = false;
   /** How long a request takes at the node, unless it is a probe. */
   workMs = 0;
+  clockRate = 1;
   log = [];
   feeds = new Set();
   #newest = new Map();
@@ -92,12 +93,12 @@ class ModelNode {
       return problem(504, "not-yet-replicated");
     }
     const isWrite = method === "DELETE" || pathname === "/projections/transitions";
-    const response = isWrite ? Response.json({}) : this.#stamped(this.#read(tenant, pathname, query, headers, body));
+    const response = isWrite ? Response.json({}) : this.#stamped(this.#read(tenant, pathname, query, body));
     await delay(this.workMs, signal);
     return response;
   }
 
-  #read(tenant, path, { artifact_id, prefix = "", page = "" }, headers, body) {
+  #read(tenant, path, { artifact_id, prefix = "", page = "" }, body) {
     if (path === "/projections") {
       const facts = [...this.#newest.values()].filter((fact) => fact.tenant === tenant && fact.status !== null);
       const rest = facts.filter((fact) => fact.artifact_id.startsWith(prefix) && fact.artifact_id > page);
@@ -120,12 +121,12 @@ class ModelNode {
     }
     const fact = this.#factOf(tenant, artifact_id);
     if (!fact?.status) return problem(404, "not-projected", { retired_version: fact?.version });
-    if (headers.get("if-none-match") === `"${fact.version}"`) return new Response(null, { status: 304 });
     return Response.json(stateOf(fact));
   }
 
   #openFeed(tenant, since, signal) {
     if (since && this.#factsAt(since) === undefined) return problem(410, "position-gone");
+    const openedAt = Date.now();
     let stream;
     const close = () => {
       clearInterval(heartbeats);
@@ -145,7 +146,11 @@ class ModelNode {
       beat: (sequence = this.log.length) => {
         const freshness = this.#freshness();
         if (sequence < this.log.length && freshness.state === "current") freshness.state = "catching_up";
-        send("position", this.isOlder ? {} : { heartbeat_ms: 4_000, freshness }, sequence);
+        send(
+          "position",
+          this.isOlder ? {} : { heartbeat_ms: 4_000, elapsed_ms: (Date.now() - openedAt) * this.clockRate, freshness },
+          sequence,
+        );
       },
       fail: (error) => {
         close();

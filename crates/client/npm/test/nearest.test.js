@@ -88,6 +88,7 @@ test("a retirement goes to another node only if the first has certainly not got 
   for (const [condition, wanted] of [
     ["hung", 1],
     [502, 1],
+    [408, 1],
     ["down", 2],
     [404, 2],
   ]) {
@@ -97,6 +98,22 @@ test("a retirement goes to another node only if the first has certainly not got 
       assert.equal((await outcomeOf(world, retire(plimsoll))).nodes.length, wanted);
     });
   }
+});
+
+test("a conditional post waits for its node", async (t) => {
+  const { world, plimsoll } = await warmedUp(t);
+  world.near.set("hung");
+  const call = plimsoll.post("/projections/transitions", { ...transition("a"), header: { "If-Match": "*" } });
+  assert.ok((await world.settle(call)).ms > 10_000);
+});
+
+test("a client that is seldom used returns to the nearest node too", async (t) => {
+  const { world, plimsoll } = await warmedUp(t);
+  world.near.set("down");
+  await outcomeOf(world, post(plimsoll));
+  world.near.set("up");
+  await world.pass(3_600_000);
+  assert.deepEqual((await outcomeOf(world, post(plimsoll))).nodes, ["near"]);
 });
 
 test("a proxy's refusal leads to the next node", async (t) => {
