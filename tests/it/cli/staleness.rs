@@ -68,6 +68,7 @@ fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
         (vec!["list"], 0),
         (vec!["list", "--count"], 0),
         (vec!["get", "spec"], 0),
+        (vec!["history", "spec"], 0),
         (vec!["get", "unknown"], 5),
         (vec!["mirror", "--once", "--sqlite", text(&file)], 0),
         (vec!["set", "spec", "draft"], 0),
