@@ -39,6 +39,8 @@ pub(crate) struct Now {
     pub(crate) moment: Moment,
     pub(crate) time: UnixNanos,
     pub(crate) step: Option<Step>,
+    /// Whether the step consists only of small corrections that keep coming.
+    pub(crate) is_being_corrected: bool,
 }
 
 impl Now {
@@ -109,9 +111,11 @@ impl NodeClock {
         let moment = self.now();
         let mut checked = lock(&self.0.checked);
         let before = checked.step();
-        let now = Now { moment, time: checked.read(moment), step: checked.step() };
+        let time = checked.read(moment);
+        let now = Now { moment, time, step: checked.step(), is_being_corrected: checked.is_being_corrected() };
         drop(checked);
         match (before, now.step) {
+            _ if now.is_being_corrected => {}
             (None, Some(step)) => tracing::warn!(
                 ahead_ms = step.size.0 / 1_000_000,
                 "the wall clock was stepped: this node keeps the time that it had until the step is confirmed"
@@ -123,8 +127,17 @@ impl NodeClock {
     }
 
     pub(crate) fn follow(&self, step: Step) {
-        if lock(&self.0.checked).follow(step) {
-            tracing::info!(ahead_ms = step.size.0 / 1_000_000, "this node follows the step of its wall clock");
+        let mut checked = lock(&self.0.checked);
+        let is_correction = checked.is_being_corrected();
+        if !checked.follow(step) {
+            return;
+        }
+        drop(checked);
+        let ahead_ms = step.size.0 / 1_000_000;
+        if is_correction {
+            tracing::debug!(ahead_ms, "this node follows a correction of its wall clock");
+        } else {
+            tracing::info!(ahead_ms, "this node follows the step of its wall clock");
         }
     }
 

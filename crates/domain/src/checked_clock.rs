@@ -5,12 +5,14 @@
 //! the time that it had, and follows the step only when a [`Comparison`] with the other members says so.
 
 mod comparison;
+mod corrections;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
 pub use self::comparison::{Comparison, FOLLOWED_AFTER, Reading, Verdict};
+use self::corrections::Corrections;
 use crate::planted::{self, Bug};
 use crate::skew::{Moment, Skew, SteadyNanos};
 use crate::timestamp::UnixNanos;
@@ -23,7 +25,7 @@ pub const STEP_MIN: Duration = Duration::from_millis(50);
 pub struct Step {
     /// How far the wall clock is ahead of the node's time.
     pub size: Skew,
-    /// When the wall clock was last seen to move.
+    /// When the wall clock was last seen to jump. Small corrections that keep coming do not count.
     pub seen_at: SteadyNanos,
 }
 
@@ -33,6 +35,7 @@ pub struct CheckedClock {
     /// The sum of the steps that were followed: how far the node's time is ahead of its steady clock.
     followed: Skew,
     step: Option<Step>,
+    corrections: Corrections,
 }
 
 impl CheckedClock {
@@ -41,13 +44,14 @@ impl CheckedClock {
         if planted::has(Bug::StepUnchecked) {
             self.followed = now.wall_ahead;
         }
+        self.corrections.observe(now, self.followed);
         let size = now.wall_ahead - self.followed;
         if size.abs() <= STEP_MIN {
             self.step = None;
             return now.steady.plus(now.wall_ahead);
         }
         if self.step.is_none_or(|step| (step.size - size).abs() > STEP_MIN) {
-            self.step = Some(Step { size, seen_at: now.steady });
+            self.step = Some(Step { size, seen_at: self.corrections.series_began_at().unwrap_or(now.steady) });
         }
         now.steady.plus(self.followed)
     }
@@ -55,6 +59,11 @@ impl CheckedClock {
     /// The step at the latest reading.
     pub const fn step(&self) -> Option<Step> {
         self.step
+    }
+
+    /// Whether the step consists only of small corrections that keep coming.
+    pub fn is_being_corrected(&self) -> bool {
+        self.corrections.explain_step()
     }
 
     pub const fn followed(&self) -> Skew {
@@ -66,6 +75,7 @@ impl CheckedClock {
         let is_current = self.step.take_if(|current| *current == step).is_some();
         if is_current {
             self.followed = self.followed + step.size;
+            self.corrections.note_followed();
         }
         is_current
     }

@@ -72,7 +72,10 @@ pub enum RecoverError {
     #[error("the ledger has a quorum, or had one a moment ago: there is nothing to recover")]
     HasMajority,
     /// This node is unfit to lead, which may be the only reason why the ledger is not writable.
-    #[error("this node cannot lead a ledger: its disk is full or its clock is wrong. Correct that first")]
+    #[error(
+        "this node cannot lead a ledger: its disk is full or its clock is wrong. Correct that first. If the clock is \
+         right by now, restart the node: too few members are left to confirm its time"
+    )]
     Unfit,
     /// Another member's log is more up to date.
     #[error("member {0} has more of the ledger than this node: recover it there")]

@@ -76,7 +76,10 @@ fn awaits_answers(context: &Context, now: Now) -> bool {
 }
 
 fn decide(context: &Context, now: Now) {
-    let approved_step = now.step.filter(|step| compare(context, now).approves(*step));
+    let approved_step = now.step.filter(|step| {
+        let comparison = compare(context, now);
+        comparison.approves(*step) || (now.is_being_corrected && comparison.approves_corrections(*step))
+    });
     let time_after_step = match approved_step {
         Some(_) => now.moment.steady.plus(now.moment.wall_ahead),
         None => now.time,
@@ -139,7 +142,16 @@ fn stamps_ahead(context: &Context, comparison: &Comparison, now: Now) -> Duratio
     let (Some(ahead), Ok(latest)) = (comparison.others_ahead(), context.projections.latest_time()) else {
         return Duration::ZERO;
     };
+    // A single member that is behind may have started with a wrong clock.
+    let trusts_own_time = comparison.readings.len() == 1 && has_kept_confirmed_time(context, now);
+    let ahead = if trusts_own_time { ahead.max(Skew(0)) } else { ahead };
     latest.since(now.moment.steady.plus(now.time_ahead() + ahead))
+}
+
+/// Whether most members have had this node's time since it started, and its wall clock has not been stepped.
+fn has_kept_confirmed_time(context: &Context, now: Now) -> bool {
+    let has_stepped = now.step.is_some() || context.clock.followed() != Skew(0);
+    lock(&context.clock_check.right_since).is_some() && !has_stepped
 }
 
 fn awaits_first_answers(context: &Context, comparison: &Comparison) -> bool {

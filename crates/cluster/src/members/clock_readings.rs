@@ -28,7 +28,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Answers the question `time`.
 pub(crate) fn answer(context: &Context) -> Vec<u8> {
-    let Now { moment, time, step } = context.clock.read();
+    let Now { moment, time, step, .. } = context.clock.read();
     let step = step.map(|step| (step.size, moment.steady.since(step.seen_at)));
     let right_for = lock(&context.clock_check.right_since).map(|since| moment.steady.since(since));
     encode_time(Time { now: time, step, right_for })

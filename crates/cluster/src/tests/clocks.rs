@@ -145,3 +145,56 @@ async fn a_node_without_a_cluster_follows_a_step_that_lasts_a_minute() {
     }
     assert_eq!(shown, [0, 0, 0, 7_200]);
 }
+
+/// Corrects all wall clocks for three minutes. In the last one, each member must take posts, and have the time of its wall clock.
+async fn assert_corrections_are_followed(members: &[Member], ahead_ms: impl Fn(i64) -> i64) {
+    for second in 0..180 {
+        members.iter().for_each(|member| member.ahead(ahead_ms(second)));
+        sleep(Duration::from_secs(1)).await;
+        if second < 120 {
+            continue;
+        }
+        for member in members {
+            assert_eq!(member.cluster.context.clock.step(), None, "at {second} s");
+            member.post("a", &format!("{}-{second}", member.address)).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_follows_corrections_that_keep_coming() {
+    for (interval_s, size_ms) in [(1, 5), (30, 700), (30, -1_000)] {
+        let members = cluster(&Net::default(), &["eu", "us", "ap"]).await;
+        assert_corrections_are_followed(&members, |second| second / interval_s * size_ms).await;
+        stop(members).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_sides_of_a_cut_follow_corrections_that_keep_coming() {
+    let members = cluster(&Net::default(), &["eu", "us", "ap"]).await;
+    members[0].cluster.set_cut(true);
+    assert_corrections_are_followed(&members, |second| second / 30 * 700).await;
+    stop(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wall_clock_that_drifts_away_from_the_other_members_reaches_no_stamp() {
+    let members = cluster(&Net::default(), &["eu", "us", "ap"]).await;
+    for second in 0..150 {
+        members[0].ahead(second * 20);
+        sleep(Duration::from_secs(1)).await;
+    }
+    assert_eq!(stamp_ahead(&members[0]).await, 0);
+    stop(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_member_with_a_slow_clock_does_not_fence_a_confirmed_one() {
+    let members = cluster(&Net::default(), &["eu", "us"]).await;
+    assert_eq!(stamp_ahead(&members[0]).await, 0);
+    members[1].set_time_ahead(-HOURS_2);
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(stamp_ahead(&members[0]).await, 0);
+    stop(members).await;
+}

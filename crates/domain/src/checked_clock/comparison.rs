@@ -62,6 +62,19 @@ impl Comparison {
         self.is_confirmed(step) || self.is_settled(step)
     }
 
+    /// The same for a step that [consists of corrections](super::CheckedClock::is_being_corrected).
+    ///
+    /// These need no confirmation: the monotonic clock is known to drift, so a node that is cut off would do worse with its old time. But
+    /// most of the members that answer can show that the wall clock is the one that drifts.
+    pub fn approves_corrections(&self, step: Step) -> bool {
+        let contradicts = |reading: &&Reading| {
+            let wall = reading.wall();
+            let from_step = Offset { skew: wall.skew - step.size, ..wall };
+            from_step.least().abs() > wall.skew.abs()
+        };
+        self.has_lasted(step) && 2 * self.readings.iter().filter(contradicts).count() <= self.readings.len()
+    }
+
     /// Whether the others show that this node's time was wrong, as after a sleep of two hours.
     ///
     /// Most wall clocks must be on the side of the step. That is not enough, because a bad time server steps many at once. So the members

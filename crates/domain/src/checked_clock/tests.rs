@@ -194,3 +194,75 @@ fn neither_one_member_nor_a_minority_decides() {
     assert_eq!(after(0, 2, &[member(5_000)]).verdict(), Verdict::Unknown);
     assert_eq!(after(0, 6, &[member(0), member(0)]).verdict(), Verdict::Unknown);
 }
+
+/// How far the time of a node without members is off its wall clock in each second. `wall_ahead_ms` takes the second.
+fn errors_alone(seconds: u64, wall_ahead_ms: impl Fn(i64) -> i64) -> Vec<Duration> {
+    let mut clock = CheckedClock::default();
+    let error_at = |second: u64| {
+        let now = moment(second * 1_000, wall_ahead_ms(second.cast_signed()));
+        clock.read(now);
+        if let Some(step) = clock.step().filter(|step| after(second, 0, &[]).approves(*step)) {
+            clock.follow(step);
+        }
+        (Skew::between(clock.read(now), now.steady) - now.wall_ahead).abs()
+    };
+    (0..seconds).map(error_at).collect()
+}
+
+fn is_right(errors: &[Duration]) -> bool {
+    errors.iter().all(|error| *error <= STEP_MIN)
+}
+
+/// The seconds between two corrections, and their size in milliseconds.
+fn any_corrections() -> impl Strategy<Value = (i64, i64)> {
+    let per_mille = prop_oneof![-100..=-5_i64, 5..=100_i64];
+    (1..=40_i64, per_mille).prop_map(|(interval, per_mille)| (interval, interval * per_mille))
+}
+
+proptest! {
+    #[test]
+    fn corrections_that_keep_coming_are_followed_even_after_a_break((interval, size) in any_corrections()) {
+        let corrected_for = |second: i64| second.min(300) + (second - 600).max(0);
+        let errors = errors_alone(900, |second| corrected_for(second) / interval * size);
+        prop_assert!(is_right(&errors[101..]));
+    }
+
+    #[test]
+    fn a_jump_among_corrections_is_followed_after_a_minute_and_no_sooner(
+        (interval, size) in any_corrections(),
+        jump in prop_oneof![Just(-HOURS_2), Just(30_000), Just(HOURS_2)],
+    ) {
+        let errors = errors_alone(600, |second| second / interval * size + if second >= 300 { jump } else { 0 });
+        prop_assert!(errors[300..360].iter().all(|error| error.as_secs() >= 15));
+        prop_assert!(is_right(&errors[400..]));
+    }
+}
+
+#[test]
+fn a_bad_step_of_some_seconds_is_no_correction() {
+    // Again and again on a sound machine, and once among tiny corrections.
+    for (per_mille, period) in [(0, 200), (5, 1_000)] {
+        let bad_step = |second: i64| if (170..200).contains(&(second % period)) { 3_000 } else { 0 };
+        let errors = errors_alone(1_000, |second| second * per_mille + bad_step(second));
+        for (second, error) in (0..).zip(errors) {
+            assert_eq!(error.as_secs() >= 2, bad_step(second) > 0, "at {second} s with a drift of {per_mille}");
+        }
+    }
+}
+
+#[test]
+fn tiny_and_large_corrections_may_alternate() {
+    assert!(is_right(&errors_alone(900, |second| second * 20 + second / 30 * 700)[100..]));
+}
+
+#[test]
+fn a_wall_clock_that_stands_still_is_not_followed() {
+    assert_eq!(errors_alone(601, |second| second * -1_000)[600].as_secs(), 600);
+}
+
+#[test]
+fn corrections_need_no_other_member_but_most_can_contradict_them() {
+    assert_eq!([59, 60].map(|seconds| after(seconds, 2, &[]).approves_corrections(step(700))), [false, true]);
+    assert!(after(60, 2, &[member(0), stepped(700)]).approves_corrections(step(700)));
+    assert!(!after(60, 2, &[member(0), member(0)]).approves_corrections(step(700)));
+}

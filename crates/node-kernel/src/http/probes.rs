@@ -208,6 +208,7 @@ pub fn trouble(app: &App) -> Option<String> {
         app.cluster.as_ref().and_then(Cluster::awaited_cluster),
         of_cluster,
         disk_trouble(app),
+        wrong_clock(app),
         stamps_ahead(app),
         clock_trouble(app),
         app.access.issuers().trouble(),
@@ -221,6 +222,12 @@ fn disk_trouble(app: &App) -> Option<String> {
         return Some("the disk is full: other members take this node's writes to the ledger, and it refuses reads of the ledger after the first".to_owned());
     }
     is_disk_full(app).then(|| "the disk is full".to_owned())
+}
+
+fn wrong_clock(app: &App) -> Option<String> {
+    let advice = "this node's time differs from that of the other members: correct its clock. If most members are \
+                  lost, restart the node afterwards, because they cannot confirm its time";
+    (app.projections.fence() == Some(Fence::Clock)).then(|| advice.to_owned())
 }
 
 fn stamps_ahead(app: &App) -> Option<String> {
