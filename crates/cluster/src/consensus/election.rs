@@ -95,13 +95,21 @@ pub(super) async fn run(shared: Arc<Shared>) {
         if !shared.may_lead() {
             continue;
         }
-        if wins_pre_vote(&shared, &seat).await {
+        let asked_at = Instant::now();
+        if wins_pre_vote(&shared, &seat).await && !has_met_rival(&shared, asked_at) {
             attempts += 1;
             tracing::info!("the ledger has no leader: this node starts an election");
             drop(seat.raft.trigger().elect(false).await);
         }
         (timer_started, jitter) = (Instant::now(), shared.random.draw());
     }
+}
+
+/// Whether this node has voted for another candidate, or has heard a leader, since a time. A pre-vote waits for silent voters, so the
+/// answers of the others can be out of date when it ends.
+fn has_met_rival(shared: &Shared, since: Instant) -> bool {
+    let has_had_contact = shared.contact.silence().is_some_and(|silence| silence < since.elapsed());
+    has_had_contact || shared.log_writes.voting_for().is_some()
 }
 
 /// The randomized election timeout, which follows the current timing. It backs off exponentially after failed attempts: two candidates

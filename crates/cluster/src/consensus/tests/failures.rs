@@ -133,3 +133,19 @@ async fn so_does_a_panic_in_one_of_its_other_tasks() {
     until("it says so", || nodes[0].state() == LedgerState::Failed).await;
     nodes[1].put("spec", "text").await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_falls_silent_is_replaced_in_one_election() {
+    for round in 0..8 {
+        let net = Net::default();
+        // The seeds of the election timeouts.
+        net.0.lock().unwrap().starts = round * 100;
+        let nodes = net.by_role().await;
+        agree(&nodes).await;
+        let term = nodes[0].term();
+        net.0.lock().unwrap().gone = Some(nodes[0].id);
+        sleep(Duration::from_secs(8)).await;
+        nodes[1].put("spec", "text").await.unwrap();
+        assert_eq!(nodes[1].term(), term + 1, "in round {round}");
+    }
+}
