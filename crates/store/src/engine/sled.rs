@@ -15,6 +15,8 @@
 //!   too. Rows longer than [`Sled::VALUE_BYTES_MAX`] are refused.
 //! - `conf` is written once, without a sync; `snap.*` only while opening, with one, but its rename has none. Opening
 //!   ends with a sync of all of them and of both directories.
+//! - A snapshot is written as `snap.*.generating`. If that fails, as on a full disk, the file stays, and the next opening takes it for
+//!   the newest snapshot, and calls it corrupt. So such files are removed first.
 //! - A segment returns to use when all its pages were rewritten. Those mostly stale are cleaned by the periodic flusher
 //!   and by nothing else; it is off, as every group is flushed, and was measured to change nothing: a mix of few
 //!   changing and many resting rows occupies 12 to 14 times its size with it and without, even writes 4 times.
@@ -37,7 +39,7 @@ mod watchdog;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
@@ -262,8 +264,27 @@ fn open_patiently(directory: &Path, options: EngineOptions) -> Result<::sled::Db
 }
 
 fn open_once(directory: &Path, options: EngineOptions) -> Result<::sled::Db, EngineError> {
+    remove_unfinished_snapshots(directory)?;
     let config = ::sled::Config::new().path(directory).cache_capacity(options.cache_bytes).flush_every_ms(None);
     catch_panic(|| config.open().map_err(translate))
+}
+
+/// sled removes the previous snapshot only after the new one is complete, so nothing is lost.
+fn remove_unfinished_snapshots(directory: &Path) -> Result<(), EngineError> {
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.extension().is_none_or(|extension| extension != "generating") {
+            continue;
+        }
+        // Another process may be writing it.
+        let log = File::open(directory.join("db"))?;
+        match log.try_lock() {
+            Ok(()) => fs::remove_file(path)?,
+            Err(TryLockError::WouldBlock) => return Err(EngineError::InUse),
+            Err(TryLockError::Error(error)) => return Err(error.into()),
+        }
+    }
+    Ok(())
 }
 
 fn prefixed(table: Table, key: &[u8]) -> Vec<u8> {

@@ -93,3 +93,18 @@ fn reopening_and_closing_end_after_a_blob_could_not_be_written() {
     let outcomes = ended.recv_timeout(WAIT_MAX).expect("they end");
     assert!(matches!(outcomes, (Err(EngineError::Io(_)), Err(EngineError::InUse))), "{outcomes:?}");
 }
+
+#[test]
+fn a_snapshot_that_a_failed_start_left_unfinished_is_no_damage() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Sled::open(folder.path(), OPTIONS).unwrap();
+    put(&engine, b"before");
+    engine.sync().unwrap();
+    let unfinished = folder.path().join("snap.00000000000FFFFF.generating");
+    fs::write(&unfinished, b"").unwrap();
+    assert!(matches!(Sled::open(folder.path(), OPTIONS), Err(EngineError::InUse)));
+    assert!(unfinished.exists(), "it may belong to the process that has the lock");
+    drop(engine);
+    let engine = Sled::open(folder.path(), OPTIONS).unwrap();
+    assert!(engine.get(Table::Head, b"before").unwrap().is_some());
+}
