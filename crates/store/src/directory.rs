@@ -5,14 +5,16 @@
 //! <data-dir>/BALLAST    bytes to give back when a node starts on a full disk
 //! <data-dir>/HOLDS      how far the store had come, as the sequence of a change
 //! <data-dir>/fjall/     the engine's own files; or redb/, or sled/
-//! <data-dir>/ledger/    the ledger, with an engine of its own: fjall/, or redb/
+//! <data-dir>/ledger/    the ledger, with a HOLDS and an engine of its own: fjall/, or redb/
 //! ```
 //!
 //! A directory belongs to the engine it was first opened with. An engine cannot distinguish a truncated log from a short one, nor an
-//! emptied folder from a new one. So each opening and each clean close write the durable sequence to `HOLDS`, and a store that is
+//! emptied folder from a new one. So the durable sequence is written to `HOLDS` every few seconds, and a store or a ledger that is
 //! behind this mark is not opened.
 
+mod counting_engine;
 mod disk_space;
+mod durable_mark;
 mod holds_file;
 
 use std::fmt;
@@ -24,8 +26,10 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use self::counting_engine::CountingEngine;
 use self::disk_space::SpaceAwareEngine;
 pub use self::disk_space::free_bytes;
+use self::durable_mark::{DurableMark, Renewer};
 use self::holds_file::{End, Mark};
 use crate::projection::commit::engine_recovery::reached;
 
@@ -103,12 +107,12 @@ pub enum DirectoryError {
         found: EngineKind,
     },
     /// It held more than the engine finds: files were removed, cut short, or replaced by older ones.
-    #[error("{} is damaged: its store had {} changes, and {}. Restore a backup of the whole folder, or give a new \
-             data directory",
+    #[error("{} is damaged: its store had {} changes, and {}. In a cluster, start without this folder. Otherwise restore \
+             a backup, or accept the loss: remove the file HOLDS from this folder, and start once with --restored",
         path.display(), marked.unwrap_or_default(), found(*reached))]
     Lost {
         path: PathBuf,
-        /// How far the store had come when it was opened or closed last.
+        /// How far the store had come when its mark was last written.
         marked: Option<u64>,
         /// How far it comes now; `None` where it is empty.
         reached: Option<u64>,
@@ -142,6 +146,8 @@ pub struct Directory {
     kind: EngineKind,
     /// Kept to note how far it has come at the end; `None` once that is done.
     engine: Option<Arc<dyn Engine>>,
+    ledger_mark: Arc<DurableMark>,
+    renewer: Option<Renewer>,
     _lock: File,
 }
 
@@ -154,6 +160,7 @@ impl fmt::Debug for Directory {
 /// Writes the final mark. The engine is closed before the lock is released.
 impl Drop for Directory {
     fn drop(&mut self) {
+        self.renewer = None;
         self.mark(End::Closed);
         self.engine = None;
     }
@@ -193,7 +200,9 @@ impl Directory {
             // The process may have ended because a sync had failed.
             drop_page_cache(&folder).map_err(of_engine)?;
         }
-        let engine = SpaceAwareEngine::open(path, || kind.open(&folder, options)).map_err(of_engine)?;
+        let store_mark = DurableMark::new(path);
+        let engine =
+            SpaceAwareEngine::open(path, Arc::clone(&store_mark), || kind.open(&folder, options)).map_err(of_engine)?;
         let reached = reached(&*engine).map_err(of_engine)?;
         if let Some(mark) = mark {
             if mark.exceeds(reached) {
@@ -208,7 +217,17 @@ impl Directory {
                 );
             }
         }
-        let directory = Self { path: path.to_path_buf(), kind, engine: Some(Arc::clone(&engine)), _lock: lock };
+        let ledger_mark = DurableMark::new(&path.join(LEDGER));
+        let renewer = Renewer::start([store_mark, Arc::clone(&ledger_mark)])
+            .map_err(|source| DirectoryError::Io { path: path.to_path_buf(), source })?;
+        let directory = Self {
+            path: path.to_path_buf(),
+            kind,
+            engine: Some(Arc::clone(&engine)),
+            ledger_mark,
+            renewer: Some(renewer),
+            _lock: lock,
+        };
         directory.mark(End::Open);
         Ok((directory, engine))
     }
@@ -234,7 +253,15 @@ impl Directory {
                 Fjall::open_for(Plane::Ledger, &folder, options).map(|engine| Arc::new(engine) as _)
             }
         };
-        engine.map_err(of_engine)
+        let engine =
+            CountingEngine::over(engine.map_err(of_engine)?, Arc::clone(&self.ledger_mark)).map_err(of_engine)?;
+        let reached = Some(engine.commits());
+        match Mark::read(&path) {
+            Some(mark) if mark.exceeds(reached) => {
+                Err(DirectoryError::Lost { path, marked: Some(mark.sequence), reached })
+            }
+            _ => Ok(Arc::new(engine)),
+        }
     }
 
     /// Whether a ledger was ever opened in the directory at `path`.

@@ -34,6 +34,7 @@ use thiserror::Error;
 use crate::engine::EngineError;
 
 pub use self::environments::merge_histories;
+pub(crate) use self::layout::COMMITS;
 pub use applying::{Outcome, ReadEvent};
 pub use directive_tree::DirectiveFolder;
 pub use directives::{DirectivePage, OpenPullRequestPage, RevisionPage};

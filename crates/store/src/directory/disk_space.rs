@@ -7,11 +7,11 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::holds_file::{End, Mark};
+use super::durable_mark::DurableMark;
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Rows, Table};
-use crate::projection::commit::engine_recovery::{reached, sequence_of};
+use crate::projection::commit::engine_recovery::sequence_of;
 
 /// The size of the ballast: enough for sled, which writes while it recovers.
 const BALLAST_BYTES: usize = 32 << 20;
@@ -32,9 +32,7 @@ pub(super) struct SpaceAwareEngine {
     path: PathBuf,
     /// Whether the ballast was given back since it was last laid.
     lacks_ballast: AtomicBool,
-    /// How far the store has come with the latest commit since it was opened, and how far it had at the last sync.
-    committed: AtomicU64,
-    synced: AtomicU64,
+    mark: Arc<DurableMark>,
 }
 
 impl SpaceAwareEngine {
@@ -42,6 +40,7 @@ impl SpaceAwareEngine {
     /// otherwise the start fails, or the store soon after.
     pub(super) fn open(
         path: &Path,
+        mark: Arc<DurableMark>,
         open: impl Fn() -> Result<Arc<dyn Engine>, EngineError>,
     ) -> Result<Arc<dyn Engine>, EngineError> {
         if is_full(path) {
@@ -56,8 +55,7 @@ impl SpaceAwareEngine {
             engine,
             path: path.to_path_buf(),
             lacks_ballast: AtomicBool::new(!ballast(path).exists()),
-            committed: AtomicU64::new(0),
-            synced: AtomicU64::new(0),
+            mark,
         }))
     }
 
@@ -99,15 +97,12 @@ impl Engine for SpaceAwareEngine {
     fn commit(&self, batch: Batch) -> Result<(), EngineError> {
         let sequence = sequence_of(&batch);
         self.engine.commit(batch).map_err(|error| self.explain(error))?;
-        self.committed.fetch_max(sequence.unwrap_or_default(), Ordering::Release);
+        self.mark.note_commit(sequence.unwrap_or_default());
         Ok(())
     }
 
     fn sync(&self) -> Result<(), EngineError> {
-        let committed = self.committed.load(Ordering::Acquire);
-        self.engine.sync().map_err(|error| self.explain(error))?;
-        self.synced.fetch_max(committed, Ordering::Relaxed);
-        Ok(())
+        self.mark.sync(&*self.engine).map_err(|error| self.explain(error))
     }
 
     fn disk_bytes(&self) -> Result<u64, EngineError> {
@@ -124,11 +119,8 @@ impl Engine for SpaceAwareEngine {
             return Err(shortage);
         }
         self.engine.reopen().map_err(|error| self.explain(error))?;
-        let sequence = self.synced.load(Ordering::Relaxed);
-        if reached(&*self.engine)?.unwrap_or_default() < sequence {
-            // For the next start to know, whatever is written until then.
-            Mark { sequence, end: End::Open }.write(&self.path);
-        }
+        // The engine may have lost synced data, and the next start has to know.
+        self.mark.renew();
         Ok(())
     }
 

@@ -62,7 +62,8 @@ impl Mark {
             let end = if self.end == End::Closed { "closed" } else { "open" };
             writeln!(file, "2 {} {end}", self.sequence)?;
             file.sync_all()?;
-            fs::rename(&fresh, path.join(HOLDS))
+            fs::rename(&fresh, path.join(HOLDS))?;
+            File::open(path)?.sync_all()
         });
         if let Err(error) = laid {
             tracing::warn!(%error, "cannot store the position of the latest change");

@@ -2,7 +2,7 @@
 //!
 //! | table | key | value |
 //! |---|---|---|
-//! | `LedgerMeta` | `format`, `seat`, `ballot`, `applied`, `purged`, `ahead`, `former`, `clearing`, `witnessed` seat | a record each |
+//! | `LedgerMeta` | `format`, `seat`, `ballot`, `applied`, `purged`, `ahead`, `former`, `clearing`, `commits`, `witnessed` seat | a record each |
 //! | `LedgerLog` | index | an entry of the log |
 //! | `LedgerEvent` | tenant 0 sequence | an event |
 //! | `LedgerState` | tenant 0 kind name | a row of the state |
@@ -34,6 +34,9 @@ pub(super) const AHEAD: &[u8] = b"ahead";
 pub(super) const FORMER: &[u8] = b"former";
 /// Present while the copy is being cleared.
 pub(super) const CLEARING: &[u8] = b"clearing";
+
+/// How many commits the engine has had. The data directory writes it, to notice lost data.
+pub(crate) const COMMITS: &[u8] = b"commits";
 
 /// Begins the keys of [`witnessed`].
 pub(super) const WITNESSED: &[u8] = b"witnessed";

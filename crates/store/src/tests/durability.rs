@@ -4,7 +4,7 @@ use std::sync::{Condvar, Mutex};
 
 use super::*;
 use crate::directory::{Directory, DirectoryError, EngineKind};
-use crate::engine::Table;
+use crate::engine::{Batch, Table};
 use crate::projection::commit::held_back::Series;
 use crate::projection::layout;
 
@@ -164,6 +164,52 @@ async fn a_directory_that_lost_its_data_is_not_taken_for_a_new_one() {
         let lost = Directory::open(folder.path(), Some(kind), ENGINE).map(drop);
         assert!(matches!(lost, Err(DirectoryError::Lost { .. })), "{kind}: {lost:?}");
     }
+}
+
+fn commit_to_ledger(ledger: &dyn Engine) {
+    let mut batch = Batch::default();
+    batch.put(Table::LedgerText, b"key".to_vec(), b"value".to_vec());
+    ledger.commit(batch).unwrap();
+}
+
+#[tokio::test]
+async fn the_marks_of_an_open_directory_follow_its_syncs_and_not_its_commits() {
+    let folder = tempfile::tempdir().unwrap();
+    let (directory, engine) = Directory::open(folder.path(), None, ENGINE).unwrap();
+    let ledger = directory.open_ledger().unwrap();
+    commit_to_ledger(&*ledger);
+    ledger.sync().unwrap();
+    commit_to_ledger(&*ledger);
+    let store = Fixture::on(engine);
+    store.accept(draft("spec", "t-1", "in_review")).await;
+    let marks =
+        || ["HOLDS", "ledger/HOLDS"].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap_or_default());
+    let began = std::time::Instant::now();
+    while marks() != ["2 1 open\n"; 2] {
+        assert!(began.elapsed() < Duration::from_secs(60), "{:?}", marks());
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    store.close();
+}
+
+#[test]
+fn a_ledger_that_lost_synced_commits_opens_only_after_the_loss_is_accepted() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = || -> Result<(), DirectoryError> {
+        let (directory, _engine) = Directory::open(folder.path(), None, ENGINE)?;
+        let ledger = directory.open_ledger()?;
+        commit_to_ledger(&*ledger);
+        ledger.sync().unwrap();
+        Ok(())
+    };
+    run().unwrap();
+    run().unwrap();
+    std::fs::remove_dir_all(folder.path().join("ledger/fjall")).unwrap();
+    for _ in 0..2 {
+        assert!(matches!(run(), Err(DirectoryError::Lost { marked: Some(2), reached: Some(0), .. })));
+    }
+    std::fs::remove_file(folder.path().join("ledger/HOLDS")).unwrap();
+    run().unwrap();
 }
 
 #[test]
