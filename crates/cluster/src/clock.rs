@@ -141,6 +141,10 @@ impl NodeClock {
         }
     }
 
+    pub(crate) fn note_contradicted(&self) {
+        lock(&self.0.checked).note_contradicted();
+    }
+
     /// The sum of the steps that the node has followed.
     pub(crate) fn followed(&self) -> Skew {
         lock(&self.0.checked).followed()

@@ -51,7 +51,7 @@ impl CheckedClock {
             return now.steady.plus(now.wall_ahead);
         }
         if self.step.is_none_or(|step| (step.size - size).abs() > STEP_MIN) {
-            self.step = Some(Step { size, seen_at: self.corrections.series_began_at().unwrap_or(now.steady) });
+            self.step = Some(Step { size, seen_at: self.corrections.began_at().unwrap_or(now.steady) });
         }
         now.steady.plus(self.followed)
     }
@@ -64,6 +64,11 @@ impl CheckedClock {
     /// Whether the step consists only of small corrections that keep coming.
     pub fn is_being_corrected(&self) -> bool {
         self.corrections.explain_step()
+    }
+
+    /// Other members have [contradicted](Comparison::contradicts) the step. So it needs their approval, even after they have gone away.
+    pub fn note_contradicted(&mut self) {
+        self.corrections.note_contradicted(self.followed);
     }
 
     pub const fn followed(&self) -> Skew {

@@ -76,10 +76,7 @@ fn awaits_answers(context: &Context, now: Now) -> bool {
 }
 
 fn decide(context: &Context, now: Now) {
-    let approved_step = now.step.filter(|step| {
-        let comparison = compare(context, now);
-        comparison.approves(*step) || (now.is_being_corrected && comparison.approves_corrections(*step))
-    });
+    let approved_step = judge_step(context, now);
     let time_after_step = match approved_step {
         Some(_) => now.moment.steady.plus(now.moment.wall_ahead),
         None => now.time,
@@ -101,6 +98,17 @@ fn decide(context: &Context, now: Now) {
         // While its time is wrong the node follows the feeds of all earlier releases.
         context.roster.notify();
     }
+}
+
+/// Returns the step of the wall clock, if the node should follow it now.
+fn judge_step(context: &Context, now: Now) -> Option<Step> {
+    let step = now.step?;
+    let comparison = compare(context, now);
+    if comparison.contradicts(step) {
+        context.clock.note_contradicted();
+    }
+    let is_approved = comparison.approves(step) || (now.is_being_corrected && comparison.approves_corrections(step));
+    is_approved.then_some(step)
 }
 
 fn next_fence(context: &Context, before: Option<Fence>, now: Now, followed: Option<Step>) -> Option<Fence> {

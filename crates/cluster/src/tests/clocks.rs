@@ -179,9 +179,12 @@ async fn both_sides_of_a_cut_follow_corrections_that_keep_coming() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wall_clock_that_drifts_away_from_the_other_members_reaches_no_stamp() {
+async fn a_wall_clock_that_drifts_away_from_the_other_members_reaches_no_stamp_even_after_a_cut() {
     let members = cluster(&Net::default(), &["eu", "us", "ap"]).await;
     for second in 0..150 {
+        if second == 120 {
+            members[0].cluster.set_cut(true);
+        }
         members[0].ahead(second * 20);
         sleep(Duration::from_secs(1)).await;
     }

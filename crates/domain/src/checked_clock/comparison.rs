@@ -67,12 +67,17 @@ impl Comparison {
     /// These need no confirmation: the monotonic clock is known to drift, so a node that is cut off would do worse with its old time. But
     /// most of the members that answer can show that the wall clock is the one that drifts.
     pub fn approves_corrections(&self, step: Step) -> bool {
+        self.has_lasted(step) && !self.contradicts(step)
+    }
+
+    /// Whether the wall clocks of most members that answer are nearer to this node's time than to its wall clock.
+    pub fn contradicts(&self, step: Step) -> bool {
         let contradicts = |reading: &&Reading| {
             let wall = reading.wall();
             let from_step = Offset { skew: wall.skew - step.size, ..wall };
             from_step.least().abs() > wall.skew.abs()
         };
-        self.has_lasted(step) && 2 * self.readings.iter().filter(contradicts).count() <= self.readings.len()
+        2 * self.readings.iter().filter(contradicts).count() > self.readings.len()
     }
 
     /// Whether the others show that this node's time was wrong, as after a sleep of two hours.

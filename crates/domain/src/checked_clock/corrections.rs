@@ -38,6 +38,8 @@ struct Series {
     began_at: SteadyNanos,
     stepped_at: SteadyNanos,
     corrections: u32,
+    /// The size of the last step.
+    latest: Duration,
     /// The size of the largest recent step. It fades with time, so that one outlier does not excuse bad steps for good.
     typical: Duration,
     /// How much more the clock could have been corrected by at `stepped_at`.
@@ -72,13 +74,23 @@ impl Corrections {
         self.jumps = Skew(0);
     }
 
-    pub(super) fn series_began_at(&self) -> Option<SteadyNanos> {
-        self.series.map(|series| series.began_at)
+    /// From now on, the difference between the wall clock and the node's time counts as a jump.
+    pub(super) fn note_contradicted(&mut self, followed: Skew) {
+        self.jumps = self.wall_ahead - followed;
+    }
+
+    /// Since when corrections have kept coming, if they have.
+    pub(super) fn began_at(&self) -> Option<SteadyNanos> {
+        self.pattern().map(|series| series.began_at)
     }
 
     /// Whether corrections keep coming, and explain the whole difference between the wall clock and the node's time.
     pub(super) fn explain_step(&self) -> bool {
-        self.series.is_some_and(|series| series.corrections >= CORRECTIONS_MIN && series.resembles(self.jumps.abs()))
+        self.pattern().is_some_and(|series| resembles(self.jumps.abs(), series.latest))
+    }
+
+    fn pattern(&self) -> Option<Series> {
+        self.series.filter(|series| series.corrections >= CORRECTIONS_MIN)
     }
 }
 
@@ -88,12 +100,12 @@ impl Series {
         let typical =
             if size <= CORRECTION_MAX { size } else { before.map_or(Duration::ZERO, |series| series.typical) };
         let allowance = before.map_or(Duration::ZERO, |series| series.allowance_at(now));
-        Self { began_at: now, stepped_at: now, corrections: 0, typical, allowance }
+        Self { began_at: now, stepped_at: now, corrections: 0, latest: size, typical, allowance }
     }
 
     /// The series with one more step, if that is a correction.
     fn continued(self, size: Duration, now: SteadyNanos) -> Option<Self> {
-        if !self.resembles(size) {
+        if !resembles(size, self.typical) {
             return None;
         }
         let kept = PAUSE_MAX.saturating_sub(now.since(self.stepped_at)).div_duration_f64(PAUSE_MAX);
@@ -101,16 +113,17 @@ impl Series {
             began_at: self.began_at,
             stepped_at: now,
             corrections: self.corrections.saturating_add(1),
+            latest: size,
             typical: size.max(self.typical.mul_f64(kept)),
             allowance: self.allowance_at(now).checked_sub(size)?,
         })
     }
 
-    fn resembles(self, size: Duration) -> bool {
-        size <= (self.typical * 2).max(IRREGULAR_MAX)
-    }
-
     fn allowance_at(self, now: SteadyNanos) -> Duration {
         (self.allowance + now.since(self.stepped_at) / RATE_DIVISOR).min(CORRECTION_MAX)
     }
+}
+
+fn resembles(size: Duration, correction: Duration) -> bool {
+    size <= (correction * 2).max(IRREGULAR_MAX)
 }

@@ -224,7 +224,7 @@ proptest! {
     fn corrections_that_keep_coming_are_followed_even_after_a_break((interval, size) in any_corrections()) {
         let corrected_for = |second: i64| second.min(300) + (second - 600).max(0);
         let errors = errors_alone(900, |second| corrected_for(second) / interval * size);
-        prop_assert!(is_right(&errors[101..]));
+        prop_assert!(is_right(&errors[121..]));
     }
 
     #[test]
@@ -247,6 +247,22 @@ fn a_bad_step_of_some_seconds_is_no_correction() {
         for (second, error) in (0..).zip(errors) {
             assert_eq!(error.as_secs() >= 2, bad_step(second) > 0, "at {second} s with a drift of {per_mille}");
         }
+    }
+}
+
+#[test]
+fn a_second_step_of_a_similar_size_waits_for_its_own_minute() {
+    let errors = errors_alone(140, |second| if second < 70 { 2_000 } else { 5_000 });
+    assert_eq!([69, 70, 129, 130].map(|second| errors[second].as_secs()), [0, 3, 3, 0]);
+}
+
+#[test]
+fn tiny_corrections_do_not_explain_a_jump_of_seconds() {
+    let mut clock = CheckedClock::default();
+    for second in 0..200_u64 {
+        let jump = if second < 100 { 0 } else { 4_000 };
+        clock.read(moment(second * 1_000, second.cast_signed() * 5 + jump));
+        assert_eq!(clock.is_being_corrected(), (33..100).contains(&second), "at {second} s");
     }
 }
 
