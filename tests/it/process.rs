@@ -146,3 +146,16 @@ fn a_restored_ledger_cannot_be_left_closed() {
     let refused = finish(command, "");
     assert!(refused.code == 2 && refused.remarks.contains("once with --restored alone"), "{refused:?}");
 }
+
+#[test]
+fn restored_is_not_ignored_when_the_ledger_has_lost_data() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = || Start::on(folder.path()).variable("PLIMSOLL_ONLY", "");
+    assert!(start().start().unwrap().stop().success());
+    let mark = folder.path().join("ledger/HOLDS");
+    std::fs::write(&mark, "2 1000000 open\n").unwrap();
+    let Err(said) = start().arguments(&["--restored"]).start() else { panic!("it has started") };
+    assert!(said.contains("ledger is damaged"), "{said}");
+    std::fs::remove_file(mark).unwrap();
+    assert!(start().arguments(&["--restored"]).start().unwrap().stop().success());
+}

@@ -20,7 +20,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use plimsoll_node::config::{self, Config, SETTING_GROUPS, SETTINGS, Setting, Sources};
 use plimsoll_node::members_file;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode, StartError, StopError};
-use plimsoll_node::platform::Platform;
+use plimsoll_node::platform::{LedgerStorage, Platform};
 use plimsoll_node::validation::ValidationSetup;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -324,6 +324,14 @@ async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetr
         Platform::real(config).await?
     };
     platform.log_lines_lost = telemetry.lines_lost();
+    // The node can run without a ledger that does not open, but then neither plane would learn that it was restored.
+    let lacks_ledger = platform.ledger.is_none() && !runs_only_projections;
+    if is_restored
+        && lacks_ledger
+        && let Some(directory) = &platform.directory
+    {
+        platform.ledger = Some(LedgerStorage::over(directory.open_ledger()?));
+    }
     if let Some(ledger) = &mut platform.ledger {
         ledger.is_restored = is_restored;
     }

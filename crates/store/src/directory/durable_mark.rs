@@ -22,7 +22,13 @@ pub(super) struct DurableMark {
     folder: PathBuf,
     committed: AtomicU64,
     synced: AtomicU64,
-    written: Mutex<u64>,
+    written: Mutex<Written>,
+}
+
+#[derive(Default)]
+struct Written {
+    sequence: u64,
+    has_failed: bool,
 }
 
 impl DurableMark {
@@ -31,7 +37,7 @@ impl DurableMark {
             folder: folder.to_path_buf(),
             committed: AtomicU64::new(0),
             synced: AtomicU64::new(0),
-            written: Mutex::new(0),
+            written: Mutex::default(),
         })
     }
 
@@ -50,9 +56,17 @@ impl DurableMark {
     pub(super) fn renew(&self) {
         let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
         let sequence = self.synced.load(Ordering::Relaxed);
-        if sequence > *written {
-            Mark { sequence, end: End::Open }.write(&self.folder);
-            *written = sequence;
+        if sequence <= written.sequence {
+            return;
+        }
+        let mark = Mark { sequence, end: End::Open };
+        match mark.try_write(&self.folder) {
+            Ok(()) => *written = Written { sequence, has_failed: false },
+            Err(_) if written.has_failed => {}
+            Err(error) => {
+                tracing::warn!(%error, "cannot store the position of the latest change; trying again");
+                written.has_failed = true;
+            }
         }
     }
 }

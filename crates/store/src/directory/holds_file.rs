@@ -8,7 +8,7 @@
 //! Version 1 is read, and takes a mark of version 2 for none.
 
 use std::fs::{self, File};
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::path::Path;
 
 /// The file, and its name while it is written.
@@ -57,17 +57,19 @@ impl Mark {
 
     /// Writes the mark, durably. Without it a later loss is not noticed; the data is as safe.
     pub(super) fn write(self, path: &Path) {
-        let fresh = path.join(FRESH_HOLDS);
-        let laid = File::create(&fresh).and_then(|mut file| {
-            let end = if self.end == End::Closed { "closed" } else { "open" };
-            writeln!(file, "2 {} {end}", self.sequence)?;
-            file.sync_all()?;
-            fs::rename(&fresh, path.join(HOLDS))?;
-            File::open(path)?.sync_all()
-        });
-        if let Err(error) = laid {
+        if let Err(error) = self.try_write(path) {
             tracing::warn!(%error, "cannot store the position of the latest change");
         }
+    }
+
+    pub(super) fn try_write(self, path: &Path) -> io::Result<()> {
+        let fresh = path.join(FRESH_HOLDS);
+        let mut file = File::create(&fresh)?;
+        let end = if self.end == End::Closed { "closed" } else { "open" };
+        writeln!(file, "2 {} {end}", self.sequence)?;
+        file.sync_all()?;
+        fs::rename(&fresh, path.join(HOLDS))?;
+        File::open(path)?.sync_all()
     }
 
     /// Whether a store that comes so far has lost something that was on the disk.
