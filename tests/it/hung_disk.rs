@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::disk::Disk;
@@ -27,7 +27,12 @@ fn follow(node: &Node, path: &str) -> impl FnOnce() + use<> {
     let mut lines = BufReader::new(socket).lines().map(Result::unwrap);
     assert_eq!(lines.next().unwrap(), "HTTP/1.0 200 OK");
     let path = path.to_owned();
-    move || assert!(lines.take(40).count() < 40, "{path} goes on with heartbeats")
+    let opened_at = Instant::now();
+    move || {
+        for _line in lines {
+            assert!(opened_at.elapsed() < PATIENCE, "{path} goes on with heartbeats");
+        }
+    }
 }
 
 fn assert_storage_failed(answer: &Answer, detail: &str) {
