@@ -1,8 +1,10 @@
 //! The commands at a node that is cut off or silent.
 
 use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Child;
 
 use plimsoll_tests::cli::{command, run, text};
 use plimsoll_tests::cluster::until;
@@ -11,7 +13,7 @@ use serde_json::Value;
 
 use super::dev::Dev;
 
-/// A long-running command whose standard error goes to a file.
+/// A long-running command whose output goes to a file.
 struct Follower {
     process: Child,
     log: PathBuf,
@@ -24,7 +26,8 @@ impl Follower {
         [vec!["watch"], vec!["mirror", "--sqlite", text(&file)]].map(|arguments| {
             let log = folder.join(arguments[0]);
             let mut command = command(url, &arguments);
-            command.env("PLIMSOLL_TOKEN", token).stdout(Stdio::null()).stderr(File::create(&log).unwrap());
+            let output = File::create(&log).unwrap();
+            command.env("PLIMSOLL_TOKEN", token).stdout(output.try_clone().unwrap()).stderr(output);
             Self { process: command.spawn().unwrap(), log }
         })
     }
@@ -94,13 +97,36 @@ fn followers_of_a_silent_node_are_warned_once() {
     node.signal("STOP");
     let followers = Follower::both(&node.url, TOKEN, folder.path());
     followers.iter().for_each(|follower| follower.wait_for("disconnected"));
-    for (signal, state) in [("CONT", "current"), ("STOP", "disconnected"), ("CONT", "current")] {
+    node.signal("CONT");
+    followers.iter().for_each(|follower| follower.wait_for("current"));
+    until("the mirror has read the list", || fs::read_to_string(&followers[1].log).unwrap().contains("changed"));
+    for (signal, state) in [("STOP", "disconnected"), ("CONT", "current")] {
         node.signal(signal);
         followers.iter().for_each(|follower| follower.wait_for(state));
     }
     for follower in &followers {
         assert_eq!(follower.states(), ["disconnected", "current", "disconnected", "current"]);
     }
+}
+
+#[test]
+fn a_mirror_whose_reads_hang_is_warned() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let [_watch, mirror] = Follower::both(&format!("http://{}", listener.local_addr().unwrap()), TOKEN, folder.path());
+    // The two feeds open, and the list gets no response.
+    let mut open = Vec::new();
+    for connection in listener.incoming().take(3) {
+        let mut connection = connection.unwrap();
+        let request = BufReader::new(&connection).lines().next().unwrap().unwrap();
+        if request.contains("/projections/changes") {
+            let feed =
+                "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\nid: p-1\nevent: position\ndata: {}\n\n";
+            connection.write_all(feed.as_bytes()).unwrap();
+        }
+        open.push(connection);
+    }
+    mirror.wait_for("stale");
 }
 
 #[test]

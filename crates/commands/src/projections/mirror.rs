@@ -194,11 +194,11 @@ impl Mirror<'_> {
             let is_now_portable = position.as_deref().is_some_and(is_portable);
             // Until positions were portable, a read behind a load balancer could miss what an event had told.
             if needs_comparing || (is_now_portable && !was_portable) {
-                let changed = self.compare(client, &changes).await?;
+                let changed = warnings.while_reading(self.compare(client, &changes)).await?;
                 self.database.set_position(position.as_deref())?;
                 print_changed(changed, printer)?;
             } else {
-                let found = Source::of(&changes).read(artifacts).await?;
+                let found = warnings.while_reading(Source::of(&changes).read(artifacts)).await?;
                 self.database.write(&found, position.as_deref())?;
             }
             if self.adopt_new_identity()? {

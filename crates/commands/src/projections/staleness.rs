@@ -6,7 +6,7 @@ use std::time::Duration;
 use plimsoll_client::wire::http::v1::{Freshness, FreshnessState};
 use plimsoll_client::{ChangeEvent, Changes, Client, Error, FeedStatus, FeedUpdate, FreshnessTracker};
 use serde_json::json;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::failure::Failure;
 use crate::printer::age::age;
@@ -15,6 +15,9 @@ use crate::printer::{Notices, Printer};
 /// A feed that is back within this time, as after the expiry of a token, causes no warning. A silent feed is noticed after 10 s, and the
 /// sum has to stay below 15 s.
 const RECONNECT_GRACE: Duration = Duration::from_secs(3);
+
+/// How long a follower may leave its feed unread without a warning.
+const READING_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs a command, and then warns if one of its reads came from a stale node. It also warns after a failure such as "not found".
 pub(super) async fn with_warning(
@@ -67,6 +70,21 @@ impl FeedWarnings {
                 return Ok(event);
             }
         }
+    }
+
+    /// Waits for reads between two steps of the feed, and warns if they take long. The feed cannot tell, as it is not read meanwhile.
+    pub(super) async fn while_reading<T>(&mut self, reads: impl Future<Output = T>) -> T {
+        let mut reads = pin!(reads);
+        if let Ok(result) = timeout(READING_GRACE, &mut reads).await {
+            return result;
+        }
+        if self.warned.is_none() {
+            let state = FreshnessState::Stale.to_string();
+            let freshness = Freshness { state, staleness_ms: None, regions_missing: Vec::new(), no_contact_ms: None };
+            self.notices.remark_or(&json!({"freshness": freshness}), || warning("still reading them from the node"));
+            self.warned = Some(FeedStatus::Connected(freshness));
+        }
+        reads.await
     }
 
     /// Waits for a step of the feed, and warns meanwhile if the feed stays disconnected.
