@@ -23,6 +23,7 @@
 //! - Recovery cuts the newest journal at the first byte that is no record, since a torn write looks like that. A flipped
 //!   bit there is either found by the batch's checksum, or it *silently drops the synced batches after it*. The loss is
 //!   always a suffix of the commits, as of a crash; it cannot be told from one. Damaged tables are told.
+//! - It cuts older journals in the same way, which would leave a gap: see `engine/fjall/sealed_journals.rs`.
 //! - A batch of which pages are missing after a power cut is taken for damage, unless it ends the journal: see `engine/fjall/torn_writes.rs`.
 //! - Recovery deletes a keyspace whose manifest is missing, all keyspaces if the index of keyspaces is, and begins an
 //!   empty journal where there is none. So the layout is looked over before fjall may touch it.
@@ -46,6 +47,7 @@ mod journal_sync;
 mod memtables;
 mod open_files;
 mod reclaimer;
+mod sealed_journals;
 #[cfg(test)]
 mod tests;
 mod torn_writes;
@@ -178,6 +180,7 @@ impl Files {
         let path = directory.join(DATABASE);
         if path.try_exists()? {
             check_layout(&path, plane)?;
+            sealed_journals::verify(&path)?;
         } else {
             catch_panic(|| create(directory, options, plane))?;
         }

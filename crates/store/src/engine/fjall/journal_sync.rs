@@ -54,6 +54,6 @@ fn open(journal: &Path) -> io::Result<File> {
     File::options().write(true).open(journal)
 }
 
-fn journal(folder: &Path, number: u64) -> PathBuf {
+pub(super) fn journal(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("{number}.jnl"))
 }

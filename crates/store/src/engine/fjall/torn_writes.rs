@@ -58,6 +58,16 @@ pub(super) fn cut(folder: &Path) -> Result<bool, EngineError> {
     Ok(true)
 }
 
+/// The length of the intact batches at the start of a journal.
+pub(super) fn whole_bytes(journal: &[u8]) -> usize {
+    let mut rest = Rest(journal);
+    let mut whole = 0;
+    while batch(&mut rest).is_ok() {
+        whole = journal.len() - rest.0.len();
+    }
+    whole
+}
+
 /// Whether a sector is missing in a batch that was read up to `looked_at`. What is read behind a hole may be anything.
 fn has_hole(journal: &[u8], begin: usize, looked_at: usize) -> bool {
     let end = (looked_at + 2 * SECTOR_BYTES).min(journal.len());
