@@ -165,3 +165,29 @@ tests:
             exp_annotations:
               summary: "50% of the responses of us are 5xx"
               section: docs/operate/troubleshooting.md#plimsollservererrors
+
+  - name: a damaged node raises one alert, and silences none of another node
+    interval: 1m
+    input_series:
+      - series: plimsoll_data_damaged{job="plimsoll", instance="eu"}
+        values: 1x10
+      - series: plimsoll_ready{job="plimsoll", instance="eu"}
+        values: 0x10
+      - series: plimsoll_store_failed{job="plimsoll", instance="eu"}
+        values: 1x10
+      - series: plimsoll_ledger_state{job="plimsoll", instance="eu", state="failed"}
+        values: 1x10
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="eu", route="/directives", status="5xx"}
+        values: 0+9x10
+      - series: plimsoll_data_damaged{job="plimsoll", instance="us"}
+        values: 0x10
+      - series: plimsoll_ready{job="plimsoll", instance="us"}
+        values: 0x10
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS)
+        eval_time: 9m
+        exp_samples:
+          - labels: '{alertname="PlimsollDataDamaged", instance="eu"}'
+            value: 1
+          - labels: '{alertname="PlimsollNotReady", instance="us"}'
+            value: 1

@@ -19,6 +19,7 @@ groups:
         expr: >-
           sum by (job, instance) (rate(plimsoll_http_requests_total{status="5xx",route!~"/healthz|/readyz|/startupz"}[5m]))
           / sum by (job, instance) (rate(plimsoll_http_requests_total{route!~"/healthz|/readyz|/startupz"}[5m])) > 0
+          unless on (job, instance) plimsoll_data_damaged == 1
         for: 5m
         labels:
           severity: warning
@@ -77,13 +78,23 @@ groups:
           section: docs/operate/troubleshooting.md#plimsolldurablestandsstill
 
       - alert: PlimsollStoreFailed
-        expr: plimsoll_store_failed == 1
+        expr: plimsoll_store_failed == 1 unless on (job, instance) plimsoll_data_damaged == 1
         for: 0m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk fails: its log has the cause"
           section: docs/operate/troubleshooting.md#plimsollstorefailed
+
+      # The alerts for its consequences are silent meanwhile.
+      - alert: PlimsollDataDamaged
+        expr: plimsoll_data_damaged == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has found damage in its data: check its disk, and repair it"
+          section: docs/operate/troubleshooting.md#plimsolldatadamaged
 
       # reserve_mib
       - alert: PlimsollDiskNearlyFull
@@ -155,7 +166,7 @@ groups:
   - name: plimsoll-cluster
     rules:
       - alert: PlimsollNotReady
-        expr: plimsoll_ready == 0
+        expr: plimsoll_ready == 0 unless on (job, instance) plimsoll_data_damaged == 1
         for: 5m
         labels:
           severity: critical
@@ -356,7 +367,9 @@ groups:
           section: docs/operate/troubleshooting.md#plimsollledgernomajority
 
       - alert: PlimsollLedgerClosed
-        expr: plimsoll_ledger_state{state=~"failed|apart|upgrade_needed"} == 1
+        expr: >-
+          plimsoll_ledger_state{state=~"failed|apart|upgrade_needed"} == 1
+          unless on (job, instance) plimsoll_data_damaged == 1
         for: 1m
         labels:
           severity: critical

@@ -18,6 +18,7 @@
 //! - `leases` has the heartbeats of validation workers, which go to the leader and not into the log.
 //! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft. `log_writes` watches the pace of the disk.
 
+mod append_pipeline;
 mod bootstrap;
 mod command_queue;
 mod deciding;

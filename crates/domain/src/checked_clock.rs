@@ -44,7 +44,9 @@ impl CheckedClock {
         if planted::has(Bug::StepUnchecked) {
             self.followed = now.wall_ahead;
         }
-        self.corrections.observe(now, self.followed);
+        if !planted::has(Bug::CorrectionsIgnored) {
+            self.corrections.observe(now, self.followed);
+        }
         let size = now.wall_ahead - self.followed;
         if size.abs() <= STEP_MIN {
             self.step = None;

@@ -186,6 +186,15 @@ bugs! {
     /// A member that is down may become the only voter. Breaks *ready*.
     /// Needs a voter that leaves while another is down.
     DeadVoterChosen = "dead-voter-chosen",
+    /// Each small correction of the wall clock restarts the wait for a minute without a step. Breaks *timely*.
+    /// Needs wall clocks that all drift from the monotonic clocks for minutes.
+    CorrectionsIgnored = "corrections-ignored",
+    /// The time of a single member is taken for the truth. Breaks *fenced*.
+    /// Needs two members, of which one starts with a slow clock.
+    SinglePeerFences = "single-peer-fences",
+    /// A pre-vote waits for the silent leader, and then starts an election although there is a successor. Breaks *available*.
+    /// Needs distant regions, and a leader that falls silent.
+    LatePreVote = "late-pre-vote",
 }
 
 impl fmt::Display for Bug {

@@ -4,8 +4,9 @@
 //! <data-dir>/LOCK       held while a process has the directory open
 //! <data-dir>/BALLAST    bytes to give back when a node starts on a full disk
 //! <data-dir>/HOLDS      how far the store had come, as the sequence of a change
+//! <data-dir>/DAMAGED    what the engine has found, if its files are damaged
 //! <data-dir>/fjall/     the engine's own files; or redb/, or sled/
-//! <data-dir>/ledger/    the ledger, with a HOLDS and an engine of its own: fjall/, or redb/
+//! <data-dir>/ledger/    the ledger, with a HOLDS, a DAMAGED and an engine of its own: fjall/, or redb/
 //! ```
 //!
 //! A directory belongs to the engine it was first opened with. An engine cannot distinguish a truncated log from a short one, nor an
@@ -13,6 +14,7 @@
 //! behind this mark is not opened.
 
 mod counting_engine;
+mod damage;
 mod disk_space;
 mod durable_mark;
 mod holds_file;
@@ -27,6 +29,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use self::counting_engine::CountingEngine;
+use self::damage::{Damage, WatchedEngine};
 use self::disk_space::SpaceAwareEngine;
 pub use self::disk_space::free_bytes;
 use self::durable_mark::{DurableMark, Renewer};
@@ -147,6 +150,7 @@ pub struct Directory {
     /// Kept to note how far it has come at the end; `None` once that is done.
     engine: Option<Arc<dyn Engine>>,
     ledger_mark: Arc<DurableMark>,
+    damage: Arc<Damage>,
     renewer: Option<Renewer>,
     _lock: File,
 }
@@ -220,11 +224,14 @@ impl Directory {
         let ledger_mark = DurableMark::new(&path.join(LEDGER));
         let renewer = Renewer::start([store_mark, Arc::clone(&ledger_mark)])
             .map_err(|source| DirectoryError::Io { path: path.to_path_buf(), source })?;
+        let damage = Damage::load(path, &path.join(LEDGER));
+        let engine = WatchedEngine::over(engine, Plane::Projection, &damage);
         let directory = Self {
             path: path.to_path_buf(),
             kind,
             engine: Some(Arc::clone(&engine)),
             ledger_mark,
+            damage,
             renewer: Some(renewer),
             _lock: lock,
         };
@@ -234,6 +241,18 @@ impl Directory {
 
     /// Opens the copy of the ledger, in a folder and an engine of its own.
     pub fn open_ledger(&self) -> Result<Arc<dyn Engine>, DirectoryError> {
+        let engine = self.open_ledger_engine().inspect_err(|error| {
+            if matches!(
+                error,
+                DirectoryError::Lost { .. } | DirectoryError::Engine { source: EngineError::Damaged { .. }, .. }
+            ) {
+                self.damage.note_unopened_ledger(&error.to_string());
+            }
+        })?;
+        Ok(WatchedEngine::over(engine, Plane::Ledger, &self.damage))
+    }
+
+    fn open_ledger_engine(&self) -> Result<Arc<dyn Engine>, DirectoryError> {
         let path = self.path.join(LEDGER);
         let kind = Self::kind_of(&path).unwrap_or(match self.kind {
             EngineKind::Redb => EngineKind::Redb,

@@ -329,6 +329,21 @@ pub trait Engine: Send + Sync + 'static {
     fn room_needed(&self) -> u64 {
         0
     }
+
+    /// What the operator has to do, if damage was found in either plane of the engine's data directory.
+    fn damage(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Records damage that a reader has found in either plane, and that the engine has not noticed.
+    fn note_damage(&self, _: &BadRow) {}
+}
+
+/// A stored row that cannot be decoded. redb verifies no checksum when it reads, so this is how its damage shows.
+#[derive(Debug, Clone)]
+pub struct BadRow {
+    pub plane: Plane,
+    pub detail: String,
 }
 
 /// The disk, or the library that drives it, failed.

@@ -8,7 +8,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use thiserror::Error;
 
-use crate::engine::EngineError;
+use crate::engine::{BadRow, EngineError, Plane};
 
 /// A read failed. Nothing has changed; reads of other things may still succeed.
 #[derive(Debug, Error)]
@@ -29,6 +29,14 @@ pub enum ReadError {
     /// The store failed before what was read became durable; it must not be shown yet.
     #[error("the latest state is not on the disk yet: {0}")]
     Failed(StoreFailure),
+}
+
+impl ReadError {
+    /// The damage that this error shows, if the engine has not reported it itself. An unknown schema may be that of a newer version.
+    pub fn bad_row(&self) -> Option<BadRow> {
+        let is_bad = matches!(self, Self::Record(error) if !matches!(error, RecordError::Unknown { .. }));
+        is_bad.then(|| BadRow { plane: Plane::Projection, detail: self.to_string() })
+    }
 }
 
 /// Why a store refuses writes. But for the last, it takes them again by itself once the cause is gone: within seconds.

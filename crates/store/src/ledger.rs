@@ -31,7 +31,7 @@ use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::ledger::EventError;
 use thiserror::Error;
 
-use crate::engine::EngineError;
+use crate::engine::{BadRow, EngineError, Plane};
 
 pub use self::environments::merge_histories;
 pub(crate) use self::layout::COMMITS;
@@ -70,6 +70,12 @@ pub enum LedgerError {
 }
 
 impl LedgerError {
+    /// The damage that this error of a read shows, if the engine has not reported it itself.
+    pub fn bad_row(&self) -> Option<BadRow> {
+        let is_bad = matches!(self, Self::Record(_)) && !self.is_newer();
+        is_bad.then(|| BadRow { plane: Plane::Ledger, detail: self.to_string() })
+    }
+
     /// Whether something was met that a newer version has written: nothing after it may be applied by this one.
     pub const fn is_newer(&self) -> bool {
         matches!(self, Self::Event(EventError::UnknownType(_)) | Self::Record(RecordError::Unknown { .. }))

@@ -119,7 +119,7 @@ impl Decider<'_> {
         let continued = match self.continued_ledger() {
             Ok(continued) => continued,
             Err(error) => {
-                requests.into_iter().for_each(|request| fail_unreadable(request, &error));
+                requests.into_iter().for_each(|request| fail_unreadable(self.shared, request, &error));
                 return batch;
             }
         };
@@ -134,14 +134,14 @@ impl Decider<'_> {
             let draft = drafts.get_mut(tenant).expect("there is a draft for each tenant of the batch");
             let decided = decide_in_epoch(draft, &request.command, continued, now);
             match decided.and_then(|decision| Ok((decision, self.missing_text(&request.command)?))) {
-                Err(error) => fail_unreadable(request, &error),
+                Err(error) => fail_unreadable(self.shared, request, &error),
                 Ok((Decision::Done { by }, _)) => batch.read_only.push(ReadOnly { request, result: Ok(by) }),
                 Ok((Decision::Refused(refusal), _)) => batch.read_only.push(ReadOnly { request, result: Err(refusal) }),
                 Ok((Decision::Event(event), missing_text)) => {
                     let recorded = RecordedEvent::new(&event, regions.get(&request.sender));
                     // A committed event that does not decode would stop every member, also after a restart.
                     if let Err(error) = recorded.event() {
-                        fail_unreadable(request, &error.into());
+                        fail_unreadable(self.shared, request, &error.into());
                         continue;
                     }
                     // An event can be far larger than its command: patching or retiring a directive repeats its content.
@@ -155,7 +155,7 @@ impl Decider<'_> {
                         break;
                     }
                     match draft.apply(&event) {
-                        Err(error) => fail_unreadable(request, &error),
+                        Err(error) => fail_unreadable(self.shared, request, &error),
                         Ok(_) => {
                             batch.events.push((tenant.clone(), recorded));
                             let is_epoch = matches!(event.body, EventBody::EpochBegun { .. });
@@ -305,7 +305,9 @@ fn requests_of(commands: Vec<ReadOnly>) -> impl DoubleEndedIterator<Item = Reque
 }
 
 /// Fails one command that needs damaged data. The rest of its batch, which may belong to other tenants, continues.
-fn fail_unreadable(request: Request, error: &LedgerError) {
+fn fail_unreadable(shared: &Shared, request: Request, error: &LedgerError) {
     tracing::error!(%error, tenant = %request.command.tenant, "a write to the ledger failed: the leader cannot read its data");
-    request.answer(Decided::Unreadable);
+    shared.ledger().note_damage(error);
+    // The sender retries a command that was not taken, and the next leader can decide it.
+    request.answer(if shared.expects_sound_successor() { Decided::NotTaken } else { Decided::Unreadable });
 }

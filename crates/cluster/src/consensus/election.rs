@@ -29,6 +29,12 @@ const LEARNER_PATIENCE: Duration = Duration::from_secs(3);
 /// The limit of the back-off after failed elections, before jitter.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
+/// The most jitter before a first attempt. It can be small, because openraft lets one of two candidates in the same term win.
+const FIRST_SPREAD_MAX: Duration = Duration::from_millis(500);
+
+/// A voter with damaged data waits this many times as long. It campaigns only if no other can win, as when it alone has the last entry.
+const DAMAGED_WAIT_FACTOR: u32 = 3;
+
 /// How often a leader without any other seat checks that it is still fit. It has no heartbeats to send.
 const ALONE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -56,6 +62,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             tracing::info!(%leader, "the ledger has a leader");
             logged_leader = Some(leader);
         }
+        seat.log_failure_once();
         shared.contact.observe_role(&seat);
         if seat.is_leader() {
             (timer_started, attempts) = (Instant::now(), 0);
@@ -84,7 +91,8 @@ pub(super) async fn run(shared: Arc<Shared>) {
         if since_contact.is_some() {
             attempts = 0;
         }
-        let wait_max = election_timeout(shared.timing(), attempts, jitter);
+        let factor = if shared.ledger().is_on_damaged_disk() { DAMAGED_WAIT_FACTOR } else { 1 };
+        let wait_max = election_timeout(shared.timing(), attempts, jitter) * factor;
         // A sole voter campaigns at once. It waits before a retry, because a slow disk may still be writing its vote.
         let skips_timeout = attempts == 0 && seat.other_voters().is_empty();
         let waited = since_contact.unwrap_or_else(|| timer_started.elapsed());
@@ -108,6 +116,9 @@ pub(super) async fn run(shared: Arc<Shared>) {
 /// Whether this node has voted for another candidate, or has heard a leader, since a time. A pre-vote waits for silent voters, so the
 /// answers of the others can be out of date when it ends.
 fn has_met_rival(shared: &Shared, since: Instant) -> bool {
+    if planted::has(Bug::LatePreVote) {
+        return false;
+    }
     let has_had_contact = shared.contact.silence().is_some_and(|silence| silence < since.elapsed());
     has_had_contact || shared.log_writes.voting_for().is_some()
 }
@@ -117,7 +128,8 @@ fn has_met_rival(shared: &Shared, since: Instant) -> bool {
 fn election_timeout(timing: Timing, attempts: u32, jitter: u64) -> Duration {
     let minimum = BackOff::new(timing.election, timing.election.max(BACKOFF_MAX)).after(attempts.clamp(1, 4));
     let per_mille = u32::try_from(jitter % 1_000).unwrap_or_default();
-    minimum + minimum * per_mille / 1_000
+    let spread = if attempts == 0 { minimum.min(FIRST_SPREAD_MAX) } else { minimum };
+    minimum + spread * per_mille / 1_000
 }
 
 /// Whether a quorum hears no leader and has no log that is more up to date. Otherwise this candidate would only delay a better one.
@@ -127,7 +139,14 @@ async fn wins_pre_vote(shared: &Shared, seat: &Seat) -> bool {
     if is_sole_voter {
         asked.extend(shared.other_members().into_iter().filter(|node| shared.peers.runs_ledger(*node)));
     }
-    let statuses = peer_status::poll(shared, asked.iter().copied(), shared.timing().election / 2).await;
+    // The leader may have died without closing its connections, and writes wait meanwhile.
+    let are_enough = |statuses: &[PeerStatus]| {
+        let leaderless = statuses.iter().filter(|peer| peer.is_in(seat.id.ledger) && peer.leader.is_none());
+        let is_quorum = seat.has_quorum_with(&leaderless.map(|peer| peer.node).collect());
+        is_quorum && !is_sole_voter && !planted::has(Bug::LatePreVote)
+    };
+    let limit = shared.timing().election / 2;
+    let statuses = peer_status::poll_until(shared, asked.iter().copied(), limit, are_enough).await;
     let has_silent_learner = is_sole_voter && seat.seats().len() > 1 && statuses.len() < asked.len();
     if has_silent_learner && seat.started.elapsed() < LEARNER_PATIENCE {
         return false;
@@ -167,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_drawn_timeout_shrinks_when_the_members_turn_out_to_be_near() {
-        assert_eq!(election_timeout(Timing::ACROSS_REGIONS, 0, 500), Duration::from_secs(3));
+        assert_eq!(election_timeout(Timing::ACROSS_REGIONS, 0, 500), Duration::from_millis(2_250));
         assert_eq!(election_timeout(Timing::WITHIN_REGION, 0, 500), Duration::from_millis(750));
     }
 }

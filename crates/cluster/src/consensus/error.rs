@@ -25,7 +25,10 @@ pub enum SubmitError {
     #[error("the leader of the ledger cannot read the data of this request; see the log of that node")]
     Unreadable,
     /// No quorum could be reached. The command was not executed, and never will be.
-    #[error("the ledger has no quorum: a majority of its voters cannot be reached")]
+    #[error(
+        "the ledger has no quorum: a majority of its voters cannot be reached, or wrong clocks or full disks keep them \
+         from leading. `plimsoll status` shows which"
+    )]
     NoMajority,
     /// The command may still commit. A retry with the same id returns its outcome.
     #[error("the outcome was not known in time")]

@@ -90,6 +90,8 @@ impl Consensus {
             verifying: Arc::default(),
             failed_tasks: AtomicU8::new(0),
             declines_lead: AtomicBool::new(false),
+            is_yielding: AtomicBool::new(false),
+            lacks_successor: AtomicBool::new(false),
         });
         if let Some(seat) = seat {
             bootstrap::start_raft(&shared, seat).await?;

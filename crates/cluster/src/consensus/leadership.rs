@@ -11,6 +11,7 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::hand_over;
 use super::peer_status::{self, PeerStatus};
 use super::seat::Seat;
 use super::shared::Shared;
@@ -20,7 +21,7 @@ use super::timing::{RPC_TIMEOUT, STALL_MAX};
 const ECHO_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(shared: Arc<Shared>) {
-    tokio::join!(watch_entries(&shared), echo(&shared));
+    tokio::join!(watch_entries(&shared), echo(&shared), hand_over::after_damage(&shared));
 }
 
 async fn watch_entries(shared: &Shared) {

@@ -3,18 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::ledger::FOLD_VERSION;
 use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::{Answer, Question};
 use plimsoll_wire::record::ledger::{FormerLedger, LogPlace, StoredSeat};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::peers::Peers;
 use super::rollback;
 use super::shared::Shared;
 use super::timing::RPC_TIMEOUT;
+
+/// Longer than a round trip between any two continents.
+const STRAGGLER_PATIENCE: Duration = Duration::from_millis(500);
 
 /// A member's answer to [`Question::Standing`].
 pub(super) struct PeerStatus {
@@ -56,6 +61,16 @@ pub(super) async fn ask(peers: &dyn Peers, node: NodeId) -> Option<PeerStatus> {
 
 /// Returns the status of each node that answers in time. A node that was rolled back is told so, and left out.
 pub(super) async fn poll(shared: &Shared, nodes: impl IntoIterator<Item = NodeId>, limit: Duration) -> Vec<PeerStatus> {
+    poll_until(shared, nodes, limit, |_| false).await
+}
+
+/// Like [`poll`], but once the answers so far `are_enough`, the limit is [`STRAGGLER_PATIENCE`] at most.
+pub(super) async fn poll_until(
+    shared: &Shared,
+    nodes: impl IntoIterator<Item = NodeId>,
+    limit: Duration,
+    are_enough: impl Fn(&[PeerStatus]) -> bool,
+) -> Vec<PeerStatus> {
     // Read before asking: what is witnessed meanwhile may be newer than an answer.
     let seats = shared.seat.get().map(|seat| seat.seats()).unwrap_or_default();
     let witnessed: BTreeMap<SeatId, u64> =
@@ -73,8 +88,18 @@ pub(super) async fn poll(shared: &Shared, nodes: impl IntoIterator<Item = NodeId
             _ => Some(peer),
         }
     };
-    let answers = join_all(nodes.into_iter().map(|node| timeout(limit, ask(node)))).await;
-    answers.into_iter().flatten().flatten().collect()
+    let mut asking: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
+    let began = Instant::now();
+    let mut deadline = began + limit;
+    let mut statuses = Vec::new();
+    while let Ok(Some(answer)) = timeout_at(deadline, asking.next()).await {
+        statuses.extend(answer);
+        if are_enough(&statuses) {
+            deadline = deadline.min(began + STRAGGLER_PATIENCE);
+        }
+    }
+    statuses.sort_by_key(|peer| peer.node);
+    statuses
 }
 
 /// Returns the nodes that answer in time, and are fit to lead the ledger. Older nodes cannot say that, so any seat in it counts.

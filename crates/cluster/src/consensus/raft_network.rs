@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use futures_util::{Stream, StreamExt as _};
 use openraft::AnyError;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
@@ -18,6 +21,7 @@ use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
 use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::timeout;
 
+use super::append_pipeline::{self, Response};
 use super::peers::{Peers, Unanswered};
 use super::rollback::{self, Acknowledged};
 use super::timing::WRITE_TIMEOUT;
@@ -71,16 +75,8 @@ impl Client {
         let asking = timeout(WRITE_TIMEOUT, self.network.peers.ask(self.node, question));
         asking.await.unwrap_or(Err(Unanswered::Unknown)).map_err(|error| unanswered(error).into())
     }
-}
 
-impl RaftNetworkV2<Types> for Client {
-    type SnapshotData = ();
-
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<Types>,
-        _: RPCOption,
-    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+    async fn append(&self, request: AppendEntriesRequest<Types>) -> Response {
         let Network { peers, disk, acknowledged, .. } = &self.network;
         if let Some(committed) = request.leader_commit
             && !planted::has(Bug::DecidedUnsynced)
@@ -119,6 +115,27 @@ impl RaftNetworkV2<Types> for Client {
             acknowledged.record(self.to.seat, ballot, stored.index);
         }
         Ok(Ok(stored))
+    }
+}
+
+impl RaftNetworkV2<Types> for Client {
+    type SnapshotData = ();
+
+    async fn append_entries(&mut self, request: AppendEntriesRequest<Types>, _: RPCOption) -> Response {
+        self.append(request).await
+    }
+
+    fn stream_append<'s, Requests>(
+        &'s mut self,
+        requests: Requests,
+        _: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Response>, RPCError<Types>>>
+    where
+        Requests: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+    {
+        let client: &'s Self = self;
+        let responses = append_pipeline::responses(requests, move |request| client.append(request));
+        Box::pin(std::future::ready(Ok(responses.boxed())))
     }
 
     async fn vote(

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::errors::Fatal;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Config, Instant as _, LinearizerOption, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
@@ -29,13 +30,22 @@ pub(super) struct Seat {
     metrics: WatchReceiverOf<Types, RaftMetrics<Types>>,
     panics: PanicWatch,
     is_rolled_back: AtomicBool,
+    is_failure_logged: AtomicBool,
 }
 
 impl Seat {
     pub(super) fn new(id: StoredSeat, raft: Raft, panics: PanicWatch) -> Self {
         let started = Instant::now();
         let is_rolled_back = AtomicBool::new(false);
-        Self { id, metrics: raft.metrics(), raft, started, panics, is_rolled_back }
+        Self {
+            id,
+            metrics: raft.metrics(),
+            raft,
+            started,
+            panics,
+            is_rolled_back,
+            is_failure_logged: AtomicBool::new(false),
+        }
     }
 
     /// The result holds a read lock: calling another method of the seat meanwhile can deadlock.
@@ -46,6 +56,14 @@ impl Seat {
     /// Whether the Raft server has ended, after a failure of the disk or a panic. Its metrics keep their last role.
     pub(super) fn has_failed(&self) -> bool {
         self.panics.has_panicked() || self.metrics().running_state.is_err()
+    }
+
+    /// Logs the error that has ended the Raft server, if one has. openraft's own log is off by default.
+    pub(super) fn log_failure_once(&self) {
+        let Err(error) = self.metrics().running_state.clone() else { return };
+        if !matches!(error, Fatal::Stopped) && !self.is_failure_logged.swap(true, Ordering::Relaxed) {
+            tracing::error!(%error, "the Raft server has stopped: this node does not take part in the ledger until it is restarted");
+        }
     }
 
     /// Whether a member has told this seat that its disk was rolled back. `bootstrap` replaces it then.

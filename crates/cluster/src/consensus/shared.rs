@@ -67,6 +67,10 @@ pub(super) struct Shared {
     pub(super) failed_tasks: AtomicU8,
     /// Set by `hand_over` when the node stops.
     pub(super) declines_lead: AtomicBool,
+    /// Set by `hand_over` while this node gives up its lead because of damage.
+    pub(super) is_yielding: AtomicBool,
+    /// Whether `hand_over` found no voter for that when it last looked.
+    pub(super) lacks_successor: AtomicBool,
 }
 
 impl Shared {
@@ -98,19 +102,27 @@ impl Shared {
     }
 
     /// Whether this node is fit to lead: its disk has room, its clock is right, its state has not diverged, all its tasks run, and it is
-    /// not stopping.
+    /// not stopping or handing over.
     pub(super) fn may_lead(&self) -> bool {
         self.disk.has_room()
+            && !self.is_yielding.load(Ordering::Relaxed)
             && self.peers.may_lead()
             && !self.divergence.has_diverged()
             && self.failed_tasks.load(Ordering::Relaxed) == 0
             && !self.declines_lead.load(Ordering::Relaxed)
     }
 
+    /// Whether this leader has damaged data, and another voter is likely to take over.
+    pub(super) fn expects_sound_successor(&self) -> bool {
+        let leads_others = self.seat.get().is_some_and(|seat| !seat.leads_alone());
+        self.ledger().is_on_damaged_disk() && leads_others && !self.lacks_successor.load(Ordering::Relaxed)
+    }
+
     /// Whether the ledger would go on with this node as its leader.
     pub(super) fn is_fit_successor(&self, seat: &Seat) -> bool {
         let is_current = self.progress.borrow().stopped.is_none();
-        self.may_lead() && seat.takes_part() && is_current && self.is_member(self.node) && !self.disk.hangs()
+        let has_sound_disk = !self.disk.hangs() && !self.ledger().is_on_damaged_disk();
+        self.may_lead() && seat.takes_part() && is_current && self.is_member(self.node) && has_sound_disk
     }
 
     pub(super) fn decline_lead(&self) {

@@ -171,7 +171,11 @@ pub(super) async fn sync_applied(disk: LedgerDisk, progress: watch::Sender<Progr
         sleep(SYNC_DELAY).await;
         progress.mark_unchanged();
         let began = Instant::now();
-        if let Err(error) = disk.write_durably(|_| Ok(())).await {
+        let check = |writer: &mut LedgerWriter| {
+            writer.check_engine();
+            Ok(())
+        };
+        if let Err(error) = disk.write_durably(check).await {
             tracing::debug!(%error, "cannot sync the applied events of the ledger");
         }
         sleep(began.elapsed().min(WRITE_TIMEOUT) * SYNC_PAUSE_FACTOR).await;

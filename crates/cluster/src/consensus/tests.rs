@@ -24,6 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 mod disks;
+mod distance;
 mod failures;
 mod hand_over;
 mod late_attempts;

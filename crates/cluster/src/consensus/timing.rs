@@ -19,7 +19,7 @@ pub(super) const QUEUED_MAX: Duration = Duration::from_millis(6_500);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     pub heartbeat: Duration,
-    /// The minimum election timeout. The randomized timeout is up to twice as long.
+    /// The minimum election timeout. `election` adds the jitter.
     pub election: Duration,
     /// How long a command that is not in the log, or a read, waits for a quorum before it is rejected.
     pub quorum: Duration,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::checked_clock::{Comparison, Step, Verdict};
+use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::skew::Skew;
 use plimsoll_store::error::Fence;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -151,7 +152,8 @@ fn stamps_ahead(context: &Context, comparison: &Comparison, now: Now) -> Duratio
         return Duration::ZERO;
     };
     // A single member that is behind may have started with a wrong clock.
-    let trusts_own_time = comparison.readings.len() == 1 && has_kept_confirmed_time(context, now);
+    let trusts_own_time =
+        comparison.readings.len() == 1 && has_kept_confirmed_time(context, now) && !planted::has(Bug::SinglePeerFences);
     let ahead = if trusts_own_time { ahead.max(Skew(0)) } else { ahead };
     latest.since(now.moment.steady.plus(now.time_ahead() + ahead))
 }

@@ -257,7 +257,7 @@ pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
         }
         LedgerState::UpgradeNeeded => format!("ledger {id}: it has events of a newer version; upgrade this node"),
         LedgerState::Failed => {
-            format!("ledger {id}: the disk of this node failed; check the log, and restart the node")
+            format!("ledger {id}: the disk of this node failed; check the log, repair any damage, and restart the node")
         }
         LedgerState::Diverged => {
             format!(

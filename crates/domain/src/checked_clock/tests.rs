@@ -227,6 +227,21 @@ proptest! {
         prop_assert!(is_right(&errors[121..]));
     }
 
+    /// Its steady clock drifts, and each correction gives its wall clock the time of the others.
+    #[test]
+    fn one_corrected_machine_among_sound_ones_follows_each_correction_at_once((interval, size) in any_corrections()) {
+        let mut clock = CheckedClock::default();
+        for count in 1..100 {
+            let second = (count * interval).cast_unsigned();
+            let now = moment(second * 1_000, count * size);
+            clock.read(now);
+            let Some(step) = clock.step() else { continue };
+            let others = [member(step.size.0 / 1_000_000); 2];
+            prop_assert!(after(second, 2, &others).approves(step), "at {second} s");
+            clock.follow(step);
+        }
+    }
+
     #[test]
     fn a_jump_among_corrections_is_followed_after_a_minute_and_no_sooner(
         (interval, size) in any_corrections(),

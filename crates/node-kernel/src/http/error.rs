@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::projection::{Invalid, Refusal, Token};
-use plimsoll_store::engine::EngineError;
+use plimsoll_store::engine::{BadRow, EngineError};
 use plimsoll_store::error::{Fence, ReadError, StoreFailure, WriteError};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::problem::{self, Kind, Problem, ProblemDocument};
@@ -26,6 +26,8 @@ pub struct ApiError {
     retired_version: Option<Box<Token>>,
     /// Why the request's token was refused, if that is the problem. The middleware finds it among the extensions of the response.
     token_refusal: Option<Box<TokenRefusal>>,
+    /// The damage that has failed the request. The middleware finds it in the same way.
+    bad_row: Option<Box<BadRow>>,
 }
 
 impl ApiError {
@@ -48,11 +50,19 @@ impl ApiError {
 
     pub fn new(kind: Kind, detail: impl Into<String>) -> Self {
         let problem = Box::new(Problem::new(kind, detail));
-        Self { problem, headers: Vec::new(), retired_version: None, token_refusal: None }
+        Self { problem, headers: Vec::new(), retired_version: None, token_refusal: None, bad_row: None }
     }
 
     pub(super) fn because_of(self, refusal: TokenRefusal) -> Self {
         Self { token_refusal: Some(Box::new(refusal)), ..self }
+    }
+
+    fn unreadable(bad_row: Option<BadRow>) -> Self {
+        let error = Self::new(
+            Kind::StorageFailed,
+            "this node cannot read the data of this request; see its log, and `plimsoll status` for damage",
+        );
+        Self { bad_row: bad_row.map(Box::new), ..error }.retry_after(OPERATOR_RETRY)
     }
 
     pub fn kind(&self) -> Kind {
@@ -198,8 +208,7 @@ impl From<ReadError> for ApiError {
             }
             error => {
                 tracing::error!(%error, "cannot read the store");
-                Self::new(Kind::StorageFailed, "this node cannot read the data of this request; see its log")
-                    .retry_after(OPERATOR_RETRY)
+                Self::unreadable(error.bad_row())
             }
         }
     }
@@ -216,6 +225,9 @@ impl IntoResponse for ApiError {
         let mut response = (status, headers, body).into_response();
         if let Some(refusal) = self.token_refusal {
             response.extensions_mut().insert(*refusal);
+        }
+        if let Some(row) = self.bad_row {
+            response.extensions_mut().insert(*row);
         }
         let headers = response.headers_mut();
         headers.extend(self.headers);
@@ -234,8 +246,7 @@ impl IntoResponse for ApiError {
 impl From<LedgerError> for ApiError {
     fn from(error: LedgerError) -> Self {
         tracing::error!(%error, "cannot read the ledger");
-        let detail = "this node cannot read the data of this request; see its log";
-        Self::new(Kind::StorageFailed, detail).retry_after(OPERATOR_RETRY)
+        Self::unreadable(error.bad_row())
     }
 }
 

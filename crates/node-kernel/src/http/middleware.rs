@@ -25,6 +25,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
 use plimsoll_cluster::members::proxy::ProxiedRequest;
+use plimsoll_store::engine::BadRow;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -377,6 +378,9 @@ impl RequestContext {
         self.log(response.status(), took);
         if let Some(refusal) = response.extensions().get::<Refusal>() {
             self.observer.app.access.issuers().record(refusal);
+        }
+        if let Some(row) = response.extensions().get::<BadRow>() {
+            self.observer.app.projections.note_damage(row);
         }
         if let Some(age) = self.age {
             age.set_headers(took, response.headers_mut());

@@ -54,8 +54,8 @@ async fn healthz(app: App) -> Response {
 ///
 /// If the disk is full, `ready` is false but the status is still 200: the node serves reads, and accepts writes again when there is room.
 /// If the load balancer removed it, the other nodes would get its reads, and fill up as well. The same holds if the clock of the node is
-/// wrong, if no other member accepts its writes, or if it no longer takes part in the ledger: `trouble` has the reason. A node that joins a
-/// cluster is ready when it has all data that the others had at that time.
+/// wrong, if no other member accepts its writes, if it has found damaged data, or if it no longer takes part in the ledger: `trouble` has
+/// the reason. A node that joins a cluster is ready when it has all data that the others had at that time.
 #[utoipa::path(
     get,
     path = "/readyz",
@@ -73,6 +73,8 @@ async fn readyz(app: App) -> Response {
     let reason = unready(&app);
     let takes_requests = reason.is_none_or(serves_reads) && app.projections.is_readable();
     let status = if takes_requests { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    // Most data of a damaged node can still be read.
+    let reason = reason.or_else(|| app.projections.damage().map(|_| Kind::StorageFailed));
     // An event that one node cannot apply may be too much for all of them. They serve projections all the same.
     let reason = reason.or_else(|| ledger_trouble(&app).map(|_| Kind::NotReady));
     uncached_json(status, &Readiness { ready: reason.is_none(), reason: reason.map(Kind::uri), trouble: trouble(&app) })
@@ -119,6 +121,7 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
             Some(voter) => {
                 Some(format!("a new node has the address of the voter {voter}: run `plimsoll cluster forget {voter}`"))
             }
+            None if ledger.state() == LedgerState::Failed => trouble(app),
             None => ledger.rollout_obstacle().await,
         },
         None if app.runs_only_projections => None,
@@ -189,22 +192,25 @@ fn ledger_trouble(app: &App) -> Option<String> {
         return Some("the disk of the ledger hangs".to_owned());
     }
     let state = ledger.state();
-    let is_out = matches!(state, LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged);
+    // The text of this state advises a restart, which does not repair damage.
+    let has_failed = state == LedgerState::Failed && app.projections.damage().is_none();
+    let is_out = has_failed || matches!(state, LedgerState::UpgradeNeeded | LedgerState::Diverged);
     is_out.then(|| format!("the ledger is {state}"))
 }
 
 /// What is wrong between this node and the other members, or with its clock, its disk, an issuer or a product, if anything is.
 pub fn trouble(app: &App) -> Option<String> {
+    let without_peer_port = "this node is a member of a cluster, but was started without peer_listen: it may lack data \
+                             of the other members, and they do not receive its writes";
     if app.lacks_peer_port {
-        let detail = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
-                     the other members, and they do not receive its writes";
-        return Some(detail.to_owned());
+        return Some(Vec::from_iter(app.projections.damage().into_iter().chain([without_peer_port])).join("; "));
     }
     let unheard =
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
     let of_cluster = |cluster: &Cluster| cluster.unacknowledged_for().map(unheard).or_else(|| cluster.seed_refusal());
     let of_cluster = app.cluster.as_ref().and_then(of_cluster).or_else(|| ledger_trouble(app));
     let troubles = [
+        app.projections.damage().map(str::to_owned),
         app.cluster.as_ref().and_then(Cluster::awaited_cluster),
         of_cluster,
         disk_trouble(app),

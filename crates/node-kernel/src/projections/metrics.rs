@@ -68,6 +68,8 @@ fn render_store(projections: &Projections, text: &mut String) {
         .value(or_nan(projections.fingerprint().ok().map(|fingerprint| fingerprint.count)));
     let help = "1 while the store refuses writes because its disk fails, is full, or hangs.";
     gauge(text, "plimsoll_store_failed", help).value(u8::from(projections.failure().is_some()));
+    let help = "1 if this node has found damage in its statuses or its ledger, until that is repaired.";
+    gauge(text, "plimsoll_data_damaged", help).value(u8::from(projections.damage().is_some()));
     gauge(text, "plimsoll_write_queue_requests", "Writes that wait for the disk.").value(projections.queue_length());
 
     let conflicts = projections.conflict_counts();

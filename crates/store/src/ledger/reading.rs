@@ -60,6 +60,18 @@ impl Ledger {
         Ok(Self { engine, changes: Arc::default() })
     }
 
+    /// Whether damage was found in the data directory, be it in the ledger or in the statuses.
+    pub fn is_on_damaged_disk(&self) -> bool {
+        self.engine.damage().is_some()
+    }
+
+    /// Records the damage that the error of a read shows, if it shows any.
+    pub fn note_damage(&self, error: &LedgerError) {
+        if let Some(row) = error.bad_row() {
+            self.engine.note_damage(&row);
+        }
+    }
+
     pub(super) fn engine(&self) -> &dyn Engine {
         &*self.engine
     }

@@ -140,4 +140,11 @@ impl LedgerWriter {
     pub fn sync(&self) -> Result<(), LedgerError> {
         Ok(self.ledger.engine().sync()?)
     }
+
+    /// Logs a failure of the engine's background work. Otherwise damage that a compaction meets would show only when writes stall.
+    pub fn check_engine(&self) {
+        if let Err(error) = self.ledger.engine().check() {
+            tracing::warn!(%error, "the background work of the ledger's storage engine has failed");
+        }
+    }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1;
 
+use crate::engine::BadRow;
 use crate::error::{Fence, ReadError, StoreFailure};
 use crate::projection::layout;
 use crate::projection::projections::Projections;
@@ -49,6 +50,16 @@ impl Projections {
     /// How long the disk has been at one write or one sync: nothing, while it rests.
     fn busy(&self) -> Duration {
         self.shared.writing.elapsed().max(self.shared.syncing.elapsed())
+    }
+
+    /// What the operator has to do, if damage was found in the data directory, be it in the statuses or in the ledger.
+    pub fn damage(&self) -> Option<&'static str> {
+        self.engine.damage()
+    }
+
+    /// Records damage that a reader has found in either plane.
+    pub fn note_damage(&self, row: &BadRow) {
+        self.engine.note_damage(row);
     }
 
     /// Free bytes that the engine needs for itself, beside what is kept in reserve.

@@ -36,6 +36,8 @@ pub(super) struct World {
     pub(super) holds_commands: bool,
     /// Those commands, with their sender and their target.
     pub(super) held: Option<(NodeId, NodeId, Question)>,
+    /// How much longer than a moment a request and its answer take.
+    pub(super) round_trip: Duration,
     /// A node that runs only projections.
     pub(super) without_ledger: Option<NodeId>,
 }
@@ -59,6 +61,10 @@ impl Peers for NodePeers {
 
     fn common_version(&self) -> u16 {
         self.0.0.lock().unwrap().common_version.unwrap_or(NEWEST)
+    }
+
+    fn timing(&self) -> Timing {
+        Timing::within(self.0.0.lock().unwrap().round_trip)
     }
 
     fn may_lead(&self) -> bool {
@@ -89,7 +95,8 @@ impl Peers for NodePeers {
             if self.0.0.lock().unwrap().gone.is_some_and(is_gone) {
                 return pending().await;
             }
-            sleep(Duration::from_millis(1)).await;
+            let one_way = Duration::from_millis(1) + self.0.0.lock().unwrap().round_trip / 2;
+            sleep(one_way).await;
             let reached = || {
                 let world = self.0.0.lock().unwrap();
                 let is_cut = world.cut.contains(&self.1) || world.cut.contains(&node);
@@ -98,7 +105,7 @@ impl Peers for NodePeers {
             let asked = reached().ok_or(Unanswered::NotHeard)?;
             let question = decode_question(Frames::only(&encode_question(&question)).unwrap()).unwrap();
             let answer = asked.answer(self.1, question).await.map_err(|_| Unanswered::Unknown)?;
-            sleep(Duration::from_millis(1)).await;
+            sleep(one_way).await;
             reached().ok_or(Unanswered::Unknown)?;
             Ok(decode_answer(Frames::only(&encode_answer(&answer)).unwrap()).unwrap())
         })

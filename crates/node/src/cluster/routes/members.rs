@@ -85,10 +85,12 @@ pub(super) async fn get_cluster(
     probe.carry_out(&app).await;
     let mut sources = overview.reports.sources.status(app.ledger.as_ref());
     sources.retain(|source| source.tenant == tenant.as_str());
-    let facts = app.projections.fingerprint()?;
+    let facts = unless_damaged(&app, app.projections.fingerprint())?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
     let members: Vec<_> = app.cluster.iter().flat_map(|cluster| cluster.members()).collect();
+    let ledger = app.ledger.as_ref().map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants));
+    let ledger = unless_damaged(&app, ledger.transpose())?;
     let status = ClusterStatus {
         node_id: identity.node.to_string(),
         region: app.region.to_string(),
@@ -101,11 +103,7 @@ pub(super) async fn get_cluster(
         cut: app.cluster.as_ref().is_some_and(Cluster::is_cut),
         peer: here.map(|here| here.peer),
         version: overview.settings.version.clone(),
-        ledger: app
-            .ledger
-            .as_ref()
-            .map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants))
-            .transpose()?,
+        ledger,
         members: members.into_iter().map(member).collect(),
         sources,
         backlog: overview.reports.backlog.status(Some(&tenant)),
@@ -113,6 +111,11 @@ pub(super) async fn get_cluster(
         refused_tokens: app.access.issuers().recent_refusals(&tenant),
     };
     Ok(json(&status))
+}
+
+/// A damaged node answers without what it cannot read, because the answer has the advice for its operator.
+fn unless_damaged<T: Default, E>(app: &App, read: Result<T, E>) -> Result<T, E> {
+    if app.projections.damage().is_some() { Ok(read.unwrap_or_default()) } else { read }
 }
 
 /// A member that answers may relay the traffic of silent voters. The ledger then stays fresher than this.
