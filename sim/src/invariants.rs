@@ -12,11 +12,13 @@ pub mod honest;
 pub mod keep;
 pub mod linear;
 pub mod once;
+pub(crate) mod one_election;
 mod ordered;
 pub mod private;
 pub(crate) mod ready;
 pub(crate) mod refused;
 pub(crate) mod reported;
+pub(crate) mod sound_clocks;
 pub(crate) mod timely;
 pub mod whole;
 

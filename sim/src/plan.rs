@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::faults::{Event, Fault, draw};
-use crate::scenario::Scenario;
+use crate::scenario::{Link, Scenario};
+
+/// The longest way between continents.
+const SOUND_LATENCY_MAX: Duration = Duration::from_millis(150);
 
 /// A scenario with the faults of one seed.
 #[derive(Debug, Clone)]
@@ -23,6 +27,15 @@ impl Plan {
     /// Whether a node is started on an old copy of its ledger.
     pub(crate) fn has_rollback(&self) -> bool {
         self.faults.iter().any(|event| matches!(event.fault, Fault::RollBack(_)))
+    }
+
+    /// Whether the links of the scenario have no loss, no limit, and no more latency than distance explains.
+    pub(crate) fn has_sound_links(&self) -> bool {
+        let links = &self.scenario.links;
+        let is_sound = |link: &Link| {
+            link.loss == 0.0 && link.bandwidth.is_none() && link.latency + link.jitter <= SOUND_LATENCY_MAX
+        };
+        [&links.within, &links.between].into_iter().chain(links.pairs.values()).all(is_sound)
     }
 
     /// The plan of a seed.

@@ -21,7 +21,8 @@ use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
 use crate::invariants::{
-    Run, available, broken, broken_in_logs, fenced, green, is_retired, ready, refused, reported, timely,
+    Run, available, broken, broken_in_logs, fenced, green, is_retired, one_election, ready, refused, reported,
+    sound_clocks, timely,
 };
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
@@ -201,9 +202,14 @@ fn judged(
     let git_logs = std::mem::take(&mut *history.git_logs());
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
     let first_wrong_start = hosts.iter().filter_map(Host::first_wrong_start).min().unwrap_or(Duration::MAX);
-    let of_stamps = timely::broken(&run, first_wrong_start).into_iter();
+    let of_stamps = timely::broken(&run, first_wrong_start)
+        .into_iter()
+        .chain(sound_clocks::stamps_off_wall_clock(plan, &run, EPOCH));
     verdict.broken.extend(of_stamps.map(|what| Broken { promise: "timely", what }));
-    let of_attempts = available::broken(plan, &history.attempts()).into_iter();
+    let of_fences = sound_clocks::fenced_by_one_peer(plan, &history.readiness().probes);
+    verdict.broken.extend(of_fences.map(|what| Broken { promise: "fenced", what }));
+    let of_attempts =
+        available::broken(plan, &history.attempts()).into_iter().chain(one_election::broken(plan, &run.votes));
     verdict.broken.extend(of_attempts.map(|what| Broken { promise: "available", what }));
     let of_probes = ready::broken(&plan.faults, &history.readiness(), &history.attempts()).into_iter();
     verdict.broken.extend(of_probes.map(|what| Broken { promise: "ready", what }));

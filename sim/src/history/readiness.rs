@@ -27,6 +27,7 @@ pub(crate) struct Probe {
 pub(crate) enum NodeState {
     Ready,
     CatchingUp,
+    Fenced,
     /// Any other state, or no answer.
     Other,
 }

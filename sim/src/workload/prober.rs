@@ -22,6 +22,7 @@ pub(super) async fn probe(clients: &Clients, mut rng: StdRng, pace: Pace) {
         let node_state = match status["state"].as_str() {
             Some("ready") => NodeState::Ready,
             Some("starting" | "catching_up") => NodeState::CatchingUp,
+            Some("clock_fenced") => NodeState::Fenced,
             _ => NodeState::Other,
         };
         let ledger_state = match status["ledger"]["state"].as_str() {
