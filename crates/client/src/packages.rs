@@ -16,7 +16,7 @@ use plimsoll_domain::ledger::packages::RelativePath;
 use plimsoll_wire::canonical::Value;
 use plimsoll_wire::http::v1::{
     ExtendRetention, FinalizePackage, NewPackageFile, Package, PackageFile, PackageFileLine, PackageFilePage,
-    PackagePage, PostPackage, PostPackageFile,
+    PackagePage, PostPackage, PostPackageFile, SmallPackageFile,
 };
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
@@ -150,9 +150,30 @@ impl Client {
     /// # Errors
     /// `not-found`, or the retries are exhausted.
     pub async fn add_package_files(&self, id: &str, files: &[NewPackageFile]) -> Result<Vec<PackageFileLine>, Error> {
+        self.post_file_lines(package_path(id, "/files/batch")?, files).await
+    }
+
+    /// Adds up to 256 files of up to 64 KiB each, with their bytes. Between distant regions that is much faster than a
+    /// request for each.
+    ///
+    /// # Errors
+    /// `not-found`, `quota-exceeded`, `too-large` above 4 MiB, `no-such-route` from a node before 0.1.7, or the retries
+    /// are exhausted.
+    pub async fn send_small_package_files(
+        &self,
+        id: &str,
+        files: &[SmallPackageFile],
+    ) -> Result<Vec<PackageFileLine>, Error> {
+        self.post_file_lines(package_path(id, "/files/small")?, files).await
+    }
+
+    async fn post_file_lines(
+        &self,
+        path: String,
+        files: &[impl serde::Serialize + Sync],
+    ) -> Result<Vec<PackageFileLine>, Error> {
         let lines = files.iter().map(|file| serde_json::to_string(file).expect("texts are JSON") + "\n");
-        let mut call =
-            Call { method: Method::POST, takes: KEEPING_TIME_MAX, ..Call::get(package_path(id, "/files/batch")?) };
+        let mut call = Call { method: Method::POST, takes: KEEPING_TIME_MAX, ..Call::get(path) };
         call.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
         call.body = lines.collect::<String>().into();
         let answer = self.call(&self.with_idempotency_key(call, VersionPrecondition::NotReplaced)).await?;

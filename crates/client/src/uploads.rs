@@ -113,7 +113,7 @@ impl Client {
         }
         let upload: Upload = self.call_json(&begin).await?;
         let url = format!("/uploads/{}", upload.id);
-        self.send_rest(&url, size, open).await?;
+        self.send_rest(&url, upload, size, open).await?;
         let complete = CompleteUpload {
             package_id: package.to_owned(),
             relative_path: file.relative_path.clone(),
@@ -136,15 +136,26 @@ impl Client {
     }
 
     /// Sends the bytes after the upload's current offset.
-    async fn send_rest<Pieces>(&self, url: &str, size: u64, open: impl Fn(u64) -> Pieces) -> Result<(), Error>
+    async fn send_rest<Pieces>(
+        &self,
+        url: &str,
+        begun: Upload,
+        size: u64,
+        open: impl Fn(u64) -> Pieces,
+    ) -> Result<(), Error>
     where
         Pieces: Stream<Item = Bytes> + Send + 'static,
     {
         let shared = self.shared();
         let (mut at, mut attempts) = (shared.pool.pick().await, Attempts::begin());
         let (mut reached, mut was_elsewhere) = (None, false);
+        // Each answer has the offset, so it is asked for only after a failure.
+        let mut answered = Some(begun);
         loop {
-            let upload: Upload = self.call_json(&Call::get(url.to_owned())).await?;
+            let upload: Upload = match answered.take() {
+                Some(upload) => upload,
+                None => self.call_json(&Call::get(url.to_owned())).await?,
+            };
             if upload.offset >= size {
                 return Ok(());
             }
@@ -156,7 +167,8 @@ impl Client {
             headers.insert(CONTENT_RANGE, HeaderValue::try_from(range).expect("digits are visible ASCII"));
             let sent = self.send_stream(at, (Method::PATCH, url), headers, open(upload.offset)).await;
             let failure: Failure = match sent {
-                Ok(Upload { .. }) => {
+                Ok(upload) => {
+                    answered = Some(upload);
                     shared.pool.succeeded(at);
                     continue;
                 }

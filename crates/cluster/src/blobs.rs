@@ -7,12 +7,13 @@
 //! A write can race with the garbage collection of the same content. So each replica is acknowledged with a *GC watermark* (`kept_since`):
 //! the event up to which its node had already deleted dropped blobs. The ledger refuses the file if a later event has dropped any.
 
-mod blocking;
+pub(crate) mod blocking;
 mod bucket;
 mod bucket_tasks;
 mod fetching;
 mod garbage_collection;
 mod handoff;
+mod incoming_copy;
 mod links;
 mod partial_file;
 mod peer_requests;
@@ -22,6 +23,8 @@ pub mod reader;
 mod receiving;
 mod replica_repair;
 mod scrub;
+mod send_window;
+mod sending;
 mod transfer_tasks;
 
 use std::collections::BTreeMap;
@@ -29,35 +32,35 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex};
 
+use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::blobs::pieces::{is_damage, is_unreadable};
-use plimsoll_wire::peer::blobs::{OfferedBlob, decode_kept_since, encode_offered_blob};
+use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
 use thiserror::Error;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, oneshot};
 use tokio::time::Instant;
 
-use self::blocking::blocking;
+use self::blocking::{DiskTurns, blocking};
 use self::bucket::BucketError;
 use self::links::BlobLinks;
 use self::partial_file::Fetches;
 use self::piece_reader::PieceReader;
-use self::receiving::PIECE_TIME_MAX;
 use self::transfer_tasks::TransferTasks;
 use crate::context::Context;
-use crate::net::link::LinkError;
 
 pub use self::bucket::Bucket;
-pub(crate) use self::peer_requests::{has, hashes, send, store};
+pub(crate) use self::links::request_windows;
+pub(crate) use self::peer_requests::{copy, has, hashes, send, store};
 pub use self::receiving::Receiving;
 
-/// The most replicas in flight from this node: half of the requests that a peer serves at once.
-const SENDING_MAX: usize = 32;
+/// The most small blobs that are uploaded to the bucket at once. Requests limit the number of the others.
+const SMALL_UPLOADS_MAX: usize = 64;
 
 /// The most large blobs that [`BlobStore::has_intact`] verifies at once.
 const CHECKS_MAX: usize = 4;
@@ -91,6 +94,9 @@ pub struct BlobStore {
     transfers: Arc<TransferTasks>,
     /// Enforces [`CHECKS_MAX`].
     checks: Arc<Semaphore>,
+    /// Enforces [`SMALL_UPLOADS_MAX`].
+    small_uploads: Arc<Semaphore>,
+    small_files: Arc<DiskTurns>,
 }
 
 /// The parts that only a node in a cluster has.
@@ -99,8 +105,10 @@ struct Replication {
     copies: usize,
     context: Arc<Context>,
     links: BlobLinks,
-    /// Enforces [`SENDING_MAX`].
-    sending: Semaphore,
+    /// Enforces [`sending::STREAMED_MAX`].
+    streamed_replicas: Semaphore,
+    /// Enforces [`sending::SMALL_BYTES_MAX`].
+    small_replicas: Semaphore,
     /// Held by [`BlobStore::hand_over`].
     handing_over: AsyncMutex<()>,
 }
@@ -118,8 +126,14 @@ impl BlobStore {
     /// The store of a member, which keeps `copies` replicas of each blob in its cluster.
     pub(crate) fn replicated(context: Arc<Context>, blobs: Blobs, copies: usize) -> Self {
         let links = BlobLinks::new(Arc::clone(&context));
-        let sending = Semaphore::new(SENDING_MAX);
-        let replication = Replication { copies, context, links, sending, handing_over: AsyncMutex::default() };
+        let replication = Replication {
+            copies,
+            context,
+            links,
+            streamed_replicas: Semaphore::new(sending::STREAMED_MAX),
+            small_replicas: Semaphore::new(sending::SMALL_BYTES_MAX),
+            handing_over: AsyncMutex::default(),
+        };
         Self { cluster: Some(Arc::new(replication)), ..Self::alone(blobs) }
     }
 
@@ -129,7 +143,9 @@ impl BlobStore {
         let fetches = Arc::default();
         let transfers = Arc::default();
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
-        Self { blobs, bucket: None, cluster: None, uploads, fetches, transfers, checks }
+        let small_uploads = Arc::new(Semaphore::new(SMALL_UPLOADS_MAX));
+        let small_files = Arc::default();
+        Self { blobs, bucket: None, cluster: None, uploads, fetches, transfers, checks, small_uploads, small_files }
     }
 
     /// Aborts the transfers in flight, and starts no more.
@@ -158,7 +174,20 @@ impl BlobStore {
         Receiving::begin(self.blobs.clone(), tenant.clone())
     }
 
-    /// Concatenates blobs into a new local one, and fetches those that are elsewhere. Call [`BlobStore::replicate`] afterwards.
+    /// Writes a small blob to the local disk. Hundreds may wait for that at once. Call [`BlobStore::replicate`] afterwards.
+    pub async fn store_small(&self, tenant: &TenantId, content: Bytes) -> Result<Blob, BlobError> {
+        let blobs = self.blobs.clone();
+        let tenant = tenant.clone();
+        let _turn = self.small_files.turn().await?;
+        let storing = blocking(move || {
+            let mut file = blobs.begin(&tenant)?;
+            file.write(&content)?;
+            file.finish()
+        });
+        Ok(storing.await?)
+    }
+
+    /// Concatenates blobs into a new local one, and fetches those that are elsewhere. Call [`BlobStore::replicate_joined`] afterwards.
     pub async fn join(&self, tenant: &TenantId, parts: impl IntoIterator<Item = Blob>) -> Result<Blob, BlobError> {
         let mut joined = self.receive(tenant);
         for part in parts {
@@ -175,14 +204,26 @@ impl BlobStore {
         let blobs = self.blobs.clone();
         let tenant = tenant.clone();
         let blob = *blob;
+        let _turn = self.small_files.turn().await?;
         blocking(move || blobs.confirm(&tenant, &blob.digest, blob.size)).await?.ok_or(BlobError::Gone)
     }
 
     /// Replicates a local blob. Returns once it is in the bucket or on a second member, if there is one; further replicas continue in the
     /// background. The result is the lower GC watermark of the two replicas, for the command that adds the file.
     pub async fn replicate(&self, tenant: &TenantId, blob: &Blob) -> Result<Sequence, BlobError> {
+        self.replicate_joined(tenant, blob, &[]).await
+    }
+
+    /// Like [`BlobStore::replicate`], for a blob that was joined from `parts`. A member gets only the parts that it lacks.
+    pub async fn replicate_joined(
+        &self,
+        tenant: &TenantId,
+        blob: &Blob,
+        parts: &[Blob],
+    ) -> Result<Sequence, BlobError> {
         let kept_since = self.held_since(tenant, blob).await?;
         if let Some(bucket) = &self.bucket {
+            let _slot = if blob.size <= SMALL_FILE_BYTES_MAX { self.small_uploads.acquire().await.ok() } else { None };
             self.upload(bucket, tenant, blob, kept_since).await?;
             return Ok(kept_since);
         }
@@ -192,12 +233,11 @@ impl BlobStore {
             return Ok(kept_since);
         }
         let store = self.clone();
-        let tenant = tenant.clone();
-        let blob = *blob;
+        let copy = sending::copy_of(tenant, blob, parts);
         let copies = cluster.copies;
         let (ack, acked) = oneshot::channel();
         let replicating = async move {
-            let send = |node| store.send_replica(node, &tenant, &blob);
+            let send = |node| store.send_replica(node, &copy);
             // The ledger would refuse a lagging watermark, so one is used only if no replica in flight has a better one.
             let mut ack = Some(ack);
             let mut latest = None;
@@ -217,31 +257,6 @@ impl BlobStore {
         drop(self.transfers.spawn(replicating));
         let kept_there_since = acked.await.map_err(|_| BlobError::NoCopy)?;
         Ok(kept_since.min(kept_there_since))
-    }
-
-    /// Sends a replica to a member. Returns that member's GC watermark once the blob is on its disk.
-    async fn send_replica(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> Option<Sequence> {
-        let warn = |error: &LinkError| {
-            tracing::warn!(peer = %node, digest = %blob.digest, %error, "a member did not store its copy of a file");
-        };
-        self.try_send_replica(node, tenant, blob).await.inspect_err(warn).ok()
-    }
-
-    async fn try_send_replica(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> Result<Sequence, LinkError> {
-        let cluster = self.cluster.as_ref().ok_or(LinkError::Ended)?;
-        let _permit = cluster.sending.acquire().await.map_err(|_| LinkError::Ended)?;
-        let connection = cluster.links.link(node).await?;
-        let held = self.open(tenant, blob).await.ok().flatten();
-        let pieces = held.ok_or(LinkError::Unexpected("the file is no longer stored there"))?;
-        let frames = pieces.frames(self.blobs.clone(), tenant.clone(), blob.digest);
-        let offered = OfferedBlob { tenant: tenant.clone(), digest: blob.digest, size: blob.size };
-        let first = encode_offered_blob(&offered);
-        let answer = connection
-            .link
-            .upload("keep", first, PIECE_TIME_MAX, frames)
-            .await
-            .inspect_err(|error| connection.on_error(error))?;
-        Ok(decode_kept_since(&answer)?)
     }
 
     /// Opens the local replica. `None` if it is missing or damaged.

@@ -25,6 +25,7 @@ use self::contact::Probes;
 use self::lifecycle::Lifecycle;
 use self::proxy::Proxy;
 use self::seeds::Seeds;
+use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
 use crate::consensus::WeakConsensus;
 use crate::counters::Counters;
@@ -64,6 +65,8 @@ pub(crate) struct Context {
     pub(crate) runs_without_ledger: AtomicBool,
     /// Set when the node starts to store files of packages.
     pub(crate) blobs: OnceLock<Blobs>,
+    /// For the small replicas that members send.
+    pub(crate) small_files: DiskTurns,
 }
 
 /// The state of acknowledgements for this node's feed that does not belong to one peer.

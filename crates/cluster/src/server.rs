@@ -32,9 +32,7 @@ use crate::members::duplicate_nodes::superseded;
 use crate::members::failure_detector::input::Input;
 use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO, NO_LEDGER};
 use crate::members::{admission, clock_readings, condition, proxy};
-use crate::net::link::{
-    Body, CONNECTION_WINDOW, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, STREAM_WINDOW, streamed, whole,
-};
+use crate::net::link::{Body, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, streamed, whole};
 use crate::net::transport::{Listener, Stream, Tunnel};
 use crate::projection::earlier_releases::FactForm;
 use crate::projection::{anti_entropy, feed_out, horizon, read_repair};
@@ -49,7 +47,7 @@ const GREETING_TIME_MAX: Duration = Duration::from_secs(10);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Concurrent requests on one connection.
-const REQUESTS_MAX: u32 = 64;
+const REQUESTS_MAX: u32 = 1_024;
 
 /// The back-off after `accept` fails, as when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -125,9 +123,10 @@ pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>)
             async move { Ok::<_, Infallible>(answer(context, caller, request).await) }
         })
     };
+    let (stream_window, connection_window) = blobs::request_windows(&context);
     let serving = http2::Builder::new(TokioExecutor::new())
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
+        .initial_stream_window_size(stream_window)
+        .initial_connection_window_size(connection_window)
         .max_concurrent_streams(REQUESTS_MAX)
         .max_header_list_size(8 << 10)
         // The header would read the system's clock, which makes simulations nondeterministic.
@@ -210,10 +209,7 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
             answer_relayed_rpc(&context, asker, body).await
         }
         ("echo", Some(_)) => bytes_of(body).await.map(|_| whole(vec![0; ECHO_BYTES])),
-        ("blob", Some(_)) => blob(&context, body).await,
-        ("hashes", Some(_)) => hashes(&context, body).await,
-        ("has", Some(_)) => has(&context, body).await,
-        ("keep", Some(_)) => keep(Arc::clone(&context), body).await,
+        ("blob" | "hashes" | "has" | "copy" | "keep", Some(_)) => files(&context, question, body).await,
         _ => Err(Refused::Status(StatusCode::NOT_FOUND)),
     };
     match answered {
@@ -456,20 +452,16 @@ async fn answer_relayed_rpc(context: &Context, asker: NodeId, body: Incoming) ->
     ledger(context, asker, body).await
 }
 
-async fn blob(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    blobs::send(context, &frame_of(body).await?).await?.map_err(Refused::Status)
-}
-
-async fn hashes(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    blobs::hashes(context, &frame_of(body).await?).await?.map_err(Refused::Status)
-}
-
-async fn has(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    blobs::has(context, &frame_of(body).await?).await?.map_err(Refused::Status)
-}
-
-async fn keep(context: Arc<Context>, body: Incoming) -> Result<Body, Refused> {
-    blobs::store(context, body).await?.map_err(Refused::Status)
+/// Handles the requests about the files of packages.
+async fn files(context: &Context, question: &str, body: Incoming) -> Result<Body, Refused> {
+    let reply = match question {
+        "blob" => blobs::send(context, &frame_of(body).await?).await?,
+        "hashes" => blobs::hashes(context, &frame_of(body).await?).await?,
+        "has" => blobs::has(context, &frame_of(body).await?).await?,
+        "copy" => blobs::copy(context, body).await?,
+        _ => blobs::store(context, body).await?,
+    };
+    reply.map_err(Refused::Status)
 }
 
 async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {

@@ -12,6 +12,7 @@ use thiserror::Error;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
+use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
 use crate::context::clock_check::ClockCheck;
 use crate::context::contact::Probes;
@@ -81,6 +82,7 @@ pub(crate) async fn start(
         ledger: OnceLock::new(),
         runs_without_ledger: AtomicBool::new(false),
         blobs: OnceLock::new(),
+        small_files: DiskTurns::default(),
     });
     if context.seeds.addresses.is_empty() || !context.roster.is_empty() {
         context.lifecycle.set_contacted();

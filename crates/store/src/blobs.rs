@@ -190,10 +190,18 @@ impl Blobs {
             file: File::options().read(true).write(true).create_new(true).open(&path)?,
             path,
             blake3: PieceHasher::default(),
-            sha256: Context::new(&SHA256),
+            sha256: Some(Context::new(&SHA256)),
             size: 0,
             unsynced: 0,
         })
+    }
+
+    /// Like [`Blobs::begin`], for a copy of another node's blob. It skips SHA-256, which only the ledger needs, and which is most of the
+    /// work. End it with [`IncomingBlob::finish_replica`].
+    pub fn begin_replica(&self, tenant: &TenantId) -> io::Result<IncomingBlob> {
+        let mut incoming = self.begin(tenant)?;
+        incoming.sha256 = None;
+        Ok(incoming)
     }
 
     /// The file with a digest, if it is here.
@@ -237,7 +245,8 @@ pub struct IncomingBlob {
     path: PathBuf,
     file: File,
     blake3: PieceHasher,
-    sha256: Context,
+    /// `None` for a replica.
+    sha256: Option<Context>,
     size: u64,
     /// The bytes written since the last sync.
     unsynced: u64,
@@ -260,7 +269,9 @@ impl IncomingBlob {
     /// There is no room, or the disk fails.
     pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.blake3.update(bytes);
-        self.sha256.update(bytes);
+        if let Some(sha256) = &mut self.sha256 {
+            sha256.update(bytes);
+        }
         self.size += bytes.len() as u64;
         self.unsynced += bytes.len() as u64;
         self.file.write_all(bytes)?;
@@ -301,15 +312,23 @@ impl IncomingBlob {
         self.end(None)
     }
 
+    /// Like [`IncomingBlob::finish_as`], for a replica.
+    pub fn finish_replica(mut self, digest: &Digest) -> io::Result<()> {
+        self.make_durable(Some(digest)).map(drop)
+    }
+
     fn end(mut self, wanted: Option<&Digest>) -> io::Result<Blob> {
+        let sha256 = self.sha256.take().expect("a replica ends with `finish_replica`").finish();
+        let sha256 = Sha256::new(sha256.as_ref().try_into().expect("a SHA-256 hash has 32 bytes"));
+        Ok(Blob { digest: self.make_durable(wanted)?, sha256, size: self.size })
+    }
+
+    fn make_durable(&mut self, wanted: Option<&Digest>) -> io::Result<Digest> {
         let (digest, hashes) = mem::take(&mut self.blake3).finish();
         if wanted.is_some_and(|wanted| *wanted != digest) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the file does not match its digest"));
         }
-        let sha256 = self.sha256.clone().finish();
-        let sha256 = Sha256::new(sha256.as_ref().try_into().expect("a SHA-256 hash has 32 bytes"));
-        let blob = Blob { digest, sha256, size: self.size };
-        let place = self.blobs.path_of(&self.tenant, &blob.digest);
+        let place = self.blobs.path_of(&self.tenant, &digest);
         let folder = place.parent().expect("it is in the folder of its tenant");
         self.blobs.folder.make(folder)?;
         if !planted::has(Bug::BlobUnsynced) {
@@ -317,7 +336,7 @@ impl IncomingBlob {
         }
         self.blobs.put_in_place(&self.path, &self.tenant, &hashes)?;
         self.blobs.folder.disk.sync_folder(folder)?;
-        Ok(blob)
+        Ok(digest)
     }
 }
 

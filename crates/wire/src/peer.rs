@@ -23,6 +23,7 @@
 //! | 17 | the descriptions of merges, and objections to deployments |
 //! | 18 | a leader hands over its lead, and a seat is told that its disk was rolled back |
 //! | 19 | facts of [version 4](crate::record::v4) |
+//! | 20 | the request `copy` for [`blobs`], and up to 1,024 requests at once |
 
 pub mod blobs;
 pub mod ledger;
@@ -36,7 +37,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 19;
+pub const NEWEST: u16 = 20;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -94,6 +95,9 @@ pub const REQUIRES_AGAIN: u16 = 18;
 
 /// From this version on nodes know the titles and URLs of artifacts.
 pub const HAS_TITLES: u16 = 19;
+
+/// From this version on nodes know the request `copy`, and take hundreds of small blobs at once.
+pub const PACES_COPIES: u16 = 20;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -16,8 +16,9 @@ use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::canonical::Value;
 use plimsoll_wire::peer::blobs::{
-    OfferedBlob, WantedBlob, decode_kept_since, decode_offered_blob, decode_wanted_blob, encode_kept_since,
-    encode_offered_blob, encode_wanted_blob,
+    BlobCopy, BlobPart, CopyProgress, OfferedBlob, WantedBlob, decode_blob_copy, decode_copy_progress,
+    decode_kept_since, decode_offered_blob, decode_wanted_blob, encode_blob_copy, encode_copy_progress,
+    encode_kept_since, encode_offered_blob, encode_wanted_blob,
 };
 use plimsoll_wire::peer::ledger::{
     Answer, Decided, Question, Reached, decode_answer, decode_question, encode_answer, encode_question,
@@ -297,6 +298,18 @@ fn golden_blob_requests_and_responses() {
     expect_frame(6, "blob-offered", &offered, &encode_offered_blob(&offered), decode_offered_blob);
     let kept_since = Sequence::new(848);
     expect_frame(6, "blob-kept", &kept_since, &encode_kept_since(kept_since), decode_kept_since);
+    let parts = [b"te", b"xt"].map(|part| BlobPart { digest: Digest::of(part), size: 2 });
+    let copy = BlobCopy { blob: offered, parts: parts.into() };
+    expect_frame(20, "blob-copy", &copy, &encode_blob_copy(&copy), decode_blob_copy);
+    for (name, progress) in [
+        ("copy-received", CopyProgress::Received),
+        ("copy-joining", CopyProgress::Joining),
+        ("copy-wanted", CopyProgress::Wanted { from: 2, to: 4 }),
+        ("copy-kept", CopyProgress::Kept { since: 848 }),
+        ("copy-failed", CopyProgress::Failed),
+    ] {
+        expect_frame(20, name, &progress, &encode_copy_progress(progress), decode_copy_progress);
+    }
 }
 
 #[test]

@@ -14,10 +14,11 @@ const ANSWER_MAX: &str = "10";
 
 /// Operations that schemathesis cannot speak: an answer without end, and bodies of lines. And of those that name the artifact in the query
 /// all but one: they are the others by another name.
-const EXCLUDED: [&str; 7] = [
+const EXCLUDED: [&str; 8] = [
     "/projections/changes",
     "/projections/transitions/batch",
     "/packages/{id}/files/batch",
+    "/packages/{id}/files/small",
     "/projection",
     "/projection/conflicts",
     "/projection/explanation",

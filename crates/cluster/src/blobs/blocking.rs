@@ -7,11 +7,29 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_store::blobs::Blobs;
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// A disk hangs if it takes longer for one step with one file. A large file is read and synced in many steps.
 pub(super) const STEP_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Lets a few of many small files use the disk at a time. Each takes a thread and a file descriptor meanwhile.
+pub(crate) struct DiskTurns(Semaphore);
+
+impl Default for DiskTurns {
+    fn default() -> Self {
+        Self(Semaphore::new(Self::AT_ONCE))
+    }
+}
+
+impl DiskTurns {
+    const AT_ONCE: usize = 32;
+
+    pub(super) async fn turn(&self) -> io::Result<SemaphorePermit<'_>> {
+        in_time(async { self.0.acquire().await.map_err(io::Error::other) }).await
+    }
+}
 
 /// Whether the runtime is single-threaded, as in a simulation. I/O then runs inline, because another thread would not be deterministic.
 pub(super) fn is_one_thread() -> bool {

@@ -11,7 +11,8 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::peer::blobs::{OfferedBlob, encode_offered_blob};
 
 use super::blocking::blocking;
-use super::{BlobStore, SENDING_MAX, placement};
+use super::sending::{STREAMED_MAX, copy_of};
+use super::{BlobStore, placement};
 use crate::consensus::Consensus;
 
 /// The timeout for asking a member whether it has a blob.
@@ -62,7 +63,7 @@ impl BlobStore {
                     let tenant = &tenant;
                     async move { self.hand_off(tenant, &blob).await }
                 });
-                let handed: Vec<bool> = stream::iter(handing).buffer_unordered(SENDING_MAX).collect().await;
+                let handed: Vec<bool> = stream::iter(handing).buffer_unordered(STREAMED_MAX).collect().await;
                 failed += handed.into_iter().filter(|is_safe| !is_safe).count() as u64;
             }
         }
@@ -77,7 +78,8 @@ impl BlobStore {
         }
         let owners = placement::others(&cluster.context, &blob.digest).into_iter().take(cluster.copies);
         let sending = owners.map(|node| async move {
-            self.has_replica_at(node, tenant, blob).await || self.send_replica(node, tenant, blob).await.is_some()
+            self.has_replica_at(node, tenant, blob).await
+                || self.send_replica(node, &copy_of(tenant, blob, &[])).await.is_some()
         });
         let stored = join_all(sending).await;
         stored.is_empty() || stored.contains(&true)

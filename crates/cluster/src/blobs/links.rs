@@ -1,22 +1,45 @@
 //! Chooses the connection for a file transfer. A transfer waits for a dedicated one, because it would delay the feeds on the shared
 //! one.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
+use plimsoll_wire::peer::PACES_COPIES;
+use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
+use super::send_window::{self, SendWindow};
 use crate::context::Context;
 use crate::members::link_pool::LinkPool;
-use crate::net::link::{Greeting, Link, LinkError};
+use crate::members::roster::Peer;
+use crate::mutex::lock;
+use crate::net::link::{CONNECTION_WINDOW, Greeting, Link, LinkError, STREAM_WINDOW};
+use crate::projection::earlier_releases::has_any_before;
 
 /// After a failed attempt, transfers use the shared connection for this long.
 const RETRY: Duration = Duration::from_secs(10);
 
+/// After this long without a file, a window starts again from its smallest size: the link may have changed.
+const WINDOW_IDLE_MAX: Duration = Duration::from_secs(10);
+
+/// The flow-control windows of a stream and of a connection, for the requests of a member that connects now.
+///
+/// Only files make long requests. A [`SendWindow`] limits them, so HTTP/2 need not, unless the member may be of a release without one.
+pub(crate) fn request_windows(context: &Context) -> (u32, u32) {
+    // HTTP/2 renews a window only when half of it is used.
+    let wide = u32::try_from(2 * send_window::BYTES_MAX).expect("the window is far below 4 GiB");
+    if has_any_before(context, PACES_COPIES) { (STREAM_WINDOW, CONNECTION_WINDOW) } else { (wide, wide) }
+}
+
 pub(super) struct BlobLinks {
     context: Arc<Context>,
     pool: LinkPool,
+    /// Held while a connection to a member is made, so that transfers that begin together share it. The value is whether
+    /// the connection has narrow [`request_windows`]: it is replaced once all members are upgraded.
+    connecting: Mutex<BTreeMap<NodeId, Arc<AsyncMutex<bool>>>>,
+    windows: Mutex<BTreeMap<NodeId, Arc<SendWindow>>>,
 }
 
 pub(super) struct BlobLink {
@@ -37,7 +60,16 @@ impl BlobLink {
 
 impl BlobLinks {
     pub(super) fn new(context: Arc<Context>) -> Self {
-        Self { context, pool: LinkPool::default() }
+        Self { context, pool: LinkPool::default(), connecting: Mutex::default(), windows: Mutex::default() }
+    }
+
+    /// The window that all replicas for a member share.
+    pub(super) fn window(&self, node: NodeId) -> Arc<SendWindow> {
+        let offset = self.context.roster.peer(node, Peer::offset).flatten();
+        let round_trip = offset.map_or(Duration::ZERO, |offset| offset.error * 2);
+        let mut windows = lock(&self.windows);
+        windows.retain(|_, window| Arc::strong_count(window) > 1 || window.idle_for() < WINDOW_IDLE_MAX);
+        Arc::clone(windows.entry(node).or_insert_with(|| Arc::new(SendWindow::new(round_trip))))
     }
 
     /// Returns a connection to a member, and connects first if necessary.
@@ -45,14 +77,19 @@ impl BlobLinks {
         if *self.context.cut.borrow() {
             return Err(LinkError::Ended);
         }
+        let connecting = Arc::clone(lock(&self.connecting).entry(node).or_default());
+        let mut is_narrow = connecting.lock().await;
+        let has_earlier_member = has_any_before(&self.context, PACES_COPIES);
+        let is_outdated = *is_narrow && !has_earlier_member;
         let known = self.context.roster.peer(node, |peer| (peer.entry.member.peer.clone(), peer.link.clone()));
         let (address, shared) = known.ok_or(LinkError::Ended)?;
         let shared = shared.filter(Link::is_connected).map(|link| BlobLink { link, is_dedicated: false });
         match self.pool.with_slot(node, |slot| (slot.link.clone(), slot.may_connect())) {
-            (Some(link), _) if link.is_open() => return Ok(BlobLink { link, is_dedicated: true }),
+            (Some(link), _) if link.is_open() && !is_outdated => return Ok(BlobLink { link, is_dedicated: true }),
             (None, false) => return shared.ok_or(LinkError::Ended),
             _ => {}
         }
+        *is_narrow = has_earlier_member;
         let greeting = || Greeting { is_pinged: true, ..self.context.greeting(false) };
         match self.pool.connect(&self.context.dialer, node, &address, greeting).await {
             Ok(link) => Ok(BlobLink { link, is_dedicated: true }),

@@ -1,20 +1,22 @@
 //! Handles the blob requests of other nodes.
 
-use std::sync::Arc;
+use std::io;
 
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
 use hyper::body::Incoming;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_store::blobs::Blobs;
+use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
 use plimsoll_wire::peer::FrameError;
 use plimsoll_wire::peer::blobs::{
-    OfferedBlob, WantedBlob, decode_offered_blob, decode_wanted_blob, encode_kept_since, piece_head,
+    OfferedBlob, WantedBlob, decode_blob_copy, decode_offered_blob, decode_wanted_blob, encode_kept_since, piece_head,
 };
 
-use super::blocking::{blocking, on_disk};
-use super::piece_reader::open;
-use super::receiving::{Receiving, receive_frames};
+use super::blocking::{DiskTurns, blocking, on_disk};
+use super::incoming_copy::IncomingCopy;
+use super::piece_reader::{framed, open};
+use super::receiving::{Receiving, confirm, next_piece, receive_frames};
 use crate::context::Context;
 use crate::net::link::{Body, FrameReader, LinkError, streamed, whole};
 
@@ -33,15 +35,15 @@ pub(crate) async fn send(context: &Context, question: &[u8]) -> Result<Reply, Fr
         Ok(None) => return Ok(Err(StatusCode::NOT_FOUND)),
         Err(error) => return Ok(disk_failed(digest, &error, "cannot read a file of a package")),
     }
-    let (mut sender, body) = streamed();
+    let (sender, body) = streamed();
     let mut cut = context.cut.subscribe();
     tokio::spawn(async move {
         let sending = async {
             // If the piece hashes have to be rebuilt first, that continues after the peer has given up, and helps the next request.
             let Ok(Some(pieces)) = open(&blobs, &tenant, &digest, None).await else { return };
-            let mut frames = pieces.frames(blobs, tenant, digest);
+            let mut frames = pieces.into_stream(blobs, tenant, digest).flat_map(|piece| stream::iter(framed(piece)));
             while let Some(frame) = frames.next().await {
-                if sender.send_data(frame).await.is_err() {
+                if sender.send(frame).await.is_err() {
                     break;
                 }
             }
@@ -68,32 +70,79 @@ pub(crate) async fn hashes(context: &Context, question: &[u8]) -> Result<Reply, 
     Ok(Ok(whole(hashes.chunks(HASHES_AT_ONCE).flat_map(framed).collect())))
 }
 
-/// Stores a replica that a peer sends, and answers once it is durable.
-pub(crate) async fn store(context: Arc<Context>, body: Incoming) -> Result<Reply, FrameError> {
+/// Stores a replica that a peer streams, and answers with its progress.
+pub(crate) async fn copy(context: &Context, body: Incoming) -> Result<Reply, FrameError> {
     let Some(blobs) = context.blobs.get().cloned() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
     let mut pieces = FrameReader::new(body);
-    let first = match pieces.next().await {
-        Ok(Some(first)) => first,
-        Ok(None) => return Ok(Err(StatusCode::BAD_REQUEST)),
-        Err(LinkError::Frame(error)) => return Err(error),
-        // The first frame timed out, perhaps because of a slow disk. The peer retries.
-        Err(_) => return Ok(Err(StatusCode::REQUEST_TIMEOUT)),
+    let copy = decode_blob_copy(&first_frame(&mut pieces).await?)?;
+    let (progress, body) = streamed();
+    // The task ends with the connection, because it reports after each piece.
+    tokio::spawn(IncomingCopy { blobs, pieces, progress }.run(copy));
+    Ok(Ok(body))
+}
+
+/// Stores a replica that a peer sends, and answers once it is durable.
+pub(crate) async fn store(context: &Context, body: Incoming) -> Result<Reply, FrameError> {
+    let Some(blobs) = context.blobs.get() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
+    let mut pieces = FrameReader::new(body);
+    let offered = decode_offered_blob(&first_frame(&mut pieces).await?)?;
+    let stored = if offered.size <= SMALL_FILE_BYTES_MAX {
+        store_small(blobs, &context.small_files, &offered, pieces).await
+    } else {
+        store_large(blobs, &offered, pieces).await
     };
-    let offered = decode_offered_blob(&first)?;
-    if let Some(answer) = acknowledge(&blobs, &offered).await {
-        return Ok(answer);
-    }
-    let receiving = Receiving::begin(blobs.clone(), offered.tenant.clone());
-    let Ok(receiving) = receive_frames(&mut pieces, receiving, offered.size).await else {
-        return Ok(Err(StatusCode::INSUFFICIENT_STORAGE));
-    };
-    match receiving.finish_as(&offered.digest).await {
-        Ok(_) => Ok(acknowledge(&blobs, &offered).await.unwrap_or(Err(StatusCode::SERVICE_UNAVAILABLE))),
+    Ok(match stored {
+        Ok(Some(kept_since)) => Ok(whole(encode_kept_since(kept_since))),
+        Ok(None) => Err(StatusCode::SERVICE_UNAVAILABLE),
         Err(error) => {
             tracing::warn!(digest = %offered.digest, %error, "cannot store a file that a member sent");
-            Ok(Err(StatusCode::INSUFFICIENT_STORAGE))
+            Err(StatusCode::INSUFFICIENT_STORAGE)
         }
+    })
+}
+
+async fn first_frame(frames: &mut FrameReader) -> Result<Vec<u8>, FrameError> {
+    match frames.next().await {
+        Ok(Some(first)) => Ok(first),
+        Err(LinkError::Frame(error)) => Err(error),
+        Ok(None) | Err(_) => Err(FrameError::CutShort),
     }
+}
+
+/// Reads the whole blob before it takes a turn at the disk, so that a silent peer holds up no other.
+async fn store_small(
+    blobs: &Blobs,
+    turns: &DiskTurns,
+    offered: &OfferedBlob,
+    mut pieces: FrameReader,
+) -> io::Result<Option<Sequence>> {
+    let size = offered.size;
+    let mut content = Vec::new();
+    while let Some(piece) = next_piece(&mut pieces, size - content.len() as u64).await.map_err(io::Error::other)? {
+        content.extend_from_slice(&piece);
+    }
+    let _turn = turns.turn().await?;
+    on_disk(blobs, &offered.tenant, &offered.digest, move |blobs, tenant, digest| {
+        if let Some(kept_since) = blobs.confirm(tenant, digest, size)? {
+            return Ok(Some(kept_since));
+        }
+        let mut file = blobs.begin_replica(tenant)?;
+        file.write(&content)?;
+        file.finish_replica(digest)?;
+        blobs.confirm(tenant, digest, size)
+    })
+    .await
+}
+
+/// Only members that do not know `copy` send a large blob in this way.
+async fn store_large(blobs: &Blobs, offered: &OfferedBlob, mut pieces: FrameReader) -> io::Result<Option<Sequence>> {
+    if let Some(kept_since) = confirm(blobs, offered).await? {
+        return Ok(Some(kept_since));
+    }
+    let file = Receiving::begin_replica(blobs.clone(), offered.tenant.clone());
+    let file = receive_frames(&mut pieces, file, offered.size).await.map_err(io::Error::other)?;
+    file.finish_replica(&offered.digest).await?;
+    confirm(blobs, offered).await
 }
 
 /// Answers whether a replica is here, and if so pins it against eviction for a while.
@@ -107,17 +156,7 @@ pub(crate) async fn has(context: &Context, question: &[u8]) -> Result<Reply, Fra
     })
 }
 
-/// The acknowledgement of a replica, with this node's GC watermark. `None` if the blob is not here.
-async fn acknowledge(blobs: &Blobs, offered: &OfferedBlob) -> Option<Reply> {
-    let blobs = blobs.clone();
-    let OfferedBlob { tenant, digest, size } = offered.clone();
-    match blocking(move || blobs.confirm(&tenant, &digest, size)).await {
-        Ok(kept_since) => kept_since.map(|kept_since| Ok(whole(encode_kept_since(kept_since)))),
-        Err(error) => Some(disk_failed(digest, &error, "cannot check whether a file is stored here")),
-    }
-}
-
-fn disk_failed(digest: Digest, error: &std::io::Error, message: &str) -> Reply {
+fn disk_failed(digest: Digest, error: &io::Error, message: &str) -> Reply {
     tracing::error!(%digest, %error, "{message}");
     Err(StatusCode::SERVICE_UNAVAILABLE)
 }

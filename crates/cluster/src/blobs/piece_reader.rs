@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, stream};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_store::blobs::pieces::{PIECE_BYTES, PieceHasher, PieceHashes, is_damage, is_unreadable};
@@ -81,9 +81,8 @@ impl PieceReader {
         Ok(Some(piece.slice(offset(at)..offset(self.at))))
     }
 
-    /// The remaining pieces as frames for a peer. After a read error the stream ends early, which the peer detects by the digest, and a
-    /// damaged file is quarantined.
-    pub(super) fn frames(
+    /// The remaining pieces. After a read error the stream ends early, and a damaged file is quarantined.
+    pub(super) fn into_stream(
         self,
         blobs: Blobs,
         tenant: TenantId,
@@ -96,9 +95,13 @@ impl PieceReader {
             }
             Some((piece.ok()??, (reader, blobs, tenant)))
         });
-        let framed = |piece: Bytes| stream::iter([Bytes::copy_from_slice(&piece_head(piece.len())), piece]);
-        Box::pin(pieces.flat_map(framed))
+        Box::pin(pieces)
     }
+}
+
+/// A piece as a frame for a peer: its header, and its bytes.
+pub(super) fn framed(piece: Bytes) -> [Bytes; 2] {
+    [Bytes::copy_from_slice(&piece_head(piece.len())), piece]
 }
 
 /// Renames an unreadable or corrupted file, so that its blob counts as missing.

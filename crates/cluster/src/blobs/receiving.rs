@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_store::blobs::Blobs;
+use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_store::blobs::pieces::PieceHashes;
+use plimsoll_store::blobs::{Blobs, IncomingBlob};
+use plimsoll_wire::peer::blobs::OfferedBlob;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::timeout;
 
-use super::blocking::{in_time, is_one_thread};
+use super::blocking::{in_time, is_one_thread, on_disk};
 use super::partial_file::Fetch;
 use crate::net::link::{FrameReader, LinkError};
 
@@ -29,13 +30,14 @@ enum Piece {
     Bytes(Bytes),
     /// The end of the blob, with the expected digest if there is one.
     End(Option<Digest>),
+    EndOfReplica(Digest),
 }
 
 /// A blob that is being written. Dropping it before it is finished leaves no file behind.
 #[derive(Debug)]
 pub struct Receiving {
     pieces: mpsc::Sender<Piece>,
-    /// Yields `None` if the blob was abandoned.
+    /// Yields `None` for a replica, or if the blob was abandoned.
     writing: JoinHandle<io::Result<Option<Blob>>>,
 }
 
@@ -45,10 +47,22 @@ impl Receiving {
     }
 
     /// Like `begin`, but lets the readers of a fetch follow the file.
-    pub(super) fn begin_for(blobs: Blobs, tenant: TenantId, mut fetch: Option<(Arc<Fetch>, PieceHashes)>) -> Self {
+    pub(super) fn begin_for(blobs: Blobs, tenant: TenantId, fetch: Option<(Arc<Fetch>, PieceHashes)>) -> Self {
+        Self::spawn(move || blobs.begin(&tenant), fetch)
+    }
+
+    /// See [`Blobs::begin_replica`]. End it with [`Receiving::finish_replica`].
+    pub(super) fn begin_replica(blobs: Blobs, tenant: TenantId) -> Self {
+        Self::spawn(move || blobs.begin_replica(&tenant), None)
+    }
+
+    fn spawn(
+        begin: impl FnOnce() -> io::Result<IncomingBlob> + Send + 'static,
+        mut fetch: Option<(Arc<Fetch>, PieceHashes)>,
+    ) -> Self {
         let (pieces, mut queue) = mpsc::channel(PIECES_WAITING_MAX);
         let write_all = async move {
-            let mut incoming = blobs.begin(&tenant)?;
+            let mut incoming = begin()?;
             let mut written = None;
             while let Some(piece) = queue.recv().await {
                 let finished = match piece {
@@ -65,6 +79,7 @@ impl Receiving {
                     }
                     Piece::End(None) => incoming.finish()?,
                     Piece::End(Some(digest)) => incoming.finish_as(&digest)?,
+                    Piece::EndOfReplica(digest) => return incoming.finish_replica(&digest).map(|()| None),
                 };
                 return Ok(Some(finished));
             }
@@ -96,11 +111,19 @@ impl Receiving {
         self.end(Some(*digest)).await
     }
 
+    /// Like [`Receiving::finish_as`], for a replica.
+    pub(super) async fn finish_replica(self, digest: &Digest) -> io::Result<()> {
+        self.end_with(Piece::EndOfReplica(*digest)).await.map(drop)
+    }
+
     async fn end(self, digest: Option<Digest>) -> io::Result<Blob> {
+        self.end_with(Piece::End(digest)).await?.ok_or_else(|| io::ErrorKind::BrokenPipe.into())
+    }
+
+    async fn end_with(self, last: Piece) -> io::Result<Option<Blob>> {
         // If the thread has ended, its error is returned below.
-        self.send(Piece::End(digest)).await?;
-        let blob = in_time(async { self.writing.await.map_err(io::Error::other)? }).await?;
-        blob.ok_or_else(|| io::ErrorKind::BrokenPipe.into())
+        self.send(last).await?;
+        in_time(async { self.writing.await.map_err(io::Error::other)? }).await
     }
 
     /// Returns `false` if the thread has ended.
@@ -115,13 +138,25 @@ pub(super) async fn receive_frames(
     mut receiving: Receiving,
     size: u64,
 ) -> Result<Receiving, LinkError> {
-    let mut received = 0;
-    loop {
-        let piece = timeout(PIECE_TIME_MAX, pieces.next()).await.map_err(|_| LinkError::Timeout(PIECE_TIME_MAX))?;
-        let Some(piece) = piece? else { return Ok(receiving) };
-        received += piece.len() as u64;
-        if received > size || receiving.write(piece.into()).await.is_err() {
-            return Err(LinkError::Unexpected("a file that is too long, or too large for the disk"));
-        }
+    let mut missing = size;
+    while let Some(piece) = next_piece(pieces, missing).await? {
+        missing -= piece.len() as u64;
+        receiving.write(piece).await.map_err(|_| LinkError::Unexpected("a file that is too large for the disk"))?;
     }
+    Ok(receiving)
+}
+
+/// The next piece from a peer, or `None` at the end. Fails if it has more bytes than are `missing`.
+pub(super) async fn next_piece(pieces: &mut FrameReader, missing: u64) -> Result<Option<Bytes>, LinkError> {
+    match timeout(PIECE_TIME_MAX, pieces.next()).await.map_err(|_| LinkError::Timeout(PIECE_TIME_MAX))?? {
+        Some(piece) if piece.len() as u64 > missing => Err(LinkError::Unexpected("a file that is too long")),
+        piece => Ok(piece.map(Bytes::from)),
+    }
+}
+
+/// This node's GC watermark, if it has a durable replica of the blob.
+pub(super) async fn confirm(blobs: &Blobs, offered: &OfferedBlob) -> io::Result<Option<Sequence>> {
+    let size = offered.size;
+    on_disk(blobs, &offered.tenant, &offered.digest, move |blobs, tenant, digest| blobs.confirm(tenant, digest, size))
+        .await
 }

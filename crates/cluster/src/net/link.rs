@@ -8,12 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use http::{Method, Request, Response, StatusCode};
-use http_body_util::channel::{Channel, Sender};
 use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
+use http_body_util::{BodyExt as _, Full, StreamBody};
+use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use plimsoll_domain::projection::{Fingerprint, Horizon};
@@ -21,6 +20,7 @@ use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, ROSTER_MAX, Welcome, decode_welcome, encode_hello};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
 use thiserror::Error;
+use tokio::sync::mpsc::{self, Sender};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -56,9 +56,12 @@ pub(crate) fn whole(bytes: Vec<u8>) -> Body {
 }
 
 /// A body that is sent frame by frame, and what sends it.
+///
+/// The `Channel` of http-body-util would do, but it can lose the last frame if another thread drops its sender right after that.
 pub(crate) fn streamed() -> (Sender<Bytes>, Body) {
-    let (sender, body) = Channel::new(FRAMES_WAITING_MAX);
-    (sender, body.boxed_unsync())
+    let (sender, mut receiver) = mpsc::channel(FRAMES_WAITING_MAX);
+    let frames = stream::poll_fn(move |context| receiver.poll_recv(context)).map(|bytes| Ok(Frame::data(bytes)));
+    (sender, StreamBody::new(frames).boxed_unsync())
 }
 
 /// A request to a peer failed. In the messages, "it" is the peer.
@@ -329,8 +332,8 @@ impl Link {
         path: &str,
         first: Vec<u8>,
     ) -> Result<(Sender<Bytes>, FrameReader), LinkError> {
-        let (mut sender, body) = streamed();
-        sender.send_data(Bytes::from(first)).await.map_err(|_| LinkError::Ended)?;
+        let (sender, body) = streamed();
+        sender.send(Bytes::from(first)).await.map_err(|_| LinkError::Ended)?;
         let answer = self.send(path, body).await?;
         Ok((sender, FrameReader::new(answer)))
     }
@@ -348,11 +351,11 @@ impl Link {
         time_max: Duration,
         mut frames: impl futures_util::Stream<Item = Bytes> + Send + Unpin,
     ) -> Result<Vec<u8>, LinkError> {
-        let (mut sender, body) = streamed();
+        let (sender, body) = streamed();
         let sending = async {
             let mut frame = Some(Bytes::from(first));
             while let Some(bytes) = frame {
-                match timeout(time_max, sender.send_data(bytes)).await {
+                match timeout(time_max, sender.send(bytes)).await {
                     Ok(Ok(())) => {}
                     // The peer responds early if it refuses the rest.
                     Ok(Err(_)) => return Ok(()),
@@ -392,7 +395,8 @@ impl Link {
         Ok(requests.send_request(request).await?)
     }
 
-    async fn send(&self, path: &str, body: Body) -> Result<Incoming, LinkError> {
+    /// Sends a request, and returns the body of the response once that begins. The body of the request may still be on its way.
+    pub(crate) async fn send(&self, path: &str, body: Body) -> Result<Incoming, LinkError> {
         let mut request = Request::builder().method(Method::POST).uri(format!("http://peer{ROOT}{path}"));
         if self.horizon != Horizon::default() {
             request = request.header(HORIZON_HEADER, header_of(self.horizon));

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{MaybeDone, maybe_done};
-use http_body_util::channel::Sender;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{Moment, Offset, RoundTrip, Skew, SteadyNanos, SuspendDetector};
@@ -23,6 +22,7 @@ use plimsoll_wire::peer::v1::{
     encode_upstream,
 };
 use thiserror::Error;
+use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::context::Context;
@@ -321,7 +321,7 @@ impl<'a> Follower<'a> {
         self.suspends.observe(now);
         let frame = encode_upstream(&Upstream { sequence: self.durable_up_to, clock: now.steady.0 });
         self.context.counters.bytes_sent.add(frame.len());
-        self.sender.send_data(Bytes::from(frame)).await.map_err(|_| LinkError::Ended)
+        self.sender.send(Bytes::from(frame)).await.map_err(|_| LinkError::Ended)
     }
 
     async fn on_heartbeat(&mut self, pulse: &Pulse) -> Result<(), FeedEnd> {

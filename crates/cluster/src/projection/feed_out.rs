@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::channel::Sender;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
@@ -19,6 +18,7 @@ use plimsoll_store::projection::Position;
 use plimsoll_wire::peer::v1::{
     Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Tip, Wanted, decode_upstream, encode_downstream, encode_tip,
 };
+use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep_until};
 
 use crate::context::Context;
@@ -286,7 +286,7 @@ impl<'a> FeedSender<'a> {
     async fn send(&mut self, frame: &Downstream) -> Result<(), LinkError> {
         let bytes = encode_downstream(&mut self.recent, frame);
         self.context.counters.bytes_sent.add(bytes.len());
-        self.sender.send_data(Bytes::from(bytes)).await.map_err(|_| LinkError::Ended)
+        self.sender.send(Bytes::from(bytes)).await.map_err(|_| LinkError::Ended)
     }
 }
 

@@ -248,10 +248,18 @@ async fn package(
     }
 }
 
-/// The paths of the files that a package has.
+/// The paths of the files that a package has. It does no harm if some are missing: adding them again changes nothing.
 async fn files_of(client: &Client, package: &Package) -> Result<BTreeSet<String>, Error> {
+    match files_as_of(client, package, Consistency::Local).await {
+        // Another node may have created the package.
+        Err(error) if error.kind() == Some(Kind::NotFound) => files_as_of(client, package, Consistency::Latest).await,
+        files => files,
+    }
+}
+
+async fn files_as_of(client: &Client, package: &Package, consistency: Consistency) -> Result<BTreeSet<String>, Error> {
     let fetch = async |query: &_| {
-        let page = client.package_files(&package.id, query, Consistency::Latest).await?;
+        let page = client.package_files(&package.id, query, consistency).await?;
         Ok((page.items.into_iter().map(|file| file.relative_path).collect(), page.next))
     };
     all_items(Some(1_000), fetch).await.map(BTreeSet::from_iter)

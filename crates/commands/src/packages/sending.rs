@@ -5,10 +5,16 @@ use std::io::Read as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::future::try_join;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{Stream, StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
-use plimsoll_client::wire::http::v1::{NewPackageFile, Package};
+use plimsoll_client::wire::http::v1::{
+    NewPackageFile, Package, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX, SmallPackageFile,
+};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Digest, RelativePath};
 
@@ -21,6 +27,15 @@ use crate::printer::Printer;
 
 /// How many files one request adds.
 const FILES_OF_REQUEST: usize = 1_000;
+
+/// The size of a batch of small files. By default, nginx refuses a body of over 1 MiB.
+const BATCH_BYTES_MAX: u64 = 1_000_000;
+
+/// The names of the fields, the digest and the media type in a line of such a batch.
+const LINE_OVERHEAD_BYTES: u64 = 256;
+
+/// The node works on one batch while another waits for its round trips.
+const BATCHES_AT_ONCE: usize = 2;
 
 /// How much of a file is read at once.
 const PIECE_BYTES: usize = 256 << 10;
@@ -48,6 +63,18 @@ impl Wanted {
         };
         Ok(Self { content, digest, size, file })
     }
+
+    fn with_content(&self) -> Result<SmallPackageFile, Failure> {
+        let mut bytes = Vec::new();
+        let read = self.content.read_from(0).and_then(|opened| opened.take(self.size).read_to_end(&mut bytes));
+        read.map_err(|error| cannot_read(self.content.place(), &error))?;
+        Ok(SmallPackageFile::new(self.file.clone(), STANDARD.encode(bytes)))
+    }
+
+    /// About the length of its line in a batch of small files.
+    const fn line_bytes(&self) -> u64 {
+        self.size.div_ceil(3) * 4 + self.file.relative_path.len() as u64 + LINE_OVERHEAD_BYTES
+    }
 }
 
 /// Adds files, and sends the bytes that are not stored yet. Returns how many files were sent.
@@ -65,8 +92,10 @@ pub(super) async fn add(
         if digests.insert(file.digest) { sent.push(file) } else { repeated.push(file) }
     }
     let progress = bar(sent.iter().map(|file| file.size).sum(), "pushing", printer);
-    let sending = sent.iter().map(|file| send(client, package, file, &progress));
-    stream::iter(sending).buffer_unordered(FILES_AT_ONCE).try_collect::<Vec<()>>().await?;
+    let (small, large): (Vec<&Wanted>, Vec<&Wanted>) = sent.iter().partition(|file| file.size <= SMALL_FILE_BYTES_MAX);
+    let sending_small = send_small(client, package, &small, &progress);
+    let (left_over, ()) = try_join(sending_small, send_each(client, package, &large, &progress)).await?;
+    send_each(client, package, &left_over, &progress).await?;
     progress.finish_and_clear();
     match add_stored(client, package, repeated).await?.first() {
         None => Ok(sent.len()),
@@ -94,6 +123,81 @@ async fn add_stored<'a>(
         }
     }
     Ok(unknown)
+}
+
+async fn send_each(
+    client: &Client,
+    package: &Package,
+    files: &[&Wanted],
+    progress: &ProgressBar,
+) -> Result<(), Failure> {
+    let sending = files.iter().map(|file| send(client, package, file, progress));
+    stream::iter(sending).buffer_unordered(FILES_AT_ONCE).try_collect().await
+}
+
+/// Sends small files in batches. Returns those that were not added: a request of their own is retried, or explains the refusal.
+///
+/// After a batch of which nothing was added, no more are begun. The node may not know them, or they may be too large for the way there.
+async fn send_small<'a>(
+    client: &Client,
+    package: &Package,
+    files: &[&'a Wanted],
+    progress: &ProgressBar,
+) -> Result<Vec<&'a Wanted>, Failure> {
+    let mut batches = batches(files).into_iter();
+    let mut sending = FuturesUnordered::new();
+    let mut left_over = Vec::new();
+    let mut do_batches_work = true;
+    loop {
+        while do_batches_work
+            && sending.len() < BATCHES_AT_ONCE
+            && let Some(batch) = batches.next()
+        {
+            let count = batch.len();
+            sending.push(send_batch(client, package, batch, progress).map_ok(move |not_added| (count, not_added)));
+        }
+        let Some((count, not_added)) = sending.try_next().await? else { break };
+        do_batches_work &= not_added.len() < count;
+        left_over.extend(not_added);
+    }
+    left_over.extend(batches.flatten());
+    Ok(left_over)
+}
+
+fn batches<'a>(files: &[&'a Wanted]) -> Vec<Vec<&'a Wanted>> {
+    let mut batches: Vec<Vec<&Wanted>> = Vec::new();
+    let mut bytes = 0;
+    for file in files {
+        bytes += file.line_bytes();
+        match batches.last_mut() {
+            Some(batch) if batch.len() < SMALL_FILES_MAX && bytes <= BATCH_BYTES_MAX => batch.push(file),
+            _ => {
+                batches.push(vec![file]);
+                bytes = file.line_bytes();
+            }
+        }
+    }
+    batches
+}
+
+/// Returns the files that were not added.
+async fn send_batch<'a>(
+    client: &Client,
+    package: &Package,
+    files: Vec<&'a Wanted>,
+    progress: &ProgressBar,
+) -> Result<Vec<&'a Wanted>, Failure> {
+    let lines = files.iter().map(|file| file.with_content()).collect::<Result<Vec<_>, _>>()?;
+    let Ok(answers) = client.send_small_package_files(&package.id, &lines).await else { return Ok(files) };
+    let mut not_added = Vec::new();
+    for (file, answer) in files.into_iter().zip(answers) {
+        if answer.problem.is_none_or(|problem| is_done(problem.known_kind())) {
+            progress.inc(file.size);
+        } else {
+            not_added.push(file);
+        }
+    }
+    Ok(not_added)
 }
 
 /// Whether a file is there already: the same push runs elsewhere, or has closed the package, or an answer was lost.

@@ -7,6 +7,7 @@ mod incoming_bytes;
 mod listing;
 mod package;
 mod retention;
+mod small_files;
 mod uploads;
 
 use plimsoll_node_kernel::http::mounted::Mounted;
@@ -26,6 +27,7 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Packages>> {
         .routes(routes!(retention::put_hold, retention::delete_hold))
         .routes(routes!(files::list_files, files::post_file))
         .routes(routes!(files::post_files))
+        .routes(routes!(small_files::post_small_files))
         .routes(routes!(files::get_file))
         .routes(routes!(uploads::post_upload))
         .routes(routes!(uploads::get_upload, uploads::patch_upload, uploads::delete_upload))

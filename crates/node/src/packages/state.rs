@@ -25,6 +25,9 @@ pub(crate) const PACKAGES: Product = "packages";
 /// Files that come in. Each holds a thread that hashes and writes, and a megabyte.
 const UPLOADS_MAX: usize = 128;
 
+/// Requests with many small files. Each holds some megabytes.
+const SMALL_FILE_BATCHES_MAX: usize = 32;
+
 pub(crate) struct Packages {
     pub(super) app: App,
     pub(super) options: PackageOptions,
@@ -34,6 +37,7 @@ pub(crate) struct Packages {
     /// For the reads of a backup, whose routes share this state.
     pub(crate) backup_turns: Turns,
     pub(super) upload_limit: ConcurrencyLimit,
+    pub(super) small_files_limit: ConcurrencyLimit,
     pub(super) upload_leases: UploadLeases,
     pub(super) upload_joins: UploadJoins,
     pub(super) file_quota: Arc<FileQuota>,
@@ -81,6 +85,7 @@ impl Packages {
             index: Arc::default(),
             backup_turns: Turns::default(),
             upload_limit: ConcurrencyLimit::new("incoming files", UPLOADS_MAX),
+            small_files_limit: ConcurrencyLimit::new("batches of small files", SMALL_FILE_BATCHES_MAX),
             upload_leases: UploadLeases::default(),
             upload_joins: UploadJoins::default(),
             file_quota: Arc::default(),

@@ -27,6 +27,7 @@ pub(crate) struct Joined {
     pub(crate) kept_since: Sequence,
     /// Whether they were stored beside the parts: one part alone is the whole.
     pub(crate) is_stored_apart: bool,
+    pub(crate) finished_at: Instant,
 }
 
 /// An upload, and how many bytes it had.
@@ -105,7 +106,7 @@ mod tests {
             })
         };
         assert!(join(Err(ApiError::stopping())).await.is_err());
-        let joined = Joined { blob, kept_since: Sequence::new(7), is_stored_apart: true };
+        let joined = Joined { blob, kept_since: Sequence::new(7), is_stored_apart: true, finished_at: Instant::now() };
         assert!(timeout(Duration::from_millis(1), join(Ok(joined))).await.is_err());
         assert_eq!(join(Err(ApiError::stopping())).await.unwrap().kept_since, joined.kept_since);
         assert_eq!(begun.load(Ordering::Relaxed), 2, "one that failed, and one for both that asked after it");

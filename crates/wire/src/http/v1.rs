@@ -49,7 +49,8 @@ pub use overview::{
 pub use packages::{
     CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
-    PackageStatus, PostPackage, PostPackageFile, PostUpload, Upload,
+    PackageStatus, PostPackage, PostPackageFile, PostUpload, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX, SmallPackageFile,
+    Upload,
 };
 pub use projects::{AttemptResults, BuildResults, ProjectVerdict, ProjectVerdictPage, ResultsSummary};
 pub use reports::{BacklogStatus, SourceStatus, VerdictReport};

@@ -6,6 +6,7 @@
 //! - `has`: [`OfferedBlob`]; whether they are there.
 //! - `keep`: [`OfferedBlob`], and then the bytes, in pieces. It is answered once they are on the disk there, by the event up to which that
 //!   node had removed dropped bytes before.
+//! - `copy`: [`BlobCopy`], and then pieces. The answer is a stream of [`CopyProgress`].
 //!
 //! A piece is a frame of bytes alone.
 
@@ -37,6 +38,63 @@ pub struct OfferedBlob {
     pub digest: Digest,
     /// In bytes.
     pub size: u64,
+}
+
+/// The schema of the frames of `copy`.
+const COPY_SCHEMA: u8 = 20;
+
+/// The most parts of a [`BlobCopy`], which has to fit into a frame. With parts of the usual size, that is a file of a terabyte.
+pub const PARTS_MAX: usize = 65_536;
+
+/// A blob that a node is to keep. Without `parts`, all its bytes follow. Otherwise only those follow that the node asks for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlobCopy {
+    pub blob: OfferedBlob,
+    /// The blobs from which it was joined, in order.
+    pub parts: Vec<BlobPart>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlobPart {
+    #[serde(with = "compact")]
+    pub digest: Digest,
+    /// In bytes.
+    pub size: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CopyProgress {
+    /// One more piece has arrived.
+    Received,
+    /// The node has read one more piece from its own replica of a part.
+    Joining,
+    /// The node lacks the bytes `from..to`.
+    Wanted { from: u64, to: u64 },
+    /// The blob is on the disk. `since` is the same event as in the answer to `keep`.
+    Kept { since: u64 },
+    /// The log of the node has the cause.
+    Failed,
+}
+
+pub fn encode_blob_copy(copy: &BlobCopy) -> Vec<u8> {
+    encode(COPY_SCHEMA, copy)
+}
+
+pub fn decode_blob_copy(frame: &[u8]) -> Result<BlobCopy, FrameError> {
+    let copy: BlobCopy = decode(COPY_SCHEMA, frame)?;
+    let sum = copy.parts.iter().try_fold(0_u64, |sum, part| sum.checked_add(part.size));
+    if !copy.parts.is_empty() && sum != Some(copy.blob.size) {
+        return Err(FrameError::Field { field: "parts", rule: "must add up to the size of the blob".to_owned() });
+    }
+    Ok(copy)
+}
+
+pub fn encode_copy_progress(progress: CopyProgress) -> Vec<u8> {
+    encode(COPY_SCHEMA, &progress)
+}
+
+pub fn decode_copy_progress(frame: &[u8]) -> Result<CopyProgress, FrameError> {
+    decode(COPY_SCHEMA, frame)
 }
 
 pub fn encode_wanted_blob(wanted: &WantedBlob) -> Vec<u8> {

@@ -43,7 +43,7 @@ const FORM_BYTES_MAX: u64 = 32 << 10;
 const UNCHECKED_BYTES_MAX: u64 = 1 << 20;
 
 /// The most bytes of a batch: some 15,000 files with usual paths.
-const BATCH_BYTES_MAX: usize = 4 << 20;
+pub(super) const BATCH_BYTES_MAX: usize = 4 << 20;
 
 /// For how long a request reads stored files again, before their length has to do: proxies give an answer up after 60 seconds.
 const CHECKING_TIME_MAX: Duration = Duration::from_secs(20);
@@ -337,15 +337,24 @@ pub(super) async fn post_files(
     // What another node has answered counts, too.
     writing.ledger.catch_up_with_latest().await.map_err(submit_error)?;
     known_package(&writing, id).await?;
-    let numbered = lines.split(|byte| *byte == b'\n').enumerate();
-    let given = numbered.filter(|(_, line)| !line.trim_ascii().is_empty());
-    let given: Vec<(usize, Bytes)> = given.map(|(number, line)| (number, lines.slice_ref(line))).collect();
+    let given: Vec<(usize, Bytes)> = numbered_lines(&lines).collect();
     // Each is begun only when it is its turn: one that is under way takes some kilobytes.
     let until = Instant::now() + CHECKING_TIME_MAX;
     let adding = stream::iter(given).map(|(number, line)| add_line(&packages, &writing, (id, number), (line, until)));
     let answers: Vec<Vec<u8>> = adding.buffered(DECIDED_AT_ONCE).collect().await;
+    Ok(batch_response(&answers))
+}
+
+/// The lines of a batch that are not empty, each with its number.
+pub(super) fn numbered_lines(body: &Bytes) -> impl Iterator<Item = (usize, Bytes)> {
+    let text = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    let numbered = text.split(|byte| *byte == b'\n').enumerate();
+    numbered.filter(|(_, line)| !line.trim_ascii().is_empty()).map(|(number, line)| (number, body.slice_ref(line)))
+}
+
+pub(super) fn batch_response(answers: &[Vec<u8>]) -> Response {
     let content_type = [(header::CONTENT_TYPE, HeaderValue::from_static(MediaType::Ndjson.text()))];
-    Ok((content_type, Bytes::from(answers.concat())).into_response())
+    (content_type, Bytes::from(answers.concat())).into_response()
 }
 
 /// Adds the file of a line. Returns the line of the answer.
@@ -360,11 +369,15 @@ async fn add_line(
         let command = Command::AddFile { package, file, kept_since: Sequence::default() };
         let by = writing.submit_as(line_name(writing, number), command).await.map_err(submit_error)?;
         match event_of(writing, by)? {
-            packages::Event::FileIngested(file) => Ok(file),
+            packages::Event::FileIngested(file) => Ok(*file),
             _ => Err(not_found("file")),
         }
     };
-    let line = match add.await {
+    answer_line(add.await)
+}
+
+pub(super) fn answer_line(added: Result<File, ApiError>) -> Vec<u8> {
+    let line = match added {
         Ok(file) => v1::PackageFileLine { status: 201, file: Some(shown(&file)), problem: None },
         Err(error) => v1::PackageFileLine { status: error.problem.status, file: None, problem: Some(*error.problem) },
     };
@@ -374,7 +387,7 @@ async fn add_line(
 }
 
 /// What a line is called: by the name of its batch and its number.
-fn line_name(writing: &Writing, number: usize) -> CommandId {
+pub(super) fn line_name(writing: &Writing, number: usize) -> CommandId {
     match &writing.id {
         CommandId::Given(key) => {
             let name = Digest::of(format!("{number} of {key}").as_bytes()).to_string();

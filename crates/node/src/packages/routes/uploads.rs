@@ -2,20 +2,24 @@
 
 pub(super) mod completing;
 
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use futures_util::StreamExt as _;
+use futures_util::future::try_join;
+use futures_util::stream::FusedStream;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use plimsoll_cluster::blobs::BlobError;
-use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_cluster::consensus::{LedgerState, SubmitError};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::packages::{self, Blob, Command, Upload, UploadCommand, UploadId};
+use plimsoll_domain::ledger::{Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node_kernel::http::access::Scope;
 use plimsoll_node_kernel::http::error::{ApiError, ELECTION_RETRY, invalid};
@@ -198,6 +202,22 @@ impl ContentRange {
         }
     }
 
+    /// Checks that these are the next bytes of an upload.
+    fn check_against(self, upload: &Upload, now: UnixNanos) -> Result<(), ApiError> {
+        if !upload.is_open(now) {
+            return Err(refusal_error(Refusal::UploadEnded));
+        }
+        if upload.offset != self.from {
+            return Err(refusal_error(Refusal::OtherOffset { present: upload.offset }));
+        }
+        if let Some(length) = upload.length
+            && (self.to > length || self.total.is_some_and(|total| total != length))
+        {
+            return Err(invalid("content-range", format!("does not fit an upload of {length} bytes")));
+        }
+        Ok(())
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let number = |text: &str| {
             let is_plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -244,30 +264,28 @@ pub(super) async fn patch_upload(
     let range = ContentRange::of(&headers)?;
     packages.upload_leases.end(&writing.tenant, id).await;
     let mut lease = packages.upload_leases.acquire(&writing.tenant, id);
-    let upload = present(&packages, &writing.tenant, id).await?;
-    if !upload.is_open(writing.ledger.now()) {
-        return Err(refusal_error(Refusal::UploadEnded));
+    let now = writing.ledger.now();
+    let check_latest = || async { range.check_against(&present(&packages, &writing.tenant, id).await?, now) };
+    // If this replica agrees with the request, the first part travels while the leader confirms that.
+    let local = writing.ledger.ledger().upload(&writing.tenant, id)?;
+    let seems_right = writing.ledger.state() == LedgerState::Ready
+        && local.is_some_and(|upload| range.check_against(&upload, now).is_ok());
+    if !seems_right {
+        check_latest().await?;
     }
-    if upload.offset != range.from {
-        return Err(refusal_error(Refusal::OtherOffset { present: upload.offset }));
-    }
-    if let Some(length) = upload.length
-        && (range.to > length || range.total.is_some_and(|total| total != length))
-    {
-        return Err(invalid("content-range", format!("does not fit an upload of {length} bytes")));
-    }
+    let confirming = async { if seems_right { check_latest().await } else { Ok(()) } };
     let _permit = packages.upload_limit.acquire_for(&writing.tenant)?;
     packages.blob_store()?.check_room(range.to - range.from).map_err(blob_error)?;
     let reserved = packages.file_quota.begin(&writing.tenant, None);
     reserved.add(range.to - range.from);
     check_quota(&packages, &reserved)?;
-    let mut incoming = Incoming { packages: &packages, writing: &writing, upload: id, range, reserved };
-    incoming.receive_parts(&mut lease, body).await?;
+    let incoming = Incoming { packages: &packages, writing: &writing, upload: id, range, reserved };
+    incoming.receive_parts(&mut lease, body, confirming).await?;
     let kept = writing.ledger.ledger().upload(&writing.tenant, id)?.ok_or_else(|| not_found("upload"))?;
     Ok(progress_response(StatusCode::OK, &kept))
 }
 
-/// The body of a request. `range.from` advances as parts are committed.
+/// The body of a request.
 struct Incoming<'a> {
     packages: &'a Packages,
     writing: &'a Writing,
@@ -276,59 +294,86 @@ struct Incoming<'a> {
     reserved: Reservation,
 }
 
+/// A part that is on the disks of two nodes, and not in the ledger yet.
+struct StoredPart {
+    offset: u64,
+    blob: Blob,
+    kept_since: Sequence,
+    reserved: Reservation,
+}
+
 impl Incoming<'_> {
-    /// Takes all of them, part by part.
-    async fn receive_parts(&mut self, lease: &mut UploadLease, body: Body) -> Result<(), ApiError> {
-        let mut pieces = body.into_data_stream();
-        let mut end = None;
-        while end.is_none() {
-            let (mut part, mut size) = (self.packages.blob_store()?.receive(&self.writing.tenant), 0);
-            while end.is_none() && size < PART_BYTES {
-                let piece = tokio::select! {
-                    biased;
-                    () = lease.lost() => {
-                        let detail = "another request continues the upload";
-                        return Err(other_offset(self.range.from, detail.to_owned()));
-                    }
-                    piece = timeout(PIECE_TIME_MAX, pieces.next()) => piece.map_err(|_| slow_body())?,
-                };
-                match piece {
-                    Some(Ok(piece)) => {
-                        size += piece.len() as u64;
-                        if self.range.from + size > self.range.to {
-                            return Err(invalid("content-range", "names fewer bytes than the body has"));
-                        }
-                        part.write(piece).await.map_err(BlobError::from).map_err(blob_error)?;
-                    }
-                    // The bytes so far are valid, even if the body ends early.
-                    Some(Err(_)) | None => end = Some(()),
-                }
-            }
-            if size > 0 {
-                let (blob, reserved) =
-                    store(self.reserved.split(size), part, None).await.map_err(BlobError::from).map_err(blob_error)?;
-                self.keep(blob).await?;
-                reserved.end();
-            }
+    /// Takes all bytes. Each part is committed while the next one is received and copied, and none before `confirming` succeeds.
+    async fn receive_parts(
+        &self,
+        lease: &mut UploadLease,
+        body: Body,
+        confirming: impl Future<Output = Result<(), ApiError>> + Send,
+    ) -> Result<(), ApiError> {
+        // The bytes so far are valid, even if the body ends early.
+        let pieces = body.into_data_stream().take_while(|piece| ready(piece.is_ok()));
+        let mut pieces = pieces.filter_map(|piece| ready(piece.ok())).fuse();
+        let mut offset = self.range.from;
+        let storing = async { Ok(self.store_part(lease, &mut pieces, offset).await) };
+        let ((), mut next) = try_join(confirming, storing).await?;
+        while let Some(part) = next? {
+            offset += part.blob.size;
+            // A failure of the next part must not cancel the commit of this one.
+            let storing = async { Ok(self.store_part(lease, &mut pieces, offset).await) };
+            ((), next) = try_join(self.commit(part), storing).await?;
         }
-        if self.range.from < self.range.to {
-            return Err(other_offset(self.range.from, format!("the body ended at byte {}", self.range.from)));
+        if offset < self.range.to {
+            return Err(other_offset(offset, format!("the body ended at byte {offset}")));
         }
         Ok(())
     }
 
-    /// Replicates a part to a second node, and then commits it.
-    async fn keep(&mut self, blob: Blob) -> Result<(), ApiError> {
-        let (upload, offset, ledger) = (self.upload, self.range.from, self.writing.ledger.clone());
-        let kept_since = match self.packages.blob_store()?.replicate(&self.writing.tenant, &blob).await {
+    /// Receives the part at `offset`, and replicates it to a second node. `None` at the end of the body.
+    async fn store_part(
+        &self,
+        lease: &mut UploadLease,
+        pieces: &mut (impl FusedStream<Item = Bytes> + Send + Unpin),
+        offset: u64,
+    ) -> Result<Option<StoredPart>, ApiError> {
+        if pieces.is_terminated() {
+            return Ok(None);
+        }
+        let blobs = self.packages.blob_store()?;
+        let mut part = blobs.receive(&self.writing.tenant);
+        let mut size = 0;
+        while size < PART_BYTES {
+            let piece = tokio::select! {
+                biased;
+                () = lease.lost() => return Err(other_offset(offset, "another request continues the upload".to_owned())),
+                piece = timeout(PIECE_TIME_MAX, pieces.next()) => piece.map_err(|_| slow_body())?,
+            };
+            let Some(piece) = piece else { break };
+            size += piece.len() as u64;
+            if offset + size > self.range.to {
+                return Err(invalid("content-range", "names fewer bytes than the body has"));
+            }
+            part.write(piece).await.map_err(BlobError::from).map_err(blob_error)?;
+        }
+        if size == 0 {
+            return Ok(None);
+        }
+        let (blob, reserved) =
+            store(self.reserved.split(size), part, None).await.map_err(BlobError::from).map_err(blob_error)?;
+        let kept_since = match blobs.replicate(&self.writing.tenant, &blob).await {
             // Equal bytes of something else were dropped at this moment.
             Err(BlobError::Gone) => return Err(refusal_error(Refusal::OtherOffset { present: offset })),
             kept => kept.map_err(blob_error)?,
         };
+        Ok(Some(StoredPart { offset, blob, kept_since, reserved }))
+    }
+
+    async fn commit(&self, StoredPart { offset, blob, kept_since, reserved }: StoredPart) -> Result<(), ApiError> {
+        let ledger = &self.writing.ledger;
+        let upload = self.upload;
         let expires_at = ledger.kept_from().after(WAITING_MAX);
         let add = |kept_since| Command::Upload(UploadCommand::AddPart { upload, offset, blob, expires_at, kept_since });
         commit_blob(self.packages, self.writing, (ledger.draw_command_id(), &blob, kept_since), add).await?;
-        self.range.from += blob.size;
+        reserved.end();
         Ok(())
     }
 }

@@ -162,6 +162,31 @@ pub struct NewPackageFile {
     pub executable: bool,
 }
 
+/// The most bytes of a [`SmallPackageFile`], before they are encoded.
+pub const SMALL_FILE_BYTES_MAX: u64 = 64 << 10;
+
+/// The most [`SmallPackageFile`]s in one request.
+pub const SMALL_FILES_MAX: usize = 256;
+
+/// A new file with its bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct SmallPackageFile {
+    /// Its path, type and digest.
+    pub file: NewPackageFile,
+    /// Its bytes, in Base64 with padding.
+    pub content: String,
+}
+
+impl SmallPackageFile {
+    /// A file with its bytes in Base64.
+    #[must_use]
+    pub const fn new(file: NewPackageFile, content: String) -> Self {
+        Self { file, content }
+    }
+}
+
 impl From<PostPackageFile> for NewPackageFile {
     fn from(file: PostPackageFile) -> Self {
         let PostPackageFile { relative_path, media_type, content_address } = file;

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
+use futures_util::future::join;
 use http::StatusCode;
 use plimsoll_cluster::blobs::BlobError;
 use plimsoll_domain::ledger::packages::{
-    self, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
+    self, Blob, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
 };
 use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Refusal, Sequence};
 use plimsoll_node_kernel::http::app::stopped;
@@ -18,7 +19,7 @@ use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::{UploadPath, WAITING_MAX, other_offset, present, unreachable};
 use crate::ledger::errors::{not_found, refusal_error};
@@ -113,7 +114,10 @@ pub(in crate::packages::routes) async fn complete_upload(
     let packages::Event::FileIngested(file) = event_of(&writing, by)? else { return Err(not_found("file")) };
     let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     let end = UploadCommand::End { upload: id, file: Some(file.id()), expires_at };
-    writing.submit_next(writing.ledger.draw_command_id(), Command::Upload(end)).await?;
+    let ending = writing.submit_next(writing.ledger.draw_command_id(), Command::Upload(end));
+    // Both usually share one entry of the log. The ledger refuses a drop that comes first, so it is repeated below.
+    let (ended, _) = join(ending, drop_parts(&writing, id)).await;
+    ended?;
     packages.upload_joins.forget(&writing.tenant, id);
     drop_parts(&writing, id).await?;
     Ok((StatusCode::CREATED, json(&shown(&file))).into_response())
@@ -166,9 +170,11 @@ impl Asked {
 /// removed them since, as no file named them.
 async fn joined(packages: &Arc<Packages>, name: upload_joins::Name) -> Result<Joined, ApiError> {
     let joins = &packages.upload_joins;
+    let asked_at = Instant::now();
     loop {
         let joined = joins.join(name.clone(), whole(packages.clone(), name.clone())).await?;
-        if !joined.is_stored_apart {
+        // A join that has ended during this request was replicated just now.
+        if !joined.is_stored_apart || joined.finished_at >= asked_at {
             return Ok(joined);
         }
         match packages.blob_store()?.replicate(&name.0, &joined.blob).await {
@@ -182,12 +188,18 @@ async fn joined(packages: &Arc<Packages>, name: upload_joins::Name) -> Result<Jo
 /// Joins all parts of an upload. A single part is the whole file already.
 async fn whole(packages: Arc<Packages>, (tenant, id, _): upload_joins::Name) -> Result<Joined, ApiError> {
     let parts = ledger_of(&packages.app)?.ledger().parts(&tenant, id, usize::MAX)?;
-    if let [(_, only)] = parts[..] {
-        return Ok(Joined { blob: only, kept_since: Sequence::default(), is_stored_apart: false });
+    let parts: Vec<Blob> = parts.into_iter().map(|(_, part)| part).collect();
+    if let [only] = parts[..] {
+        return Ok(Joined {
+            blob: only,
+            kept_since: Sequence::default(),
+            is_stored_apart: false,
+            finished_at: Instant::now(),
+        });
     }
     let blobs = packages.blob_store()?;
     let _permit = packages.upload_limit.acquire_for(&tenant)?;
-    let joining = blobs.join(&tenant, parts.into_iter().map(|(_, part)| part));
+    let joining = blobs.join(&tenant, parts.clone());
     let mut stopping = packages.app.stopping.clone();
     let joined = tokio::select! {
         biased;
@@ -197,6 +209,6 @@ async fn whole(packages: Arc<Packages>, (tenant, id, _): upload_joins::Name) -> 
     };
     let blob = joined
         .map_err(|error| if matches!(error, BlobError::Unreachable) { unreachable() } else { blob_error(error) })?;
-    let kept_since = blobs.replicate(&tenant, &blob).await.map_err(blob_error)?;
-    Ok(Joined { blob, kept_since, is_stored_apart: true })
+    let kept_since = blobs.replicate_joined(&tenant, &blob, &parts).await.map_err(blob_error)?;
+    Ok(Joined { blob, kept_since, is_stored_apart: true, finished_at: Instant::now() })
 }
