@@ -1,6 +1,7 @@
 //! A cluster on loopback whose nodes are far from each other, and near to their clients. It needs no root.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use serde_json::Value;
 use crate::cli;
 use crate::cluster::{BOUND, until};
 use crate::machine::free_address;
-use crate::node::{Client, Node, Start};
+use crate::node::{Client, Node, Start, binary};
 use crate::slow_network::SlowNetwork;
 
 /// How long bytes take from one node to another.
@@ -18,6 +19,7 @@ pub const DELAY: Duration = Duration::from_millis(200);
 /// See the module. Nodes are numbered from 1, and keep their addresses over restarts. Everything is gone when it is dropped.
 #[derive(Debug)]
 pub struct DistantNodes {
+    program: PathBuf,
     sites: Vec<Site>,
     arguments: Vec<String>,
     network: SlowNetwork,
@@ -26,6 +28,7 @@ pub struct DistantNodes {
 
 #[derive(Debug)]
 struct Site {
+    region: Option<&'static str>,
     listen: String,
     peer_listen: String,
     advertise: String,
@@ -39,15 +42,37 @@ impl DistantNodes {
     /// If that does not come about.
     #[must_use]
     pub fn start_all(count: u8, arguments: &[&str]) -> Self {
-        let mut network = SlowNetwork::new(DELAY);
-        let site = |number| {
+        Self::start_at(binary(), DELAY, &vec![None; count.into()], arguments)
+    }
+
+    /// Starts a node in each of three regions, with this delay in each direction, and waits until all vote in their ledger.
+    ///
+    /// # Panics
+    /// If that does not come about.
+    #[must_use]
+    pub fn in_three_regions(program: &Path, delay: Duration) -> Self {
+        let nodes = Self::start_at(program, delay, &["eu", "us", "ap"].map(Some), &[]);
+        nodes.form_ledger();
+        until("three vote", || nodes.numbers().all(|number| nodes.status(number)["ledger"]["state"] == "ready"));
+        nodes
+    }
+
+    fn start_at(program: &Path, delay: Duration, regions: &[Option<&'static str>], arguments: &[&str]) -> Self {
+        let mut network = SlowNetwork::new(delay);
+        let site = |(number, region)| {
             let peer_listen = free_address();
             let advertise = network.add_site(number, &peer_listen);
-            Site { listen: free_address(), peer_listen, advertise, node: Mutex::new(None) }
+            Site { region, listen: free_address(), peer_listen, advertise, node: Mutex::new(None) }
         };
-        let sites = (1..=count).map(site).collect();
+        let sites = (1..).zip(regions.iter().copied()).map(site).collect();
         let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-        let nodes = Self { sites, arguments, network, folder: tempfile::tempdir().expect("a temporary folder") };
+        let nodes = Self {
+            program: program.to_owned(),
+            sites,
+            arguments,
+            network,
+            folder: tempfile::tempdir().expect("a temporary folder"),
+        };
         nodes.numbers().for_each(|number| nodes.start(number));
         nodes.ready();
         nodes
@@ -77,6 +102,39 @@ impl DistantNodes {
         self.folder.path()
     }
 
+    /// The data directory of a node.
+    #[must_use]
+    pub fn data(&self, number: u8) -> PathBuf {
+        self.folder().join(format!("data-{number}"))
+    }
+
+    /// What a node has logged.
+    #[must_use]
+    pub fn log(&self, number: u8) -> String {
+        fs::read_to_string(self.data(number).with_extension("log")).unwrap_or_default()
+    }
+
+    /// The network between the nodes. Its sites have their numbers.
+    #[must_use]
+    pub const fn network(&self) -> &SlowNetwork {
+        &self.network
+    }
+
+    /// The numbers of three nodes, beginning with the leader of the ledger.
+    ///
+    /// # Panics
+    /// If none leads.
+    #[must_use]
+    pub fn leader_first(&self) -> [u8; 3] {
+        let mut numbers = [1, 2, 3];
+        until("a node leads", || {
+            numbers.rotate_left(1);
+            let status = self.status(numbers[0]);
+            status["node_id"].is_string() && status["ledger"]["leader"] == status["node_id"]
+        });
+        numbers
+    }
+
     /// The URL of a node.
     #[must_use]
     pub fn url(&self, number: u8) -> String {
@@ -100,9 +158,11 @@ impl DistantNodes {
     /// # Panics
     /// If it does not come up.
     pub fn start(&self, number: u8) {
-        let Site { listen, peer_listen, advertise, .. } = self.site(number);
+        let Site { region, listen, peer_listen, advertise, .. } = self.site(number);
         let seeds: Vec<&str> = self.sites.iter().map(|site| site.advertise.as_str()).collect();
-        let start = Start::on(&self.folder().join(format!("data-{number}")))
+        let start = Start::of_program(&self.program, &self.data(number))
+            .log_to(&self.data(number).with_extension("log"))
+            .arguments(&region.map_or_else(Vec::new, |region| vec!["--region", region]))
             .at(listen)
             .arguments(&["--peer-listen", peer_listen, "--advertise", advertise, "--seed", &seeds.join(",")])
             .arguments(&self.arguments.iter().map(String::as_str).collect::<Vec<_>>());

@@ -2,6 +2,7 @@
 //! with a network between them, a cluster of nodes on them, and what its clients saw; disks and clocks of their own for nodes.
 
 pub mod balancer;
+pub mod bit_flips;
 pub mod bucket;
 pub mod cli;
 pub mod clock;
@@ -14,7 +15,7 @@ pub mod issuer;
 pub mod machine;
 pub mod node;
 pub mod registers;
-mod slow_network;
+pub mod slow_network;
 pub mod trace;
 pub mod trunk;
 

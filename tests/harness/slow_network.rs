@@ -14,7 +14,7 @@ use crate::machine::own_listener;
 
 /// See the module. Its relays end when it is dropped.
 #[derive(Debug)]
-pub(crate) struct SlowNetwork {
+pub struct SlowNetwork {
     shared: Arc<Shared>,
     relays: Vec<String>,
 }
@@ -32,16 +32,30 @@ struct State {
     addresses: BTreeMap<u8, String>,
     cut_off: BTreeSet<u8>,
     has_ended: bool,
+    /// The bandwidth of the link to each site, if it has a limit.
+    mbit_per_second: Option<u64>,
+    inbound: BTreeMap<u8, Inbound>,
+}
+
+/// The link to one site, with a queue that all connections share.
+#[derive(Debug)]
+struct Inbound {
+    bytes: u64,
+    free_at: Instant,
 }
 
 impl SlowNetwork {
     /// A network with this delay in each direction.
-    pub(crate) fn new(delay: Duration) -> Self {
+    #[must_use]
+    pub fn new(delay: Duration) -> Self {
         Self { shared: Arc::new(Shared { delay, state: Mutex::default(), healed: Condvar::new() }), relays: Vec::new() }
     }
 
     /// Returns the address at which others call a site that listens at `target`.
-    pub(crate) fn add_site(&mut self, site: u8, target: &str) -> String {
+    ///
+    /// # Panics
+    /// If no port is free.
+    pub fn add_site(&mut self, site: u8, target: &str) -> String {
         let (listener, target, shared) = (own_listener(), target.to_owned(), Arc::clone(&self.shared));
         let address = listener.local_addr().expect("it is bound").to_string();
         shared.state().addresses.insert(site, address.clone());
@@ -49,12 +63,23 @@ impl SlowNetwork {
             for caller in listener.incoming().flatten().take_while(|_| !shared.state().has_ended) {
                 let Ok(called) = TcpStream::connect(&target) else { continue };
                 let route = Arc::new(Route { called: site, caller: OnceLock::new() });
-                relay(&shared, &route, &caller, &called);
-                relay(&shared, &route, &called, &caller);
+                relay(&shared, &route, &caller, &called, |route| Some(route.called));
+                relay(&shared, &route, &called, &caller, |route| route.caller.get().copied());
             }
         });
         self.relays.push(address.clone());
         address
+    }
+
+    /// Limits the link to each site from now on. Its queue has no limit, as in a router with a very large buffer.
+    pub fn limit_bandwidth(&self, mbit_per_second: u64) {
+        self.shared.state().mbit_per_second = Some(mbit_per_second);
+    }
+
+    /// How many bytes were sent to a site.
+    #[must_use]
+    pub fn bytes_to(&self, site: u8) -> u64 {
+        self.shared.state().inbound.get(&site).map_or(0, |link| link.bytes)
     }
 
     pub(crate) fn cut_off(&self, site: u8) {
@@ -83,6 +108,18 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Puts bytes into the queue of a site, and returns when they arrive there.
+    fn enqueue(&self, site: Option<u8>, bytes: u64) -> Instant {
+        let now = Instant::now();
+        let Some(site) = site else { return now + self.delay };
+        let mut state = self.state();
+        let on_the_wire = state.mbit_per_second.map_or(Duration::ZERO, |rate| Duration::from_micros(bytes * 8 / rate));
+        let link = state.inbound.entry(site).or_insert(Inbound { bytes: 0, free_at: now });
+        link.bytes += bytes;
+        link.free_at = link.free_at.max(now) + on_the_wire;
+        link.free_at + self.delay
+    }
+
     fn wait_while_cut(&self, route: &Route) {
         let is_cut = |state: &mut State| {
             [Some(&route.called), route.caller.get()].into_iter().flatten().any(|site| state.cut_off.contains(site))
@@ -105,14 +142,24 @@ struct Route {
 }
 
 /// Passes on one direction of a connection, until it ends.
-fn relay(shared: &Arc<Shared>, route: &Arc<Route>, from: &TcpStream, to: &TcpStream) {
+fn relay(
+    shared: &Arc<Shared>,
+    route: &Arc<Route>,
+    from: &TcpStream,
+    to: &TcpStream,
+    receiver: fn(&Route) -> Option<u8>,
+) {
     let [mut from, mut to] = [from, to].map(|stream| stream.try_clone().expect("a descriptor is left"));
     let (sender, on_the_way) = channel();
-    let (shared, route, delay) = (Arc::clone(shared), Arc::clone(route), shared.delay);
+    let enqueue = {
+        let (shared, route) = (Arc::clone(shared), Arc::clone(route));
+        move |bytes: usize| shared.enqueue(receiver(&route), bytes as u64)
+    };
+    let (shared, route) = (Arc::clone(shared), Arc::clone(route));
     thread::spawn(move || {
         let mut buffer = vec![0; 64 << 10];
         while let Ok(length @ 1..) = from.read(&mut buffer) {
-            if sender.send((Instant::now() + delay, buffer[..length].to_vec())).is_err() {
+            if sender.send((enqueue(length), buffer[..length].to_vec())).is_err() {
                 return;
             }
         }

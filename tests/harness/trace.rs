@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use plimsoll_domain::split_mix::SplitMix64;
 use serde_json::{Value, json};
 
 use crate::root;
@@ -35,4 +36,11 @@ pub fn resolved(key: &str, number: u64) -> Value {
         "kind": "resolved", "target_repo": "acme/web", "idempotency_key": key, "number": number,
         "url": format!("https://forge.example/acme/web/pull/{number}"), "created_at": "2026-04-22T18:04:11Z",
     })
+}
+
+/// Bytes that cannot be compressed. Each seed gives other ones.
+#[must_use]
+pub fn noise(seed: u64, bytes: usize) -> Vec<u8> {
+    let random = SplitMix64::new(seed);
+    std::iter::repeat_with(|| random.draw().to_le_bytes()).flatten().take(bytes).collect()
 }

@@ -13,6 +13,7 @@ mod contention;
 mod cuts;
 mod degraded;
 mod disks;
+mod engine_damage;
 mod identities;
 mod ledger;
 mod legion;

@@ -1,6 +1,6 @@
 //! The ledger of three nodes, beside three members of etcd; and a ledger of a million events.
 
-mod etcd;
+pub(crate) mod etcd;
 pub(crate) mod load;
 pub(crate) mod nodes;
 

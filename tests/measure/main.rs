@@ -8,6 +8,7 @@
 mod backups;
 mod bytes;
 mod console;
+mod distance;
 mod floor;
 mod footprint;
 mod healing;
@@ -42,7 +43,8 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 19] = [
+const MEASURES: [Measure; 20] = [
+    ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
     ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),

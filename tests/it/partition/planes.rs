@@ -18,7 +18,7 @@ use super::ledger::{Written, all_vote, disks, form, leader, lose_power};
 use super::load::{Load, PAUSE, paced, under_load};
 use super::pushes::{self, Pushes};
 use super::reports::Reports;
-use super::{backups, cluster, comes_to_rest};
+use super::{backups, cluster, comes_to_rest, engine_damage};
 
 /// Room for what an hour brings.
 const DISK_MEBIBYTES: u64 = 6_000;
@@ -45,12 +45,16 @@ enum Blow {
     PowerCut,
     Kill,
     Cut,
+    /// Always at the node [`DAMAGED`].
+    EngineDamage,
     ClockJump(i64),
 }
 
-const BLOWS: [Blow; 8] = [
+/// Their number is odd, so that a blow alternates between the leader and a follower.
+const BLOWS: [Blow; 9] = [
     Blow::FullDisk,
     Blow::PowerCut,
+    Blow::EngineDamage,
     Blow::ClockJump(CLOCK_JUMPS_MS[0]),
     Blow::Kill,
     Blow::Cut,
@@ -69,6 +73,7 @@ impl Blow {
             Self::PowerCut => lose_power(cluster, number, disk),
             Self::Kill => cluster.kill(number),
             Self::Cut => cluster.network.cut_off(&[number]),
+            Self::EngineDamage => engine_damage::strike(cluster, number),
             Self::ClockJump(ahead_ms) => cluster.clock(number).set(ahead_ms),
         }
     }
@@ -82,6 +87,7 @@ impl Blow {
             }
             Self::PowerCut | Self::Kill => cluster.start(number),
             Self::Cut => cluster.network.mend(),
+            Self::EngineDamage => engine_damage::repair(cluster, number),
             Self::ClockJump(_) => cluster.clock(number).set(0),
         }
     }
@@ -94,10 +100,10 @@ fn strike_in_turn(cluster: &Cluster, disks: &[&Disk], load: &Load<'_>, written: 
     let mut memory = Vec::new();
     for (round, blow) in (0..).take_while(goes_on).zip(BLOWS.into_iter().cycle()) {
         let leader = leader(cluster);
-        // Each blow strikes the one that leads in every second turn.
-        let struck = if (round + round / BLOWS.len() as u32).is_multiple_of(2) { leader } else { leader % 3 + 1 };
+        let struck = if round.is_multiple_of(2) { leader } else { leader % 3 + 1 };
         let is_spared = soak_time().is_some() && struck == SURVIVOR && matches!(blow, Blow::PowerCut | Blow::Kill);
         let struck = if is_spared { struck % 3 + 1 } else { struck };
+        let struck = if matches!(blow, Blow::EngineDamage) { DAMAGED } else { struck };
         let disk = disks[usize::from(struck) - 1];
         pushes.damage(cluster, DAMAGED);
         Builds::damage_mirror(cluster, leader);
@@ -111,6 +117,7 @@ fn strike_in_turn(cluster: &Cluster, disks: &[&Disk], load: &Load<'_>, written: 
         }
         blow.mend(cluster, struck, disk);
         all_vote(cluster);
+        assert!(engine_damage::reporting_nodes(cluster).is_empty(), "a sound node reports damage after {blow:?}");
         pushes.check_served(cluster, DAMAGED);
         load.more(cluster.numbers(), 20);
         memory.push(memory_mib(cluster.process_id(SURVIVOR), "RssAnon"));

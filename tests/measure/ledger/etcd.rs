@@ -7,7 +7,9 @@ use std::process::{Child, Command, Stdio};
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::{Request, StatusCode};
-use plimsoll_tests::cluster::until;
+use plimsoll_tests::cluster::{BOUND, until};
+use plimsoll_tests::node::Client;
+use plimsoll_tests::slow_network::SlowNetwork;
 
 use super::load::{self, Kind};
 use super::{PAYLOAD_BYTES, free_ports};
@@ -16,6 +18,9 @@ pub(crate) struct Etcd {
     members: Vec<Child>,
     pub(crate) urls: Vec<String>,
 }
+
+/// Removes the API token that our client sends: etcd would refuse it.
+pub(crate) const NO_TOKEN: (&str, &str) = ("authorization", "");
 
 /// A put of a new key, in the protocol of etcd's own clients.
 pub(crate) const PUTS: Kind = Kind {
@@ -57,10 +62,38 @@ fn varint(mut number: usize) -> Vec<u8> {
 
 impl Etcd {
     pub(crate) fn start(folder: &Path) -> Result<Self, String> {
+        Self::start_with(folder, &[], |_, address| address.to_owned())
+    }
+
+    /// Members that call each other over a slow network, with the timeouts that etcd recommends for a round trip of 200 ms.
+    pub(crate) fn start_apart(folder: &Path, network: &mut SlowNetwork) -> Result<Self, String> {
+        let timeouts = ["--heartbeat-interval", "200", "--election-timeout", "2000"];
+        Self::start_with(folder, &timeouts, |site, address| network.add_site(site, address))
+    }
+
+    /// The URLs of the members, beginning with that of the leader.
+    pub(crate) fn leader_first(&self) -> Vec<String> {
+        let mut urls = self.urls.clone();
+        urls.sort_by_cached_key(|url| {
+            let status = Client::new(url, BOUND).send("POST", "/v3/maintenance/status", &[NO_TOKEN], b"{}");
+            let status = status.expect("the member answers").json();
+            status["leader"] != status["header"]["member_id"]
+        });
+        urls
+    }
+
+    /// `advertise` gives the address at which the others call a member.
+    fn start_with(
+        folder: &Path,
+        arguments: &[&str],
+        mut advertise: impl FnMut(u8, &str) -> String,
+    ) -> Result<Self, String> {
         let ports = free_ports(6);
         let (clients, peers) = ports.split_at(3);
         let url = |port: &u16| format!("http://127.0.0.1:{port}");
-        let cluster: Vec<String> = peers.iter().zip(1..).map(|(port, n)| format!("m{n}={}", url(port))).collect();
+        let advertised_url = |(port, site)| format!("http://{}", advertise(site, &format!("127.0.0.1:{port}")));
+        let advertised: Vec<String> = peers.iter().zip(1..).map(advertised_url).collect();
+        let cluster: Vec<String> = advertised.iter().zip(1..).map(|(url, n)| format!("m{n}={url}")).collect();
         let mut etcd = Self { members: Vec::new(), urls: clients.iter().map(url).collect() };
         for (number, (client, peer)) in clients.iter().zip(peers).enumerate() {
             let name = format!("m{}", number + 1);
@@ -69,7 +102,8 @@ impl Etcd {
                 .args(["--name", &name, "--data-dir"])
                 .arg(folder.join(&name))
                 .args(["--listen-client-urls", &url(client), "--advertise-client-urls", &url(client)])
-                .args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(peer)])
+                .args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &advertised[number]])
+                .args(arguments)
                 .args(["--initial-cluster", &cluster.join(",")])
                 .stdout(Stdio::null())
                 .stderr(log)
@@ -77,7 +111,7 @@ impl Etcd {
                 .map_err(|error| format!("etcd 3.4 or newer cannot be started: {error}"))?;
             etcd.members.push(member);
         }
-        let client = plimsoll_tests::node::Client::new(&etcd.urls[0], plimsoll_tests::cluster::BOUND);
+        let client = Client::new(&etcd.urls[0], BOUND);
         until("etcd is healthy", || client.get("/health").is_ok_and(|answer| answer.text.contains("true")));
         load::run(&PUTS, &etcd.urls, 3, std::time::Duration::from_secs(1));
         Ok(etcd)
