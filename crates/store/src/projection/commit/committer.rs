@@ -56,6 +56,8 @@ pub(crate) struct State {
     pub(super) clock: Clock,
     /// The format of the data directory.
     format: u64,
+    /// Whether the store had ever held a fact when it was opened. A new installation has no earlier release to go back to.
+    had_facts: bool,
     /// The sequence of the latest fact.
     pub(crate) sequence: u64,
     usages: BTreeMap<TenantId, StoredUsage>,
@@ -86,6 +88,7 @@ impl Committer {
             clock: Clock::resume(identity.node, high_water, options.drift_max),
             heads: head_cache::cache(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
             format: layout::read_meta(&*engine, layout::FORMAT, v1::decode_number)?,
+            had_facts: sequence > 0,
             options,
             sequence,
             mentions: BTreeMap::new(),
@@ -264,7 +267,9 @@ impl Group<'_> {
         if self.state.format < format {
             self.state.format = format;
             self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format));
-            tracing::info!(format, "earlier releases can no longer open this data directory");
+            if self.state.had_facts {
+                tracing::info!(format, "earlier releases can no longer open this data directory");
+            }
         }
     }
 
