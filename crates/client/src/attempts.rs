@@ -77,7 +77,7 @@ impl Attempts {
     ) -> Result<EndpointIndex, Error> {
         self.outcome = self.outcome.max(failure.cause.outcome());
         shared.pool.failed(at, &failure);
-        match self.decide_next(at, &failure, self.reach(&failure.cause, repeat), shared) {
+        match self.decide_next(at, &failure, self.reach(&failure.cause, repeat, shared), shared) {
             Next::Attempt { at: next, after } => {
                 pause(after).await;
                 Ok(next)
@@ -106,10 +106,11 @@ impl Attempts {
             return Next::Attempt { at, after: Duration::ZERO };
         }
         let Some(mut reach) = reach else { return Next::GiveUp };
-        self.had_transient_failure |= failure.cause.is_transient();
-        // A proxy that refuses at one endpoint must not end the retries at another, whose node may only be restarting.
+        self.had_transient_failure |= failure.cause.is_transient() && !failure.cause.is_tls_mismatch();
+        // A refusing proxy or a TLS mismatch at one endpoint must not end the retries at another, whose node may only be restarting.
         let another_may_recover = self.had_transient_failure && shared.pool.len() > 1;
-        if reach == Reach::Elsewhere && failure.cause.is_foreign() && another_may_recover {
+        let is_misconfigured = failure.cause.is_foreign() || failure.cause.is_tls_mismatch();
+        if reach == Reach::Elsewhere && is_misconfigured && another_may_recover {
             reach = Reach::Anywhere;
         }
         let situation = Situation {
@@ -136,7 +137,7 @@ impl Attempts {
         }
     }
 
-    fn reach(&self, cause: &Cause, repeat: Repeat) -> Option<Reach> {
+    fn reach(&self, cause: &Cause, repeat: Repeat, shared: &Shared) -> Option<Reach> {
         let may_go = match repeat {
             Repeat::Read | Repeat::Idempotent => Some(Reach::Anywhere),
             Repeat::IdempotentHere if self.outcome == Outcome::NotApplied => Some(Reach::Anywhere),
@@ -144,6 +145,10 @@ impl Attempts {
             Repeat::IfNotApplied => (self.outcome == Outcome::NotApplied).then_some(Reach::Anywhere),
         };
         match may_go.filter(|_| self.awaits_position || !is_final(cause))? {
+            // If the client's settings have worked before, an operator may be replacing the certificate right now.
+            reach if cause.is_tls_mismatch() && !shared.pool.has_connected() => {
+                (reach == Reach::Anywhere && !self.is_pinned).then_some(Reach::Elsewhere)
+            }
             reach if cause.is_transient() => Some(if self.is_pinned { Reach::Here } else { reach }),
             Reach::Anywhere if cause.may_pass_elsewhere() && !self.is_pinned => Some(Reach::Elsewhere),
             _ => None,

@@ -4,15 +4,15 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use http::Uri;
 use http::uri::Scheme;
 use hyper_util::client::legacy::connect::{Connected, Connection as PooledConnection};
 use hyper_util::rt::TokioIo;
-use plimsoll_dial::https::Https;
-use tokio::io::{AsyncRead, AsyncWrite};
+use plimsoll_dial::https::{Https, Mismatch};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A connection: bytes both ways.
 pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -86,7 +86,10 @@ impl tower::Service<Uri> for Connector {
         let (timeout, host) = (self.timeout, host.to_owned());
         Box::pin(async move {
             let connecting = async {
-                let Some(https) = https else { return connect.connect(&host, port).await };
+                let Some(https) = https else {
+                    let plain = Plain { connection: connect.connect(&host, port).await?, has_read: false };
+                    return io::Result::Ok(Box::new(plain) as Box<dyn Connection>);
+                };
                 let secured = https.connect((&host, port), |host, port| connect.connect(host, port)).await?;
                 Ok(Box::new(secured) as Box<dyn Connection>)
             };
@@ -95,6 +98,60 @@ impl tower::Service<Uri> for Connector {
                 Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, format!("not connected within {timeout:?}"))),
             }
         })
+    }
+}
+
+/// The first bytes of a TLS alert: the type of the record, and the major version.
+const TLS_ALERT: [u8; 2] = [21, 3];
+
+/// A connection without TLS, which fails if the server begins with a TLS alert.
+///
+/// Unlike any other malformed response, that alert proves that the request was not applied.
+struct Plain {
+    connection: Box<dyn Connection>,
+    has_read: bool,
+}
+
+impl AsyncRead for Plain {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let start = buffer.filled().len();
+        ready!(Pin::new(&mut self.connection).poll_read(context, buffer))?;
+        if !self.has_read && buffer.filled()[start..].starts_with(&TLS_ALERT) {
+            buffer.set_filled(start);
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, Mismatch::ServerUsesTls)));
+        }
+        self.has_read = true;
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Plain {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.connection).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.connection).poll_write_vectored(context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.connection.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.connection).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.connection).poll_shutdown(context)
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
+use plimsoll_dial::https::Mismatch;
 use plimsoll_wire::problem::{Kind, Problem};
 
 use crate::endpoint_choice::ENDPOINTS_MAX;
@@ -193,6 +194,20 @@ impl Cause {
         matches!(self, Self::Connect(TransportError(reason)) if matches!(**reason, Reason::NoToken(_)))
     }
 
+    /// What to change, if the URL has the wrong scheme, or the node's certificate has an unknown authority or another name.
+    ///
+    /// A client that has never reached a node tries each URL only once after such a failure. The failure still counts as
+    /// [transient](Self::is_transient), so that a follower outlasts a wrong certificate: pause before you call again.
+    #[must_use]
+    pub fn tls_advice(&self) -> Option<&'static str> {
+        let Self::Connect(source) = self else { return None };
+        source.tls_mismatch().map(Mismatch::advice)
+    }
+
+    pub(crate) fn is_tls_mismatch(&self) -> bool {
+        self.tls_advice().is_some()
+    }
+
     /// Whether the node does not accept the token.
     pub(crate) fn is_unauthenticated(&self) -> bool {
         matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::Unauthenticated))
@@ -327,6 +342,12 @@ impl TransportError {
     /// The token source has failed.
     pub(crate) fn no_token(reason: String) -> Self {
         Self(Box::new(Reason::NoToken(reason)))
+    }
+
+    pub(crate) fn tls_mismatch(&self) -> Option<Mismatch> {
+        let Reason::Request(error) = &*self.0 else { return None };
+        let mut reasons = std::iter::successors(std::error::Error::source(error), |&reason| reason.source());
+        reasons.find_map(|reason| Mismatch::of(reason.downcast_ref::<std::io::Error>()?))
     }
 
     fn why_unsent(&self) -> String {

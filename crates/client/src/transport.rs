@@ -125,11 +125,9 @@ impl Transport {
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("application/json"));
         self.pool.request(request).await.map_err(|error| {
-            if error.is_connect() {
-                Cause::Connect(TransportError::request(error))
-            } else {
-                Cause::Dropped(TransportError::request(error))
-            }
+            let is_connect = error.is_connect();
+            let error = TransportError::request(error);
+            if is_connect || error.tls_mismatch().is_some() { Cause::Connect(error) } else { Cause::Dropped(error) }
         })
     }
 }

@@ -243,20 +243,12 @@ fn hints(error: &Error) -> Vec<&'static str> {
     if error.outcome() == Outcome::Unknown {
         hints.push("The request may have been applied: the node did not say.");
     }
+    if let Some(advice) = error.cause().tls_advice() {
+        hints.push(advice);
+        return hints;
+    }
     match error.cause() {
         cause if cause.lacks_token() => {}
-        Cause::Connect(source) if source.to_string().contains("UnknownIssuer") => {
-            hints.push("Set SSL_CERT_FILE to a file with the certificates of the authorities that you trust.");
-        }
-        Cause::Connect(source) if source.to_string().contains("NotValidForName") => {
-            hints.push("Use a host name that the certificate of the node has.");
-        }
-        Cause::Connect(source) if source.to_string().contains("InvalidContentType") => {
-            hints.push("The node may not use TLS: try http:// instead of https://.");
-        }
-        Cause::Dropped(source) if source.to_string().contains("invalid HTTP version") => {
-            hints.push("The node may use TLS: try https:// instead of http://.");
-        }
         Cause::Connect(source) if source.to_string().contains("HTTPS_PROXY") => {
             hints.push("Check the proxy, or add the node to NO_PROXY.");
         }

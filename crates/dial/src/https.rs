@@ -6,11 +6,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::pki_types::ServerName;
-use rustls::{CertificateError, ClientConfig, RootCertStore};
+use rustls::{CertificateError, ClientConfig, InvalidMessage, RootCertStore};
 use rustls_native_certs::CertificateResult;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
+pub use tokio_rustls::client::TlsStream;
 
 use crate::proxy::Proxies;
 
@@ -100,6 +100,65 @@ impl Https {
         self.tls.connect(name, stream).await.map_err(explained)
     }
 }
+
+/// A disagreement about TLS that lasts until the settings of the client or of the server change. The server has read no request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mismatch {
+    /// The server answered plain text with a TLS alert.
+    ServerUsesTls,
+    /// The server answered the handshake with plain text.
+    ServerIsPlain,
+    /// No trusted authority has signed the certificate.
+    UnknownAuthority,
+    /// The certificate is for other hosts.
+    WrongName,
+}
+
+impl Mismatch {
+    /// The mismatch that caused an error, if one did.
+    #[must_use]
+    pub fn of(error: &io::Error) -> Option<Self> {
+        let inner = error.get_ref()?;
+        match inner.downcast_ref::<rustls::Error>() {
+            Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => Some(Self::ServerIsPlain),
+            Some(rustls::Error::InvalidCertificate(fault)) => match fault {
+                // The signature is bad if a trusted authority has the same name as the unknown one.
+                CertificateError::UnknownIssuer | CertificateError::BadSignature => Some(Self::UnknownAuthority),
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+                    Some(Self::WrongName)
+                }
+                _ => None,
+            },
+            _ => inner.downcast_ref::<Self>().copied(),
+        }
+    }
+
+    /// What the user can do, as a sentence.
+    #[must_use]
+    pub const fn advice(self) -> &'static str {
+        match self {
+            Self::ServerUsesTls => "Use https:// instead of http://.",
+            Self::ServerIsPlain => "Check the port, or use http:// instead of https://.",
+            Self::UnknownAuthority => {
+                "Set SSL_CERT_FILE to a file with the certificates of the authorities that you trust."
+            }
+            Self::WrongName => "Use a host name that is in the server's certificate.",
+        }
+    }
+}
+
+impl fmt::Display for Mismatch {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::ServerUsesTls => "the server uses TLS",
+            Self::ServerIsPlain => "the server does not use TLS",
+            Self::UnknownAuthority => "no trusted authority has signed the server's certificate",
+            Self::WrongName => "the server's certificate is for another host",
+        })
+    }
+}
+
+impl std::error::Error for Mismatch {}
 
 /// `openssl req -x509` makes the certificate of an authority. Other clients accept it from a server, and rustls has no words for it.
 fn explained(error: io::Error) -> io::Error {
