@@ -4,7 +4,7 @@
 //! sending it. See [`schedule`] for the two loops, [`workload`] for what is asked, [`connection`] for why the client is
 //! written by hand, [`floor`] for the servers to compare with, and [`compare`] for how the bars are measured.
 //!
-//! It measures a server from outside, over plain HTTP/1.1 without pipelining; it does not profile, and it knows nothing
+//! It measures a server from outside, over HTTP/1.1 without pipelining; it does not profile, and it knows nothing
 //! of the node but its API.
 
 mod arguments;

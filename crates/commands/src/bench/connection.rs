@@ -14,7 +14,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
+use plimsoll_dial::https::{Mismatch, TlsStream};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep};
 
@@ -37,12 +38,15 @@ pub(crate) struct Answer<'a> {
     pub(crate) received: usize,
 }
 
-/// Why there is no answer. What became of the request at the server is unknown, except after [`Failure::Connect`].
+/// Why there is no answer. What became of the request at the server is unknown, unless the variant says otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
     /// No connection could be made; the request was not sent.
     #[error("cannot connect: {0}")]
     Connect(io::ErrorKind),
+    /// The TLS handshake failed; the request was not sent.
+    #[error("cannot connect: {}. {}", .0, .0.advice())]
+    Tls(Mismatch),
     /// The answer was not whole in time.
     #[error("timed out")]
     Timeout,
@@ -61,9 +65,28 @@ pub(crate) enum Failure {
 #[derive(Debug)]
 pub(crate) struct Connection {
     target: Arc<Target>,
-    stream: Option<TcpStream>,
+    stream: Option<Stream>,
     reader: ResponseReader,
     deadline: Deadline,
+}
+
+/// An enum and not a trait object, so that plain HTTP pays for no indirect calls.
+#[derive(Debug)]
+enum Stream {
+    Plain(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+impl Stream {
+    /// Never uses a forward proxy, which would be measured too.
+    async fn connect(target: &Target) -> io::Result<Self> {
+        let stream = TcpStream::connect((target.host.as_str(), target.port)).await?;
+        stream.set_nodelay(true)?;
+        let Some(https) = &target.https else { return Ok(Self::Plain(stream)) };
+        // The box keeps the large state of a handshake out of the future of every exchange.
+        let secured = Box::pin(https.over(&target.host, stream)).await?;
+        Ok(Self::Tls(Box::new(secured)))
+    }
 }
 
 impl Connection {
@@ -75,14 +98,11 @@ impl Connection {
         Ok(connection)
     }
 
-    async fn connect(&mut self) -> Result<TcpStream, Failure> {
-        let connecting = TcpStream::connect((self.target.host.as_str(), self.target.port));
-        let stream = tokio::time::timeout(self.deadline.timeout, connecting)
+    async fn connect(&mut self) -> Result<Stream, Failure> {
+        tokio::time::timeout(self.deadline.timeout, Stream::connect(&self.target))
             .await
             .map_err(|_| Failure::Connect(io::ErrorKind::TimedOut))?
-            .map_err(|error| Failure::Connect(error.kind()))?;
-        stream.set_nodelay(true).map_err(|error| Failure::Connect(error.kind()))?;
-        Ok(stream)
+            .map_err(|error| Mismatch::of(&error).map_or_else(|| Failure::Connect(error.kind()), Failure::Tls))
     }
 }
 
@@ -97,7 +117,11 @@ impl Exchange for Connection {
         self.reader.reset();
         let mut unwritten = request;
         let (reader, deadline) = (&mut self.reader, &mut self.deadline);
-        poll_fn(|context| poll_exchange(context, &mut stream, &mut unwritten, reader, deadline)).await?;
+        poll_fn(|context| match &mut stream {
+            Stream::Plain(stream) => poll_exchange(context, stream, &mut unwritten, reader, deadline),
+            Stream::Tls(stream) => poll_exchange(context, stream, &mut unwritten, reader, deadline),
+        })
+        .await?;
         if unwritten.is_empty() && self.reader.persistence() == Persistence::KeepAlive {
             self.stream = Some(stream);
         }
@@ -108,7 +132,7 @@ impl Exchange for Connection {
 /// Reads while it writes: a server that streams its answer to a long batch stops taking lines in when its answers are not read.
 fn poll_exchange(
     context: &mut Context<'_>,
-    stream: &mut TcpStream,
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     unwritten: &mut &[u8],
     reader: &mut ResponseReader,
     deadline: &mut Deadline,
@@ -121,6 +145,12 @@ fn poll_exchange(
             Poll::Ready(Err(error)) => return Poll::Ready(Err(Failure::Io(error.kind()))),
             Poll::Pending => break,
         }
+    }
+    // TLS keeps the records that the socket had no room for. Flushing a plain socket does nothing.
+    if let Poll::Ready(Err(error)) = Pin::new(&mut *stream).poll_flush(context)
+        && error.kind() != io::ErrorKind::BrokenPipe
+    {
+        return Poll::Ready(Err(Failure::Io(error.kind())));
     }
     loop {
         let mut room = ReadBuf::new(reader.room());

@@ -66,7 +66,7 @@ impl<E: Exchange> Driver<E> {
             let answer = self.connection.exchange(request).await;
             let recorded = (due >= self.window.recorded_from).then_some(&*self.statistics);
             let settled = count_response(sent, &answer, recorded);
-            let unreachable = matches!(answer, Err(Failure::Connect(_)));
+            let unreachable = matches!(answer, Err(Failure::Connect(_) | Failure::Tls(_)));
             self.workload.record_outcome(settled);
             if unreachable {
                 tokio::time::sleep(RECONNECT_PAUSE).await;

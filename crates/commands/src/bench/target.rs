@@ -1,7 +1,8 @@
 //! The target of requests: the host, the shared headers, and the API token.
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, anyhow, bail};
 use axum::http::Uri;
+use plimsoll_dial::https::Https;
 
 /// A server to load.
 #[derive(Debug, Clone)]
@@ -12,6 +13,8 @@ pub(crate) struct Target {
     pub(crate) host: String,
     /// The port to connect to.
     pub(crate) port: u16,
+    /// `None` for plain HTTP.
+    pub(crate) https: Option<Https>,
     /// What stands before `/projections` in a path: empty, or begins with a slash and does not end with one.
     pub(crate) prefix: String,
     /// `Host`, and `Authorization` where there is a token: whole header lines.
@@ -19,16 +22,16 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Parses a `http://` URL. `token` becomes a bearer token.
+    /// Parses an `http://` or `https://` URL. `token` becomes a bearer token.
     pub(crate) fn parse(url: &str, token: Option<&str>) -> Result<Self> {
         let uri: Uri = url.parse().with_context(|| format!("{url} is not a URL"))?;
-        match uri.scheme_str() {
-            Some("http") => {}
-            Some("https") => {
-                bail!("bench supports plain HTTP only, not TLS: use the http:// address of the node ({url})")
-            }
-            _ => bail!("{url} must begin with http://"),
-        }
+        let no_authorities = |why: String| anyhow!("{url} needs trusted CA certificates ({why}): set SSL_CERT_FILE");
+        let https = match uri.scheme_str() {
+            Some("http") => None,
+            Some("https") => Some(Https::of_the_system().map_err(no_authorities)?),
+            _ => bail!("{url} must begin with http:// or https://"),
+        };
+        let default_port = if https.is_some() { 443 } else { 80 };
         let authority = uri.authority().with_context(|| format!("{url} names no host"))?;
         let mut header_lines = format!("Host: {authority}\r\n");
         if let Some(token) = token {
@@ -42,7 +45,8 @@ impl Target {
         Ok(Self {
             url: url.to_owned(),
             host: authority.host().trim_start_matches('[').trim_end_matches(']').to_owned(),
-            port: authority.port_u16().unwrap_or(80),
+            port: authority.port_u16().unwrap_or(default_port),
+            https,
             prefix: uri.path().trim_end_matches('/').to_owned(),
             header_lines,
         })
@@ -64,7 +68,7 @@ mod tests {
 
     #[test]
     fn an_unsupported_url_or_a_token_with_line_breaks_is_refused() {
-        for url in ["https://node.example", "node.example:80", "ftp://node.example", "http://"] {
+        for url in ["node.example:80", "ftp://node.example", "http://"] {
             assert!(Target::parse(url, None).is_err(), "{url}");
         }
         assert!(Target::parse("http://node.example", Some("a\r\nb")).is_err());
