@@ -74,7 +74,7 @@ pub(super) async fn start(
             ("data_dir", folder.display().to_string()),
             ("engine", engine.to_string()),
             ("listen", listen(arguments.listen, place).to_string()),
-            ("tokens", format!("{TENANT}:{SECRET}:read+write+admin")),
+            ("tokens", format!("{TENANT}:{SECRET}:read+write+admin+backup")),
             ("shutdown_grace_s", SHUTDOWN_GRACE_S.to_owned()),
         ];
         if count > 1 {
