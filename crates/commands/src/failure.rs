@@ -266,7 +266,8 @@ fn hints(error: &Error) -> Vec<&'static str> {
 fn hint_for_kind(error: &Error) -> Option<&'static str> {
     Some(match error.kind() {
         Some(Kind::Unauthenticated) => {
-            "Set PLIMSOLL_TOKEN to an API token of this node, or to a current JWT. For a token that is renewed, use --token-file."
+            "Set PLIMSOLL_TOKEN to an API token of this node, or to a current JWT. For a token that is renewed, use --token-file. \
+             Operators' commands can use PLIMSOLL_CLUSTER_KEY_FILE instead."
         }
         Some(Kind::Forbidden) => {
             "Give PLIMSOLL_TOKEN or --token-file a token with the required scope. A JWT gets its scopes from the node's [[issuers]]."
@@ -293,7 +294,7 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
         }
         Some(Kind::VersionRequired) => "Read it with plimsoll directives get, then give its version with --if-match.",
         Some(Kind::OtherVersion) => "Its version is not the one that you gave: read it again before you replace it.",
-        Some(Kind::LedgerNotFormed) => "Form it once, on any node: plimsoll cluster ledger init",
+        Some(Kind::LedgerNotFormed) => "Form it once, on any node: plimsoll cluster init",
         Some(Kind::UpgradeNeeded) => {
             "Upgrade all members, and forget those that will not come back. List them: plimsoll cluster members"
         }
