@@ -5,6 +5,7 @@ mod dev;
 mod dev_repository;
 mod import;
 mod mirror;
+mod operator_slips;
 mod order;
 mod spellings;
 mod staleness;
