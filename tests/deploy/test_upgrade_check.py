@@ -1,4 +1,4 @@
-"""The script of the chart's check before an upgrade, with prepared answers. test_helm.py runs it against real nodes."""
+"""The script of the chart's check before an upgrade, with prepared answers. long_kubernetes.py runs it in a pod."""
 
 import json
 import os
@@ -18,6 +18,8 @@ answer=$(head -n 1 "$pod")
 [ "$(wc -l <"$pod")" = 1 ] || sed -i 1d "$pod"
 eval "$answer"
 """
+# The time is a number in a file, and only `sleep` advances it.
+PROGRAMS = {"plimsoll": PLIMSOLL, "date": "cat clock", "sleep": "echo $(($(cat clock) + $1)) >clock"}
 
 
 def answer(ordinal, state="ready", voters=IDS[:3], absent=(), disconnected=()):
@@ -32,10 +34,15 @@ def answers(count=3, **options):
     return [answer(ordinal, **options) for ordinal in range(count)]
 
 
+def while_dns_is_stale(stale, fresh):
+    return f'if [ "$(date)" -lt 35 ]; then {stale}; else {fresh}; fi'
+
+
 def check(folder, by_pod, found=FOUND):
     """Returns the reason of the refusal, or `None` if the check passes."""
     (container,) = pod_templates(render({}, found))["Check"]["spec"]["containers"]
-    for name, text in {"plimsoll": PLIMSOLL, "sleep": ""}.items():
+    (folder / "clock").write_text("0")
+    for name, text in PROGRAMS.items():
         (folder / name).write_text(f"#!/bin/sh\n{text}")
         (folder / name).chmod(0o755)
     for ordinal, lines in enumerate(by_pod):
@@ -45,7 +52,7 @@ def check(folder, by_pod, found=FOUND):
     command = ["sh", "-c", *container["args"]]
     ran = subprocess.run(command, check=False, cwd=folder, env=variables, capture_output=True, text=True)
     assert not ran.stderr
-    return ran.stdout.split(", so ")[0] if ran.returncode else None
+    return ran.stdout.splitlines()[-1].split(", so ")[0] if ran.returncode else None
 
 
 CASES = {
@@ -54,6 +61,19 @@ CASES = {
     "only projections": (answers(state=None), None),
     "cut off": (answers(state="no_majority"), None),
     "a pod is down": ([*answers(2), UNREACHABLE], f"The ledger is not ready at {PODS[2]}"),
+    "a pod has a new address": ([while_dns_is_stale(UNREACHABLE, answer(0)), *answers()[1:]], None),
+    "all pods have new addresses, and each request times out": (
+        [while_dns_is_stale(f"sleep 15; {UNREACHABLE}", fresh) for fresh in answers()],
+        None,
+    ),
+    "a pod has not found the new address of a voter": (
+        [*answers(2), while_dns_is_stale(answer(2, absent=IDS[:1], disconnected=IDS[:1]), answer(2))],
+        None,
+    ),
+    "a pod returns without its ledger": (
+        [*answers(2), while_dns_is_stale(UNREACHABLE, answer(2, "failed"))],
+        f"The ledger is not ready at {PODS[2]}",
+    ),
     "one voter": (answers(voters=IDS[:1]), "The ledger has fewer than three voters"),
     "absent voters are not counted twice": (
         answers(voters=IDS[:2], absent=IDS[1:2]),
@@ -89,6 +109,7 @@ def test_only_kubernetes_can_tell_that_pods_are_stopped(tmp_path):
     assert "no answer" in check(tmp_path, [UNREACHABLE] * 3, found=None)
     one_stopped = {**FOUND, "pods": FOUND["pods"] | {PODS[1]: CRASHING}}
     assert check(tmp_path, answers(), one_stopped) == f"The ledger is not ready at {PODS[1]}"
+    assert int((tmp_path / "clock").read_text()) == 0, "the check has waited for a pod that it does not ask"
 
 
 def test_fewer_replicas_do_not_remove_a_voter(tmp_path):

@@ -135,10 +135,12 @@ securityContext:
     drop: [ALL]
 {{- end }}
 
-{{/* The variables for a client of pod 0. Takes the root context and the key of its API token. */}}
+{{/* The variables for a client. Takes the root context, the ordinals of the pods that it asks, and the key of its API token. */}}
 {{- define "plimsoll.clientEnv" -}}
+{{- $urls := list }}
+{{- range index . 1 }}{{ $urls = append $urls (printf "https://%s:7171" (include "plimsoll.host" (list (first $) .))) }}{{ end -}}
 - name: PLIMSOLL_URL
-  value: https://{{ include "plimsoll.host" (list (first .) 0) }}:7171
+  value: {{ join "," $urls | quote }}
 - name: PLIMSOLL_TOKEN
   valueFrom:
     secretKeyRef:

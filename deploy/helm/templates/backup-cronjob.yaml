@@ -23,8 +23,8 @@ spec:
             - name: backup
               {{- include "plimsoll.container" . | nindent 14 }}
               args: [backup, {{ quote $backup.destination }}, --keep, {{ int $backup.keep | quote }}]
-              # Always the same pod, so that backups are incremental.
-              env: {{- include "plimsoll.clientEnv" (list . "backup") | nindent 16 }}
+              # The command reads the first pod that is ready. That is usually the same one, so backups are incremental.
+              env: {{- include "plimsoll.clientEnv" (list . (until (int .Values.replicas)) "backup") | nindent 16 }}
               {{- with $backup.bucketSecret }}
               envFrom:
                 - secretRef:

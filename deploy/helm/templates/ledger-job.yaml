@@ -46,7 +46,7 @@ spec:
                   sleep 2
               done
               {{- end }}
-          env: {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
+          env: {{- include "plimsoll.clientEnv" (list . (list 0) "admin") | nindent 12 }}
           resources: {{- include "plimsoll.jobResources" (list . "10m" "32Mi") | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}

@@ -28,7 +28,8 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 0
-  activeDeadlineSeconds: 240
+  # Enough to ask ten silent pods twice.
+  activeDeadlineSeconds: 360
   template:
     metadata: {{- include "plimsoll.jobMetadata" . | nindent 6 }}
     spec:
@@ -49,53 +50,74 @@ spec:
                   echo "$2" | grep -o "\"$1\":[^]]*" | grep -oE '[0-9a-f]{16}'
               }
 
-              # An election looks like a lost quorum, but ends within seconds.
-              for pause in 0 5 5; do
-                  sleep $pause
-                  seen= states= silent= absent= removed= down=${STOPPED_PODS:+ $STOPPED_PODS}
-                  for host in {{ join " " $pods }}; do
-                      pod=${host%%.*}
-                      cluster=$(timeout 15 plimsoll --url "https://$host:7171" --output json members) || case $? in
-                          2) refuse "The check cannot ask $pod with its admin token and its CA" ;;
-                          *) silent="$silent $pod" ;;
-                      esac
-                      state=$(echo "$cluster" | grep -o '"ledger":{[^}]*' | grep -o '"state":"[a-z_]*"')
-                      states=$states$state
-                      if [ "$state" = '"state":"ready"' ]; then
-                          seen=$cluster
-                          absent="$absent $(ids absent_voters "$cluster")"
-                      fi
-                      case " $REMOVED_PODS " in
-                          *" $pod "*) removed="$removed $(echo "$cluster" | grep -oE '^\{"node_id":"[0-9a-f]{16}' | grep -oE '[0-9a-f]{16}')" ;;
-                          *) [ "$state" = '"state":"ready"' ] || down="$down $pod" ;;
-                      esac
+              ask_pods() {
+                  # An election looks like a lost quorum, but ends within seconds.
+                  for pause in 0 5 5; do
+                      sleep $pause
+                      seen= states= silent= absent= removed= down=${STOPPED_PODS:+ $STOPPED_PODS}
+                      for host in {{ join " " $pods }}; do
+                          pod=${host%%.*}
+                          cluster=$(timeout 15 plimsoll --url "https://$host:7171" --output json members) || case $? in
+                              2) refuse "The check cannot ask $pod with its admin token and its CA" ;;
+                              *) silent="$silent $pod" ;;
+                          esac
+                          state=$(echo "$cluster" | grep -o '"ledger":{[^}]*' | grep -o '"state":"[a-z_]*"')
+                          states=$states$state
+                          if [ "$state" = '"state":"ready"' ]; then
+                              seen=$cluster
+                              absent="$absent $(ids absent_voters "$cluster")"
+                          fi
+                          case " $REMOVED_PODS " in
+                              *" $pod "*) removed="$removed $(echo "$cluster" | grep -oE '^\{"node_id":"[0-9a-f]{16}' | grep -oE '[0-9a-f]{16}')" ;;
+                              *) [ "$state" = '"state":"ready"' ] || down="$down $pod" ;;
+                          esac
+                      done
+                      [ -z "$seen$silent" ] && echo "$states" | grep -q -e no_majority -e forming || break
                   done
-                  [ -z "$seen$silent" ] && echo "$states" | grep -q -e no_majority -e forming || break
-              done
+              }
 
-              if [ -z "$seen" ]; then
-                  [ -z "$silent" ] || refuse "The check gets no answer from$silent"
-                  echo "The ledger is ready at no pod of this release, so the upgrade cannot cost it a write."
-                  exit 0
-              fi
-              [ -z "$down" ] || refuse "The ledger is not ready at$down"
-              set -- $(ids voters "$seen")
-              [ $# -ge 3 ] || refuse "The ledger has fewer than three voters"
-              for voter; do
-                  # The node that has answered, or a member in any region that is connected to it.
-                  echo "$seen" | grep -q -e "^{\"node_id\":\"$voter\"" -e "\"node_id\":\"$voter\"[^}]*\"connected\":true" ||
-                      refuse "The voter $voter is not connected"
-                  case $removed in *$voter*) refuse "The voter $voter has not left, and the lower number of replicas removes its pod" ;; esac
+              # Sets `trouble` to the first finding that may pass by itself, and refuses at once for the others.
+              judge() {
+                  trouble=
+                  if [ -z "$seen" ]; then
+                      [ -z "$silent" ] || { trouble="The check gets no answer from$silent"; return; }
+                      echo "The ledger is ready at no pod of this release, so the upgrade cannot cost it a write."
+                      return
+                  fi
+                  [ -z "$STOPPED_PODS" ] || refuse "The ledger is not ready at$down"
+                  [ -z "$down" ] || { trouble="The ledger is not ready at$down"; return; }
+                  set -- $(ids voters "$seen")
+                  [ $# -ge 3 ] || refuse "The ledger has fewer than three voters"
+                  for voter; do
+                      # The node that has answered, or a member in any region that is connected to it.
+                      echo "$seen" | grep -q -e "^{\"node_id\":\"$voter\"" -e "\"node_id\":\"$voter\"[^}]*\"connected\":true" ||
+                          { trouble="The voter $voter is not connected"; return; }
+                      case $removed in *$voter*) refuse "The voter $voter has not left, and the lower number of replicas removes its pod" ;; esac
+                  done
+                  # Nodes of 0.1.5 do not report these.
+                  set -- $absent
+                  [ $# = 0 ] || trouble="The voter $1 takes no part in the ledger"
+              }
+
+              deadline=$(($(date +%s) + GRACE_S))
+              while true; do
+                  asked_at=$(date +%s)
+                  ask_pods
+                  judge
+                  [ -n "$trouble" ] || exit 0
+                  [ "$asked_at" -lt "$deadline" ] || refuse "$trouble"
+                  echo "$trouble. Trying again, as DNS may still have an old address."
+                  sleep 5
               done
-              # Nodes of 0.1.5 do not report these.
-              set -- $absent
-              [ $# = 0 ] || refuse "The voter $1 takes no part in the ledger"
           env:
+            # A pod returns with a new address, and the DNS of Kubernetes keeps old answers for 30 s by default.
+            - name: GRACE_S
+              value: "60"
             - name: STOPPED_PODS
               value: {{ join " " $stopped | quote }}
             - name: REMOVED_PODS
               value: {{ join " " $removed | quote }}
-            {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
+            {{- include "plimsoll.clientEnv" (list . (list 0) "admin") | nindent 12 }}
           resources: {{- include "plimsoll.jobResources" (list . "10m" "32Mi") | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
