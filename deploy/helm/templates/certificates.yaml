@@ -1,4 +1,7 @@
 {{- if not .Values.tls.secret }}
+{{- if (include "plimsoll.found" . | fromJson).lacksCertManager }}
+{{- fail "this Kubernetes cluster has no cert-manager: install cert-manager, or set `tls.secret` to a Secret with your own certificate. See docs/operate/kubernetes.md#certificates" }}
+{{- end }}
 {{- $name := include "plimsoll.name" . }}
 {{- if not .Values.tls.issuerRef }}
 apiVersion: cert-manager.io/v1
