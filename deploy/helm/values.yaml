@@ -27,6 +27,7 @@ peers:
   annotations: {}
 
 # The Secret with API tokens. Its key `tokens` has the form of PLIMSOLL_TOKENS. The keys `admin` and `backup` each repeat the secret of a token with that scope.
+# A token with the scope `tokens` creates and revokes further ones, with `plimsoll tokens`.
 tokensSecret: plimsoll-tokens
 
 tls:
