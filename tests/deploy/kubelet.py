@@ -17,6 +17,7 @@ import socket
 import ssl
 import subprocess
 import tempfile
+import time
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
@@ -30,6 +31,9 @@ NAME = NAMESPACE = "plimsoll"
 PODS = [f"{NAME}-{ordinal}" for ordinal in range(3)]
 BOOTSTRAP = "ConfigMap", f"{NAME}-bootstrap"
 EXTERNAL_DNS_PREFIXES = ["external-dns.kubernetes.io", "external-dns.alpha.kubernetes.io"]
+
+# Longer than an empty node waits for its seeds, and than a starting node waits for a leader.
+NODE_GIVES_UP_S = 25
 
 RUNNING = {"phase": "Running", "containerStatuses": [{"name": "plimsoll", "state": {"running": {}}}]}
 # What the chart's lookups find, unless a test says otherwise.
@@ -313,7 +317,7 @@ class Machine:
         def waits():
             status, answer = self.send(pod, "/readyz")
             assert status != 200, f"{pod} has not waited"
-            return status == 503 and "it waits for a ready member" in (answer.get("trouble") or "")
+            return status == 503 and "waits for a ready member" in (answer.get("trouble") or "")
 
         until(f"{pod} waits", waits)
 
@@ -380,6 +384,19 @@ class Cluster(Machine):
             ids.add(until(f"{pod} sees three voters", formed))
         assert len(ids) == 1
         return ids.pop()
+
+
+def is_ready(pod):
+    conditions = (pod or {}).get("status", {}).get("conditions", [])
+    return any((found["type"], found["status"]) == ("Ready", "True") for found in conditions)
+
+
+def holds(what, is_so):
+    """Checks that something stays so for longer than a node waits for anything."""
+    deadline = time.monotonic() + NODE_GIVES_UP_S
+    while time.monotonic() < deadline:
+        assert is_so(), what
+        time.sleep(1)
 
 
 def succeeds(process):

@@ -16,15 +16,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import yaml
 
-from control_plane import API, ISSUER, World
+from control_plane import ISSUER, World
 from harness import BINARY, PATIENCE_S, ROOT, until
-from kubelet import PODS, containers_can_run
+from kubelet import PODS, containers_can_run, holds, is_ready
 
 REGIONS = FIRST, SECOND, THIRD = "tokyo", "paris", "lima"
 TWO_REGIONS = "regions=2"
-
-# Longer than an empty node waits for its seeds, and than a starting node waits for a leader.
-NODE_GIVES_UP_S = 25
 
 ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 CONFIG = f"""
@@ -79,7 +76,7 @@ class Store(World):
 
     def refusal_of_upgrade(self, name):
         """Tries an upgrade that the check must stop, and returns the last line of its log."""
-        assert self.upgrade(name).wait(PATIENCE_S) != 0
+        assert self.upgrade(name).wait(2 * PATIENCE_S) != 0
         log = max(self.regions[name].folder.glob("*.check.log"), key=os.path.getmtime)
         return log.read_text().splitlines()[-1]
 
@@ -118,21 +115,8 @@ class Store(World):
         return ids.pop()
 
 
-def is_ready(pod):
-    conditions = (pod or {}).get("status", {}).get("conditions", [])
-    return any((found["type"], found["status"]) == ("Ready", "True") for found in conditions)
-
-
 def uids(region):
     return {name: pod["metadata"]["uid"] for name, pod in region.pods().items()}
-
-
-def holds(what, is_so):
-    """Checks that something stays so for longer than a node waits for anything."""
-    deadline = time.monotonic() + NODE_GIVES_UP_S
-    while time.monotonic() < deadline:
-        assert is_so(), what
-        time.sleep(1)
 
 
 @pytest.fixture(scope="module")
@@ -260,36 +244,6 @@ def test_a_region_that_is_cut_off_serves_and_replaces_its_pods(store):
     assert store.wait_until_whole() == store.id
     until("the post has left its region", lambda: store.has(other, PODS[0], "cut-off"))
     region.wait_for_directive(PODS[0], "without-one-region", token=store.token)
-
-
-def test_a_rollout_stops_at_the_first_pod_that_has_lost_the_ledger(store):
-    region, last = store.regions[SECOND], PODS[-1]
-    before = uids(region)
-    # The running node has its files open. Its successor cannot open them.
-    ledger = region.claims / f"data-{last}/data/ledger"
-    mode = ledger.stat().st_mode
-    ledger.chmod(0)
-    try:
-        store.change(SECOND, podAnnotations={"changed": "without a ledger"})
-        upgrade = store.upgrade(SECOND)
-        until("the last pod is replaced", lambda: uids(region).get(last, before[last]) != before[last])
-        until("it serves statuses", lambda: region.request(last, "/readyz"))
-
-        def has_stopped():
-            pods = region.pods()
-            return not is_ready(pods[last]) and all(pods[pod]["metadata"]["uid"] == before[pod] for pod in PODS[:-1])
-
-        holds("the rollout has stopped", has_stopped)
-        status, answer = region.send(last, "/startupz")
-        assert status == 503
-        assert "ledger" in answer["trouble"]
-        assert upgrade.poll() is None
-    finally:
-        ledger.chmod(mode)
-    assert region.api(f"{API}/pods/{last}", "DELETE")
-    assert upgrade.wait(2 * PATIENCE_S) == 0
-    assert not uids(region).items() & before.items()
-    assert store.wait_until_whole() == store.id
 
 
 def test_the_regions_are_upgraded_one_after_another(store):

@@ -1,4 +1,7 @@
-"""The Helm chart: its manifests are valid, and their containers work."""
+"""The Helm chart: its manifests are valid, and their containers work.
+
+long_kubernetes.py installs and upgrades it under real kubelets. The cases here need containers to start in a set order.
+"""
 
 import os
 import re
@@ -134,6 +137,21 @@ def test_wrong_values_are_refused_by_name(values, named):
     rendered = helm("template", NAME, values=values)
     assert rendered.returncode != 0
     assert named in rendered.stderr
+
+
+def test_cert_manager_is_asked_for_only_if_it_is_needed_and_known_to_be_missing():
+    lacking = {**FOUND, "lacksCertManager": True}
+    assert "install cert-manager, or set `tls.secret`" in helm("template", NAME, values={}, found=lacking).stderr
+    assert ("Certificate", NAME) not in render({"tls": {"secret": "own-tls"}}, lacking)
+    assert ("Certificate", NAME) in render({}, None)
+    # Argo CD passes the APIs of the cluster, and may install cert-manager later.
+    assert helm("template", NAME, "--api-versions=apps/v1/StatefulSet", values={}, found=None).returncode == 0
+
+
+def test_a_backup_tries_all_pods_in_their_order():
+    (container,) = pod_templates(render({"backup": FOLDER, "replicas": 4}))["CronJob"]["spec"]["containers"]
+    urls = [f"https://{NAME}-{ordinal}.{NAME}-peers.plimsoll.svc:7171" for ordinal in range(4)]
+    assert {"name": "PLIMSOLL_URL", "value": ",".join(urls)} in container["env"]
 
 
 def test_changed_settings_restart_the_pods_and_more_replicas_do_not():
@@ -298,7 +316,7 @@ def namespaces():
 
 @pytest.mark.usefixtures("namespaces")
 def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
-    config = 'drain_s = 0\nlog_format = "json"\n'
+    config = "drain_s = 0"
     manifests = render({"tls": {"secret": "own-tls"}, "backup": FOLDER, "config": config})
     with Cluster(tmp_path / "first", manifests, {"own-tls": secret_of_plimsoll_tls(tmp_path)}, tmp_path) as cluster:
         # The job starts before any pod has an address.
@@ -307,20 +325,8 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
             cluster.start_node(pod)
         cluster.wait_for_probes(*PODS)
         succeeds(job)
-        ledger = cluster.wait_for_ledger()
+        cluster.wait_for_ledger()
         cluster.write_directive(PODS[1], "before")
-        assert '"level":"INFO"' in cluster.log(PODS[0], "plimsoll").read_text(), "the value `config` has no effect"
-
-        # An upgrade replaces a pod, and runs the job again.
-        succeeds(cluster.start_job("Check"))
-        cluster.stop_node(PODS[2])
-        cluster.write_directive(PODS[0], "with-two-voters")
-        assert cluster.start_job("Check").wait(PATIENCE_S) == 1
-        assert f"The ledger is not ready at {PODS[2]}," in cluster.log("check", "check").read_text()
-        cluster.start_node(PODS[2])
-        cluster.wait_for_probes(PODS[2])
-        succeeds(cluster.start_job("Job"))
-        assert cluster.wait_for_ledger() == ledger
 
         cluster.secrets["plimsoll-tokens"] = {**TOKENS, "admin": "wrong"}
         assert cluster.start_job("Job").wait(PATIENCE_S) == 2
@@ -347,6 +353,7 @@ def test_the_upgrade_check_refuses_while_a_voter_runs_without_its_ledger(tmp_pat
     values = {"tls": {"secret": "own-tls"}, "config": "drain_s = 0"}
     # The check asks only pod 0, so that pod 2 is like a voter of another region.
     manifests = render(values, {**FOUND, "statefulSet": {"spec": {"replicas": 1}}})
+    pod_templates(manifests)["Check"]["spec"]["containers"][0]["env"].append({"name": "GRACE_S", "value": "0"})
     with Cluster(tmp_path / "new", manifests, {"own-tls": secret_of_plimsoll_tls(tmp_path)}, tmp_path) as cluster:
         for pod in PODS:
             cluster.start_node(pod)

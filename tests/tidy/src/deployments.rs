@@ -1,6 +1,7 @@
 //! Lints the scripts in `deploy`, and runs the tests of what is there: they need YAML, Helm and Prometheus, and are in `tests/deploy`.
 
 use std::ffi::OsStr;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -11,6 +12,22 @@ const TESTS: &str = "tests/deploy";
 
 /// Its name does not begin with `test_`, so pytest runs it only if it is named.
 const REGIONS: &str = "tests/deploy/long_regions.py";
+
+/// Like [`REGIONS`], it runs only if it is named.
+const KUBERNETES: &str = "tests/deploy/long_kubernetes.py";
+
+/// The programs that real kubelets and their pods need, with their Debian packages.
+const LAB_PROGRAMS: [(&str, &str); 9] = [
+    ("containerd", "containerd"),
+    ("runc", "runc"),
+    ("/usr/lib/cni/bridge", "containernetworking-plugins"),
+    ("conntrack", "conntrack"),
+    ("ip", "iproute2"),
+    ("iptables", "iptables"),
+    ("openssl", "openssl"),
+    ("tini", "tini"),
+    ("unshare", "util-linux"),
+];
 
 /// The programs that the tests run, with their Debian packages.
 const PROGRAMS: [(&str, &str); 14] = [
@@ -37,11 +54,11 @@ const PROGRAMS: [(&str, &str); 14] = [
 pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
     tools::programs(&PROGRAMS)?;
     let (python, path) = (tools::deployment_tests()?, tools::path_with_helm()?);
-    let scripts = "git grep --untracked -lE '^#!.*sh$' deploy | xargs shellcheck";
+    let scripts = "git grep --untracked -lE '^#!.*sh$' deploy tests/deploy | xargs shellcheck";
     run(Command::new("sh").args(["-c", scripts]).current_dir(root()))?;
     run(python.program("ruff").args(["check", "--no-cache", TESTS]).current_dir(root()))?;
     run(python.program("ruff").args(["format", "--check", "--no-cache", TESTS]).current_dir(root()))?;
-    pytest(&python, TESTS, &path, program)
+    run(&mut pytest(&python, TESTS, &path, program))
 }
 
 /// Installs the chart in three regions, whose pods run this program.
@@ -50,12 +67,51 @@ pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
 /// As [`check`].
 pub(crate) fn check_regions(program: &Path) -> Result<(), Trouble> {
     tools::programs(&[("ip", "iproute2"), ("openssl", "openssl"), ("unshare", "util-linux")])?;
-    pytest(&tools::deployment_tests()?, REGIONS, &tools::path_with_kubernetes()?, program)
+    run_with_kubernetes(REGIONS, program)
 }
 
-fn pytest(python: &Python, tests: &str, path: &OsStr, program: &Path) -> Result<(), Trouble> {
+/// Takes the chart through upgrades and outages under real kubelets.
+///
+/// # Errors
+/// As [`check`], and [`Trouble::NotRun`] where containerd cannot run a container.
+pub(crate) fn check_kubernetes(program: &Path) -> Result<(), Trouble> {
+    tools::programs(&LAB_PROGRAMS)?;
+    run_with_kubernetes(KUBERNETES, program)
+}
+
+/// All tests of such a file are skipped if their cluster cannot run here, and pytest then exits with 0.
+fn run_with_kubernetes(tests: &str, program: &Path) -> Result<(), Trouble> {
+    let report = tools::target().join("verify/pytest.xml");
+    let mut pytest = pytest(&tools::deployment_tests()?, tests, &tools::path_with_kubernetes()?, program);
+    run(pytest.arg("--junit-xml").arg(&report))?;
+    let report = fs::read_to_string(report)
+        .map_err(|error| Trouble::Failed(format!("cannot read the report of pytest: {error}")))?;
+    reason_for_skipping(&report).map_or(Ok(()), |reason| Err(Trouble::NotRun(reason)))
+}
+
+fn reason_for_skipping(report: &str) -> Option<String> {
+    let (_, skipped) = report.split_once("<skipped ")?;
+    let (_, message) = skipped.split_once("message=\"")?;
+    message.split('"').next().map(|reason| reason.replace("&quot;", "\""))
+}
+
+fn pytest(python: &Python, tests: &str, path: &OsStr, program: &Path) -> Command {
     let mut pytest = python.program("pytest");
     pytest.args(["--quiet", "-rs", "-p", "no:cacheprovider", tests]).current_dir(root());
     pytest.env("PYTHONPYCACHEPREFIX", tools::target().join("pycache"));
-    run(pytest.env("PATH", path).env("PLIMSOLL_TEST_BINARY", program))
+    pytest.env("PATH", path).env("PLIMSOLL_TEST_BINARY", program);
+    pytest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reason_of_a_skipped_test_is_found_in_the_report() {
+        let skipped =
+            r#"<testcase name="a"><skipped type="pytest.skip" message="pods need root">…</skipped></testcase>"#;
+        assert_eq!(reason_for_skipping(skipped).as_deref(), Some("pods need root"));
+        assert_eq!(reason_for_skipping(r#"<testsuite skipped="0"><testcase name="a" /></testsuite>"#), None);
+    }
 }

@@ -67,7 +67,7 @@ impl Step {
 }
 
 /// All steps, in their order within each lane.
-pub static STEPS: [Step; 19] = [
+pub static STEPS: [Step; 20] = [
     Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
     Step::new(Lane::First, "lints", "clippy", lints::check),
@@ -82,6 +82,7 @@ pub static STEPS: [Step; 19] = [
         .after_build(),
     Step::new(Lane::EndToEnd, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
         .after_build(),
+    Step::new(Lane::EndToEnd, "kubernetes", "the chart under three real kubelets", kubernetes).after_build().long(),
     Step::new(Lane::EndToEnd, "regions", "the chart in three regions, with real API servers", regions)
         .after_build()
         .long(),
@@ -139,6 +140,10 @@ fn fuzz_targets(depth: Depth) -> Result<(), Trouble> {
         .args(package)
         .arg("--target-dir")
         .arg(tools::target()))
+}
+
+fn kubernetes(_: Depth) -> Result<(), Trouble> {
+    deployments::check_kubernetes(&program())
 }
 
 fn regions(_: Depth) -> Result<(), Trouble> {

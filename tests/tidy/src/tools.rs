@@ -14,8 +14,9 @@ const CARGO_DENY: &str = "0.19.0";
 /// The version of Gitea the tests are written for.
 const GITEA: &str = "gitea=1.25";
 
-/// The control plane of Kubernetes that the chart is installed in, and its client.
-const KUBERNETES: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd"];
+/// The Kubernetes that the chart is installed in, and its client.
+const KUBERNETES: [&str; 5] =
+    ["kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", "etcd", "coredns"];
 
 /// A toolchain with the standard library for macOS, and a C compiler for it.
 const MACOS: [&str; 3] = ["rust=1.96", "rust-std-aarch64-apple-darwin=1.96", "zig=0.15"];
@@ -146,13 +147,13 @@ pub fn path_with_helm() -> Result<OsString, Trouble> {
     Ok(path)
 }
 
-/// A `PATH` that has `helm`, and begins with `kube-apiserver`, `kube-controller-manager`, `kubectl` and `etcd` of conda-forge.
+/// A `PATH` that has `helm`, and begins with the programs of Kubernetes, etcd and CoreDNS from conda-forge.
 ///
 /// # Errors
 /// [`Trouble::NotRun`] where they are missing and cannot be installed.
 pub fn path_with_kubernetes() -> Result<OsString, Trouble> {
     let prefix = folder().join("kubernetes");
-    if !prefix.join("bin/kube-apiserver").exists() {
+    if !["kube-apiserver", "kubelet", "coredns"].iter().all(|program| prefix.join("bin").join(program).exists()) {
         from_conda_forge(&KUBERNETES, &prefix)
             .map_err(|_| Trouble::NotRun("Kubernetes is not there, and micromamba cannot install it".into()))?;
     }
