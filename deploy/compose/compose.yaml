@@ -1,6 +1,6 @@
 # Three regions on one machine, with TLS between the nodes and a ledger. In this folder:
 #
-#   docker compose up --detach
+#   docker compose up --build --wait
 #
 # docs/operate/install.md says how to use them.
 
@@ -22,17 +22,30 @@ x-node: &node
   depends_on:
     setup:
       condition: service_completed_successfully
+  # Healthy while the node takes writes. The image has no curl.
+  healthcheck:
+    test:
+      - CMD
+      - bash
+      - -ec
+      - |
+        exec 3<> /dev/tcp/127.0.0.1/7171
+        printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+        grep '"ready":true' <&3
+    interval: 2s
+    timeout: 10s
+    retries: 15
+    start_period: 5m
 
 x-settings: &settings
   PLIMSOLL_CONFIG: /etc/plimsoll/tokens.toml
-  PLIMSOLL_TLS: /etc/plimsoll/tls
-  PLIMSOLL_PEER_LISTEN: 0.0.0.0:7172
-  PLIMSOLL_SEED: eu:7172,us:7172,ap:7172
+  PLIMSOLL_CLUSTER_KEY_FILE: /etc/plimsoll/cluster.key
+  PLIMSOLL_SEED: eu,us,ap
   # No load balancer has to notice that a node stops.
   PLIMSOLL_DRAIN_S: "0"
 
 services:
-  # Creates a CA, a certificate for each node, and API tokens. Later runs keep what is there.
+  # Creates the cluster key and API tokens. Later runs keep what is there.
   setup:
     <<: *container
     # New volumes belong to root.
@@ -45,18 +58,17 @@ services:
         umask 077
         cd /setup
         if [ ! -d cluster ]; then
-            rm -rf new
-            plimsoll tls ca --out new/ca
+            mkdir -p new
             for file in token backup-token; do
                 od -An -N32 -tx1 /dev/urandom | tr -d ' \n' > "new/$$file"
             done
             mv new cluster
         fi
+        [ -e cluster/cluster.key ] || plimsoll cluster key --out cluster/cluster.key
         for node in eu us ap; do
             cd "/nodes/$$node"
+            [ -s cluster.key ] || install -m 600 -o 10001 -g 10001 /setup/cluster/cluster.key .
             [ ! -e tokens.toml ] || continue
-            rm -rf tls
-            plimsoll tls node --ca /setup/cluster/ca --out tls --host "$$node" --days 3650
             cp /setup/cluster/token /setup/cluster/backup-token .
             cat > tokens.new <<END
         [[tokens]]
@@ -78,7 +90,7 @@ services:
     environment:
       <<: *settings
       PLIMSOLL_REGION: eu
-      PLIMSOLL_ADVERTISE: eu:7172
+      PLIMSOLL_ADVERTISE: eu
       PLIMSOLL_ADVERTISE_HTTP: 127.0.0.1:7171
     ports: ["127.0.0.1:7171:7171"]
     volumes: ["eu-data:/var/lib/plimsoll", "eu-config:/etc/plimsoll:ro"]
@@ -88,7 +100,7 @@ services:
     environment:
       <<: *settings
       PLIMSOLL_REGION: us
-      PLIMSOLL_ADVERTISE: us:7172
+      PLIMSOLL_ADVERTISE: us
       PLIMSOLL_ADVERTISE_HTTP: 127.0.0.1:7181
     ports: ["127.0.0.1:7181:7171"]
     volumes: ["us-data:/var/lib/plimsoll", "us-config:/etc/plimsoll:ro"]
@@ -98,12 +110,13 @@ services:
     environment:
       <<: *settings
       PLIMSOLL_REGION: ap
-      PLIMSOLL_ADVERTISE: ap:7172
+      PLIMSOLL_ADVERTISE: ap
       PLIMSOLL_ADVERTISE_HTTP: 127.0.0.1:7191
     ports: ["127.0.0.1:7191:7171"]
     volumes: ["ap-data:/var/lib/plimsoll", "ap-config:/etc/plimsoll:ro"]
 
-  # Forms the ledger as soon as the three nodes have found each other. Later runs change nothing.
+  # Starts the cluster and its ledger, which needs all three nodes. Later runs change nothing.
+  # It has no restart policy, so it does not run when a node restarts or the machine boots.
   ledger:
     <<: *container
     cap_drop: [ALL]
@@ -113,24 +126,27 @@ services:
       ap: {condition: service_started}
     environment:
       PLIMSOLL_URL: http://eu:7171
+      PLIMSOLL_TOKEN_FILE: /etc/plimsoll/token
     volumes: ["eu-config:/etc/plimsoll:ro"]
     entrypoint: [tini, --, sh, -euc]
     command:
       - |
-        PLIMSOLL_TOKEN=$$(cat /etc/plimsoll/token)
-        export PLIMSOLL_TOKEN
-        for _ in $$(seq 60); do
-            if answer=$$(plimsoll ledger init 2>&1); then
-                echo "$$answer"
-                exit
-            fi
-            case $$answer in
-                *problem:ledger-formed*) echo "the cluster already has a ledger"; exit ;;
-            esac
-            echo "$$answer" >&2
+        # On a busy machine, the nodes may not listen yet.
+        for _ in 1 2 3 4; do
+            plimsoll cluster init && exit
             sleep 2
         done
         exit 1
+
+  # `up --wait` counts a service that ends as a failure, unless another service waits for its end.
+  ready:
+    <<: *container
+    cap_drop: [ALL]
+    network_mode: none
+    depends_on:
+      ledger: {condition: service_completed_successfully}
+    entrypoint: [tini, --, sleep]
+    command: [infinity]
 
 volumes:
   setup:

@@ -22,12 +22,11 @@ fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap()
 }
 
-/// An example as a node reads it, with tokens from a variable as the unit gives them.
+/// An example as a node reads it. It needs no tokens, because it has a cluster key.
 fn example(region: &str) -> Config {
     let path = root().join(format!("deploy/example/{region}.toml"));
     let text = fs::read_to_string(&path).unwrap();
-    let variables = vec![("PLIMSOLL_TOKENS".to_owned(), format!("acme:{}:read", "s".repeat(64)))];
-    Config::load(&Sources { file: Some((path, text)), variables, flags: Vec::new() }).unwrap()
+    Config::load(&Sources { file: Some((path, text)), variables: Vec::new(), flags: Vec::new() }).unwrap()
 }
 
 #[test]
@@ -40,7 +39,7 @@ fn the_examples_are_one_cluster() {
         assert_eq!(config.advertise, Some(format!("{region}.plimsoll.example:7172")));
         assert_eq!(config.advertise_http, Some(format!("{region}.plimsoll.example:7171")));
         assert_eq!(config.seed, seed);
-        assert!(config.peer_listen.is_some() && config.tls.is_some());
+        assert_eq!(config.peer_listen, Some((Ipv4Addr::UNSPECIFIED, 7172).into()));
         let (advertise, advertise_http) = (first.advertise.clone(), first.advertise_http.clone());
         let rest = Config { region: first.region.clone(), advertise, advertise_http, ..config };
         assert_eq!(rest, first, "{region}: a node differs from the others in its region and its names alone");
@@ -74,7 +73,8 @@ fn the_systemd_unit_and_the_container_match_the_node_config() {
     assert_eq!(config.data_dir.to_str(), Some(format!("/var/lib/{}", of_unit("StateDirectory")).as_str()));
     let start = of_unit("ExecStart").strip_prefix("/usr/local/bin/plimsoll serve --config ").unwrap();
     assert_eq!(start, format!("/etc/plimsoll/plimsoll.toml --tokens-file /run/{}/tokens", of_unit("RuntimeDirectory")));
-    assert_eq!(config.tls.unwrap().to_str(), Some("/etc/plimsoll/tls"));
+    assert!(unit.contains(&format!("ExecReload={} --check\n", of_unit("ExecStart"))), "a reload checks the same files");
+    assert_eq!(of_unit("TimeoutStartSec"), "infinity", "a recovery may take long");
     assert!(!of_unit("Wants").contains("time-wait-sync"), "it may wait for ever");
 
     let mut misconfigured = Command::new(binary());
@@ -239,17 +239,20 @@ fn with_validation(region: &str, folder: &Path) -> PathBuf {
 /// A member made of an example, with its addresses and paths on this machine.
 fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     let config = with_validation(region, folder);
-    let tls = folder.join(region).join("tls");
+    let key = folder.join("cluster.key");
     let peer = format!("{host}:{}", port(host));
-    let mut certify = Command::new(binary());
-    certify.args(["tls", "node", "--ca", text(&folder.join("ca")), "--out", text(&tls), "--host", &host.to_string()]);
-    let run = finish(certify, "");
-    assert_eq!(run.code, 0, "{run:?}");
     let seed = if seed.is_empty() { &peer } else { seed };
-    let arguments = ["--config", text(&config), "--tls", text(&tls)];
-    let addresses = ["--peer-listen", &peer, "--advertise", &peer, "--seed", seed, "--pulse-ms", "400"];
+    let arguments = ["--config", text(&config), "--cluster-key-file", text(&key)];
+    let addresses = ["--advertise", &peer, "--seed", seed, "--pulse-ms", "400"];
     let start = Start::on(&folder.join(region).join("data")).at(&format!("{host}:0"));
     start.variable("PLIMSOLL_GITHUB_SECRETS", "acme:hush").arguments(&arguments).arguments(&addresses).start().unwrap()
+}
+
+fn succeed(arguments: &[&str]) {
+    let mut command = Command::new(binary());
+    command.args(arguments).env_clear();
+    let run = finish(command, "");
+    assert_eq!(run.code, 0, "{run:?}");
 }
 
 /// A free port at an address that no other test uses.
@@ -260,9 +263,8 @@ pub(crate) fn port(host: Ipv4Addr) -> u16 {
 #[test]
 fn nodes_of_the_examples_are_ready_and_expose_what_the_alerts_ask_for() {
     let folder = tempfile::tempdir().unwrap();
-    let mut ca = Command::new(binary());
-    ca.args(["tls", "ca", "--out", text(&folder.path().join("ca"))]);
-    assert_eq!(finish(ca, "").code, 0);
+    let key = folder.path().join("cluster.key");
+    succeed(&["cluster", "key", "--out", text(&key)]);
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let mut seed = String::new();
     let mut nodes = Vec::new();
@@ -271,6 +273,7 @@ fn nodes_of_the_examples_are_ready_and_expose_what_the_alerts_ask_for() {
         node.get("/cluster").json()["peer"].as_str().unwrap().clone_into(&mut seed);
         nodes.push(node);
     }
+    succeed(&["cluster", "init", "--url", &nodes[2].url, "--cluster-key-file", text(&key)]);
     for node in &nodes {
         until("the cluster is ready", || {
             let status = node.get("/cluster").json();
