@@ -15,6 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 BINARY = Path(os.environ.get("PLIMSOLL_TEST_BINARY", ROOT / "target/debug/plimsoll"))
 
 TOKEN = "token-of-the-tests-of-deployments"
+TRANSITION = '{"artifact_id": "spec-1", "transition_id": "t-1", "status": "in_review", "produced_refs": []}'
 
 # Far longer than anything takes, also beside a build.
 PATIENCE_S = 120

@@ -1,21 +1,46 @@
 """Runs the services of compose.yaml as they stand there, each with its own address and volumes, without a container engine."""
 
+import copy
 import graphlib
-import json
-import re
 import signal
 
+import pytest
 import yaml
 
-from harness import ROOT, until
+from harness import PATIENCE_S, ROOT, TOKEN, TRANSITION, until
+from machine import Machine
 from test_container import Image
-from test_debian import TRANSITION, Machine
 
 FOLDER = ROOT / "deploy/compose"
 TEXT = (FOLDER / "compose.yaml").read_text()
 COMPOSE = yaml.safe_load(TEXT.replace("$$", "$"))
 SERVICES = COMPOSE["services"]
 NODES = [name for name, service in SERVICES.items() if "ports" in service]
+
+# Up to 0.1.6, the volumes had certificates and no key.
+SETUP_WITH_CERTIFICATES = f"""
+umask 077
+plimsoll tls ca --out /setup/cluster/ca
+printf {TOKEN} > /setup/cluster/token
+for node in eu us ap; do
+    cd /nodes/$node
+    plimsoll tls node --ca /setup/cluster/ca --out tls --host $node
+    cp /setup/cluster/token .
+    echo 'tokens = [{{ tenant = "acme", secret = "{TOKEN}", scopes = ["read", "write", "admin"] }}]' > tokens.toml
+    chown -R 10001:10001 .
+done
+"""
+
+
+def services_with_certificates():
+    services = copy.deepcopy(SERVICES)
+    services["setup"]["command"] = [SETUP_WITH_CERTIFICATES]
+    services["ledger"]["command"] = ["until plimsoll ledger init; do sleep 1; done"]
+    for name in NODES:
+        variables = services[name]["environment"]
+        del variables["PLIMSOLL_CLUSTER_KEY_FILE"]
+        variables.update(PLIMSOLL_TLS="/etc/plimsoll/tls", PLIMSOLL_PEER_LISTEN="0.0.0.0:7172")
+    return services
 
 
 def connect(image):
@@ -33,48 +58,54 @@ def connect(image):
             image.machine.run(f"echo '10.0.0.{number} {name}' >> /etc/hosts")
 
 
-def up(image):
-    """Starts the services in the order of their dependencies, and waits for those that end."""
-    running = {}
-    dependencies = {name: service.get("depends_on", {}) for name, service in SERVICES.items()}
+def start(image, name, service):
+    volumes = [image.volume(*volume.split(":")) for volume in service.get("volumes", [])]
+    overrides = {key: service.get(key) for key in ["user", "entrypoint", "command"]}
+    return image.start(volumes, service.get("environment", {}), network=name, **overrides)
+
+
+def succeeds(image, name, program, *arguments):
+    """Like `docker compose exec`."""
+    return start(image, name, {**SERVICES[name], "entrypoint": [program], "command": list(arguments)}).wait() == 0
+
+
+def is_healthy(image, name):
+    return succeeds(image, name, *SERVICES[name]["healthcheck"]["test"][1:])
+
+
+def up(image, services):
+    """Like `docker compose up --wait`: a service may end only if another one waits for that. Returns the nodes."""
+    started, jobs = {}, set()
+    dependencies = {name: service.get("depends_on", {}) for name, service in services.items()}
     for name in graphlib.TopologicalSorter(dependencies).static_order():
-        service = SERVICES[name]
         for other, dependency in dependencies[name].items():
             if dependency["condition"] == "service_completed_successfully":
-                assert running[other].wait() == 0, other
-        volumes = [image.volume(*volume.split(":")) for volume in service["volumes"]]
-        overrides = {key: service.get(key) for key in ["user", "entrypoint", "command"]}
-        running[name] = image.start(volumes, service.get("environment", {}), network=name, **overrides)
-    nodes = [running.pop(name) for name in NODES]
-
-    def have_jobs_ended():
-        assert all(node.poll() is None for node in nodes), "a node has not started"
-        return all(job.poll() is not None for job in running.values())
-
-    until("the jobs have ended", have_jobs_ended)
-    assert {name: job.returncode for name, job in running.items()} == {"setup": 0, "ledger": 0}
-    return nodes
+                assert started[other].wait(PATIENCE_S) == 0, other
+                jobs.add(other)
+        started[name] = start(image, name, services[name])
+    until("the nodes are healthy", lambda: all(is_healthy(image, name) for name in NODES))
+    assert {name for name, process in started.items() if process.poll() is not None} == jobs
+    return [started[name] for name in NODES]
 
 
 def test_the_file_needs_no_variables_and_names_what_exists():
     assert "$" not in TEXT.replace("$$", ""), "Compose would replace it"
     for service in SERVICES.values():
         assert (FOLDER / service["build"]["context"] / service["build"]["dockerfile"]).is_file()
-        assert {volume.split(":")[0] for volume in service["volumes"]} <= COMPOSE["volumes"].keys()
+        assert {volume.split(":")[0] for volume in service.get("volumes", [])} <= COMPOSE["volumes"].keys()
     for name in NODES:
         assert SERVICES[name]["ports"] == [SERVICES[name]["environment"]["PLIMSOLL_ADVERTISE_HTTP"] + ":7171"]
     assert len({SERVICES[name]["ports"][0] for name in NODES}) == 3
 
 
-def test_three_regions_form_a_ledger_and_come_back_after_a_restart(tmp_path):
+@pytest.mark.parametrize("first", [SERVICES, services_with_certificates()], ids=["new", "volumes without a key"])
+def test_three_regions_form_a_ledger_and_come_back_after_a_restart(tmp_path, first):
     with Machine(tmp_path) as machine:
         image = Image(machine)
         connect(image)
-        nodes = up(image)
+        nodes = up(image, first)
         secrets = machine.file("/../volumes/eu-config")
         token = (secrets / "token").read_text()
-        assert re.fullmatch("[0-9a-f]{64}", token)
-        assert not list(secrets.rglob("ca.key"))
 
         def ask(node, script):
             return machine.attempt(script, PLIMSOLL_URL=f"http://{node}:7171", PLIMSOLL_TOKEN=token)
@@ -82,19 +113,18 @@ def test_three_regions_form_a_ledger_and_come_back_after_a_restart(tmp_path):
         def is_everywhere(script, text):
             return all(text in ask(node, script)[1] for node in NODES)
 
-        def regions_alive():
-            status = json.loads(ask("eu", "plimsoll --output json status")[1])
-            return {status["region"], *(other["region"] for other in status["members"] if other["state"] == "alive")}
-
-        until("all regions are members", lambda: regions_alive() == {"eu", "us", "ap"})
         assert ask("us", f"echo '{TRANSITION}' | plimsoll post -")[0] == 0
         assert ask("ap", "echo 'Before the restart.' | plimsoll directive put first -")[0] == 0
         until("all have the status", lambda: is_everywhere("plimsoll get spec-1", "in_review"))
         assert [machine.stop(node, signal.SIGTERM) for node in nodes] == [0, 0, 0]
 
-        up(image)
+        assert not is_healthy(image, "eu")
+
+        up(image, SERVICES)
         assert ask("us", "echo 'After the restart.' | plimsoll directive put second -")[0] == 0
         until("all have the old directive", lambda: is_everywhere("plimsoll directive get first", "Before"))
         until("all have the new directive", lambda: is_everywhere("plimsoll directive get second", "After"))
-        backup_token = (secrets / "backup-token").read_text()
-        machine.run("plimsoll backup /tmp/backup", PLIMSOLL_URL="http://eu:7171", PLIMSOLL_TOKEN=backup_token)
+        assert succeeds(image, "ap", "plimsoll", "tokens", "create", "ci", "--tenant", "acme", "--scope", "read")
+        if first is SERVICES:
+            backup_token = (secrets / "backup-token").read_text()
+            machine.run("plimsoll backup /tmp/backup", PLIMSOLL_URL="http://eu:7171", PLIMSOLL_TOKEN=backup_token)

@@ -9,8 +9,8 @@ import signal
 
 import pytest
 
-from harness import BINARY, ROOT, TOKEN, until
-from test_debian import TRANSITION, Machine, need
+from harness import BINARY, ROOT, TOKEN, TRANSITION, until
+from machine import Machine, need
 
 # Arguments: the image, the mount point of the container's root, the user, the volumes as folder:target:mode, and the command.
 CONTAINER = """
