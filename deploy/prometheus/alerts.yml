@@ -1,20 +1,83 @@
 # Alerts for Prometheus. `section` is the part of the manual that says what to do.
 #
 # Scrape every 30 seconds or more often. Limits that follow from settings are those of deploy/example: change both.
+# alertmanager.yml mutes the warnings that follow from a node that is down.
 
 groups:
-  - name: plimsoll
+  # These rules use each other's results, so their order matters.
+  - name: plimsoll-members
     rules:
-      # The second half leaves out the jobs of other programs.
+      - record: plimsoll:member:scraped_timestamp_seconds
+        expr: max by (job, instance, member) (label_replace(timestamp(plimsoll_build_info), "member", "$1", "node", "(.*)"))
+
+      # The member at each target, even while it is down. The latest wins: a new disk changes the id, and a move the target.
+      - record: plimsoll:member:info
+        expr: >-
+          group by (job, instance, member) (topk by (job, member) (1,
+          topk by (job, instance) (1, last_over_time(plimsoll:member:scraped_timestamp_seconds[7d]))))
+
+      # A flapping target is left out, because it may never raise PlimsollNodeDown.
+      - record: plimsoll:member:down
+        expr: plimsoll:member:info and on (job, instance) (up == 0 unless resets(up[5m]) > 1)
+
+      # PlimsollNodeDown explains all that such a node misses. Alertmanager could not tell this from a partition.
+      - record: plimsoll:misses_only_down_nodes
+        expr: >-
+          group by (job, instance) (plimsoll_member_connected == 0) unless on (job, instance)
+          ((plimsoll_member_connected == 0 or plimsoll_member_lag_seconds > 30) unless on (job, member) plimsoll:member:down)
+
+      # Both members of a pair report a difference. The odd one is the member that most others report.
+      - record: plimsoll:member:odd_setting
+        expr: >-
+          group by (job, member, setting) (
+          count by (job, member, setting) (plimsoll_member_setting_differs) == on (job, setting) group_left ()
+          max by (job, setting) (count by (job, member, setting) (plimsoll_member_setting_differs))
+          or (plimsoll_reload_failed == 1) * on (job, instance) group_left (member) plimsoll:member:info)
+
+      # The second line is for a target that has never answered, and leaves out the jobs of other programs.
       - alert: PlimsollNodeDown
-        expr: up == 0 and on (job) last_over_time(plimsoll_build_info[7d])
-        for: 5m
+        expr: >-
+          (up == 0) * on (job, instance) group_left (member) plimsoll:member:info
+          or on (job, instance) (up == 0 and on (job) last_over_time(plimsoll_build_info[7d]))
+        for: 2m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} does not answer: start it. If it runs, check the network to it"
           section: docs/operate/troubleshooting.md#plimsollnodedown
 
+      - alert: PlimsollUnheard
+        expr: plimsoll_unheard_seconds > 0 unless on (job, instance) plimsoll:misses_only_down_nodes
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No other member receives the writes of {{ $labels.instance }}"
+          section: docs/operate/troubleshooting.md#plimsollunheard
+
+      - alert: PlimsollRegionsMissing
+        expr: plimsoll_regions_missing > 0 unless on (job, instance) plimsoll:misses_only_down_nodes
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} receives nothing from {{ $value }} other regions: start their nodes. If they run, check port 7172"
+          section: docs/operate/troubleshooting.md#plimsollregionsmissing
+
+      # The duration lets a rolling change pass. The second line is for a member that is not scraped.
+      - alert: PlimsollSettingDiffers
+        expr: >-
+          plimsoll:member:odd_setting * on (job, member) group_left (instance) plimsoll:member:info
+          or on (job, member, setting) plimsoll:member:odd_setting
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ or $labels.instance $labels.member }} differs from other members in {{ $labels.setting }}, or has failed to reload that setting"
+          section: docs/operate/troubleshooting.md#plimsollsettingdiffers
+
+  - name: plimsoll
+    rules:
       - alert: PlimsollServerErrors
         expr: >-
           sum by (job, instance) (rate(plimsoll_http_requests_total{status="5xx",route!~"/healthz|/readyz|/startupz"}[5m]))
@@ -201,18 +264,10 @@ groups:
           summary: "{{ $labels.instance }} has stamps from a clock that was ahead, and refuses what it would put in the wrong order"
           section: docs/operate/troubleshooting.md#plimsollstampsahead
 
-      - alert: PlimsollUnheard
-        expr: plimsoll_unheard_seconds > 0
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "No other member receives the writes of {{ $labels.instance }}"
-          section: docs/operate/troubleshooting.md#plimsollunheard
-
+      # It waits longer than PlimsollNodeDown, which inhibits it.
       - alert: PlimsollStale
         expr: plimsoll_staleness_seconds > 30
-        for: 1m
+        for: 3m
         labels:
           severity: warning
         annotations:
@@ -229,22 +284,13 @@ groups:
           summary: "{{ $labels.instance }} has not reached some member since it started"
           section: docs/operate/troubleshooting.md#plimsollstalenessunknown
 
-      - alert: PlimsollRegionsMissing
-        expr: plimsoll_regions_missing > 0
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} receives nothing from {{ $value }} other regions"
-          section: docs/operate/troubleshooting.md#plimsollregionsmissing
-
       - alert: PlimsollCertificateEnds
         expr: plimsoll_certificate_end_timestamp_seconds - time() < 14 * 86400
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: "A certificate of {{ $labels.instance }}, in tls or https_cert, expires in {{ $value | humanizeDuration }}"
           section: docs/operate/troubleshooting.md#plimsollcertificateends
 
       - alert: PlimsollFactsRefused
@@ -302,9 +348,10 @@ groups:
           summary: "{{ $labels.instance }} falls behind {{ $labels.member }} in {{ $labels.region }}"
           section: docs/operate/troubleshooting.md#plimsollmemberlaggrows
 
+      # It waits longer than PlimsollNodeDown, which inhibits it.
       - alert: PlimsollMemberLag
         expr: plimsoll_member_lag_seconds > 30
-        for: 1m
+        for: 3m
         labels:
           severity: warning
         annotations:

@@ -22,7 +22,8 @@ DASHBOARDS = [json.loads(file.read_text()) for file in sorted((ROOT / "deploy/gr
 PANELS = [panel for dashboard in DASHBOARDS for panel in dashboard["panels"] if panel["type"] != "row"]
 TILES = [panel for panel in PANELS if panel["type"] == "stat"]
 ALERTS_FILE = ROOT / "deploy/prometheus/alerts.yml"
-ALERTS = {rule["alert"]: rule for group in yaml.safe_load(ALERTS_FILE.read_text())["groups"] for rule in group["rules"]}
+RULES = [rule for group in yaml.safe_load(ALERTS_FILE.read_text())["groups"] for rule in group["rules"]]
+ALERTS = {rule["alert"]: rule for rule in RULES if "alert" in rule}
 
 # Not the name in the manual, so that a query with a fixed job finds nothing.
 JOB = "statuses"
@@ -178,7 +179,7 @@ def until_none(what, find):
 def test_the_alerts_pass_their_rule_tests():
     if not shutil.which("promtool"):
         cannot_run("promtool is not installed")
-    subprocess.run(["promtool", "test", "rules", "alerts.test.yml"], cwd=ALERTS_FILE.parent, check=True)
+    subprocess.run(["promtool", "test", "rules", *ALERTS_FILE.parent.glob("*.test.yml")], check=True)
 
 
 def test_no_alert_or_panel_counts_probes_as_requests():
