@@ -1,11 +1,13 @@
 //! The history of the clients' requests and responses, on which the invariants are checked.
 
 pub(crate) mod followed;
+pub(crate) mod forming;
 pub(crate) mod git_log;
 pub mod ledger;
 pub mod packages;
 pub(crate) mod projects;
 pub(crate) mod readiness;
+pub(crate) mod tokens;
 pub(crate) mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,10 +19,12 @@ use plimsoll_domain::timestamp::Timestamp;
 use serde_json::Value;
 
 use self::followed::Followed;
+use self::forming::Forming;
 use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
 use self::packages::PackagesSeen;
 use self::readiness::Readiness;
+use self::tokens::Token;
 use crate::client::Answer;
 use crate::scenario::Measure;
 
@@ -214,6 +218,8 @@ pub struct History {
     attempts: Mutex<Vec<Attempt>>,
     readiness: Mutex<Readiness>,
     refusals: Mutex<Vec<Refused>>,
+    forming: Mutex<Forming>,
+    tokens: Mutex<Vec<Token>>,
     /// Clients that have come to an end: no more is posted.
     ended: AtomicUsize,
 }
@@ -242,6 +248,22 @@ impl History {
 
     pub(crate) fn refusals(&self) -> MutexGuard<'_, Vec<Refused>> {
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn forming(&self) -> MutexGuard<'_, Forming> {
+        self.forming.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// In order of creation.
+    pub(crate) fn tokens(&self) -> MutexGuard<'_, Vec<Token>> {
+        self.tokens.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A node that waits for `cluster init` has to be neither ready nor available.
+    pub(crate) fn excuse_wait_for_init(&self) {
+        let formed_at = self.forming().formed_at.unwrap_or(Duration::MAX);
+        self.readiness().probes.retain(|probe| probe.at >= formed_at);
+        self.attempts().retain(|attempt| attempt.asked >= formed_at);
     }
 
     /// A client has come to its end.

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_node::access::Entropy;
+use plimsoll_node::config::Config;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
 use plimsoll_node::platform::{DateHeader, LedgerStorage, Network, Platform, Security, Writing};
 use plimsoll_node::repositories::RepositorySetup;
@@ -17,7 +19,7 @@ use plimsoll_node::validation::{QueueSetup, ValidationSetup};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use self::options::{dead_members, options};
+use self::options::{config, dead_members};
 pub use crate::client::TOKEN;
 use crate::clock::HostClock;
 use crate::disk::{Disk, Files};
@@ -50,7 +52,7 @@ pub struct Host {
     seed: u64,
     scenario: Arc<Scenario>,
     /// What its node is told.
-    options: Arc<NodeOptions>,
+    config: Arc<Config>,
     queues: Vec<QueueSetup>,
     repository: Option<RepositorySetup>,
     weather: Weather,
@@ -121,7 +123,7 @@ impl Host {
             region: region.as_str().into(),
             seed,
             scenario: Arc::clone(scenario),
-            options: Arc::new(options(number, region, scenario)?),
+            config: Arc::new(config(number, region, scenario)?),
             queues: Vec::new(),
             repository: None,
             weather: weather.clone(),
@@ -344,13 +346,13 @@ impl Host {
     /// How far ahead of its clock its node takes what a peer tells it.
     #[must_use]
     pub fn drift_max(&self) -> Duration {
-        self.options.drift_max
+        self.config.drift_max
     }
 
     /// How long its node keeps what was retired.
     #[must_use]
     pub fn retention(&self) -> Duration {
-        self.options.retention
+        self.config.retention
     }
 
     /// Runs its node until the host crashes, or the node is told to stop; and starts it again wherever a process manager would.
@@ -382,15 +384,17 @@ impl Host {
 
     async fn start(&self) -> anyhow::Result<RunningNode> {
         let legacy = dead_members(self.scenario.region_of(self.number).dead).collect();
-        let mut options = NodeOptions { legacy, ..NodeOptions::clone(&self.options) };
+        let mut options = NodeOptions { legacy, ..self.config.node_options() };
         let newest = self.state.newest.load(Ordering::Relaxed);
         if let (Some(cluster), Ok(newest @ 1..)) = (&mut options.cluster, u16::try_from(newest)) {
             cluster.versions.newest = newest;
         }
-        let mut validation = ValidationSetup::default();
+        let mut validation = ValidationSetup::real_for_projections(&self.config);
         validation.queues.clone_from(&self.queues);
         validation.repositories.extend(self.repository.clone());
         let platform = self.platform().await?;
+        // Each start needs its own secrets, apart from the node's other random numbers.
+        validation.entropy = Entropy::predictable(platform.seed.reverse_bits());
         let node = if self.runs_only_projections() {
             Node::start_only_projections(options, platform, validation, false).await?
         } else {

@@ -18,6 +18,8 @@ pub mod private;
 pub(crate) mod ready;
 pub(crate) mod refused;
 pub(crate) mod reported;
+pub(crate) mod revoked;
+pub(crate) mod single;
 pub(crate) mod sound_clocks;
 pub(crate) mod timely;
 pub mod whole;
@@ -162,8 +164,8 @@ pub fn is_retired(artifact: &str) -> bool {
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
 /// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
-/// *ordered*, which needs git logs, *timely*, *available* and *ready*, which need the faults, *refused*, which needs the contenders' answers, and
-/// *followed*, which is judged at each switch of nodes.
+/// *ordered*, which needs git logs, *timely*, *available* and *ready*, which need the faults, *refused*, which needs the contenders' answers,
+/// *single* and *revoked*, which need those of the operators, and *followed*, which is judged at each switch of nodes.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),

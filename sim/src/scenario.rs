@@ -1,6 +1,7 @@
 //! A scenario: all of a run that is not chance. With a seed it makes a [`Plan`](crate::plan::Plan).
 
 pub mod file;
+mod management;
 pub mod model;
 pub mod problem;
 pub mod quantity;
@@ -111,8 +112,8 @@ impl Link {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,
-    /// `data_dir`, `engine`, `tls` and `tokens`: those are the simulation's. A scenario with validation queues has all keys of
-    /// `[node.validation]` here, as `validation.poll_s` and so on.
+    /// `data_dir`, `engine`, `tls`, `tokens`, `cluster_key_file` and `only`: those are the simulation's. A scenario with validation queues
+    /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens` of `[workload]` is here as `workload.tokens`.
     pub product: BTreeMap<String, String>,
     /// What nodes keep their store on.
     pub disk: DiskKind,

@@ -1,16 +1,18 @@
 //! Clients as in life, near each node: an emitter that posts, retries and retires, a reader and a watcher of cursors, an importer, a
 //! follower of the change feed, a tracker of git logs, an author of directives and a contender for them, a producer of packages, an
-//! unauthorized client, and a monitor.
+//! unauthorized client, and a monitor. Some scenarios also have operators who call `cluster init` and manage API tokens.
 
 mod author;
 mod contender;
 mod emitter;
 mod follower;
+pub(crate) mod founder;
 mod importer;
 mod prober;
 mod producer;
 mod reader;
 mod stranger;
+pub(crate) mod token_manager;
 mod tracker;
 
 pub(crate) use follower::Follower;
@@ -20,10 +22,14 @@ pub(crate) use reader::BOUNDED;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join3;
+use http::Method;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
+use serde_json::Value;
 use tokio::time::sleep;
 
+use crate::client::{Asking, ask};
 use crate::history::{History, Store};
 use crate::host::Host;
 use crate::net::Weather;
@@ -51,6 +57,13 @@ impl Clients {
         if !workload.after.is_zero() {
             sleep(workload.after).await;
         }
+        join3(self.use_data(), founder::run(&self), token_manager::run(&self)).await;
+        self.history.client_ended();
+    }
+
+    /// `tokio::join!` rotates the order of its branches, so another branch here would change the run of every seed.
+    async fn use_data(&self) {
+        let workload = &self.plan.scenario.workload;
         let (posts, reads, watches) = (workload.posts, workload.reads, workload.watches);
         tokio::join!(
             self.each("emitter", posts, emitter::emit),
@@ -58,14 +71,13 @@ impl Clients {
             self.each("watcher", watches, reader::watch),
             self.each("author", workload.directives, author::write),
             self.each("producer", workload.packages, producer::produce),
-            importer::import(&self),
+            importer::import(self),
             self.each("stranger", STRANGERS, stranger::look),
-            self.each("tracker", tracker::rate(&self), tracker::track),
-            self.each("follower", follower::rate(&self), follower::follow),
-            self.each("contender", contender::rate(&self), contender::contend),
-            self.each("prober", prober::rate(&self), prober::probe),
+            self.each("tracker", tracker::rate(self), tracker::track),
+            self.each("follower", follower::rate(self), follower::follow),
+            self.each("contender", contender::rate(self), contender::contend),
+            self.each("prober", prober::rate(self), prober::probe),
         );
-        self.history.client_ended();
     }
 
     /// Runs one of them, with chance of its own; not at all where it has nothing to do.
@@ -91,8 +103,29 @@ impl Clients {
         &self.hosts[usize::from(node) - 1]
     }
 
-    fn store(&self, node: u8) -> Store {
+    pub(crate) fn store(&self, node: u8) -> Store {
         (node, self.host(node).store())
+    }
+
+    fn stores(&self) -> Vec<Store> {
+        self.hosts.iter().map(|host| self.store(host.number)).collect()
+    }
+
+    /// If a store was replaced since a request was sent, either of the two may have answered.
+    fn is_current(&self, store: Store) -> bool {
+        self.store(store.0) == store
+    }
+
+    /// Finds the node of a store in a list of members.
+    fn entry_of<'a>(&self, store: Store, members: &'a Value) -> Option<&'a Value> {
+        let id = self.is_current(store).then(|| self.host(store.0).node_id())?;
+        members.as_array()?.iter().find(|member| member["node_id"] == id)
+    }
+
+    /// `GET /cluster` at the nearest node; null without an answer.
+    async fn status(&self) -> Value {
+        let answer = ask(&self.weather, Asking::of(self.nearest, Method::GET, "/cluster")).await;
+        answer.map(|answer| answer.body).unwrap_or_default()
     }
 
     /// Whether everything that was acknowledged must be where an answer says it is: no disk was replaced.

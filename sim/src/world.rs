@@ -21,8 +21,8 @@ use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
 use crate::invariants::{
-    Run, available, broken, broken_in_logs, fenced, green, is_retired, one_election, ready, refused, reported,
-    sound_clocks, timely,
+    Run, available, broken, broken_in_logs, fenced, green, is_retired, one_election, ready, refused, reported, revoked,
+    single, sound_clocks, timely,
 };
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
@@ -177,6 +177,9 @@ fn judged(
     lasted: Duration,
 ) -> anyhow::Result<Verdict> {
     let found = judge.found();
+    if plan.scenario.needs_init() {
+        history.excuse_wait_for_init();
+    }
     let drift_max = hosts.first().context("a scenario has nodes")?.drift_max();
     let mut seen = std::mem::take(&mut *history.seen());
     if rolled_back_seats() > 0 && !plan.has_rollback() {
@@ -198,6 +201,7 @@ fn judged(
     let live = |what: String| Broken { promise: "live", what };
     let mut verdict = Verdict { reads: run.seen.reads, converged: found.converged, lasted, ..Verdict::default() };
     verdict.broken = ended.err().into_iter().chain(found.troubles).map(live).collect();
+    verdict.broken.append(&mut broken_in_management(plan, &run, history));
     verdict.broken.append(&mut broken(&run));
     let git_logs = std::mem::take(&mut *history.git_logs());
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
@@ -234,6 +238,18 @@ fn judged(
     verdict.ids.sort_unstable();
     verdict.samples = run.seen.samples;
     Ok(verdict)
+}
+
+/// The invariants of `cluster init` and of managed API tokens.
+fn broken_in_management(plan: &Plan, run: &Run, history: &History) -> Vec<Broken> {
+    let first_fault = match plan.has_sound_links() {
+        true => plan.faults.first().map_or(Duration::MAX, |event| event.at),
+        false => Duration::ZERO,
+    };
+    let of_init = single::broken(&history.forming(), &run.losses, first_fault);
+    let of_tokens = revoked::broken(&history.tokens());
+    let named = |promise, all: Vec<String>| all.into_iter().map(move |what| Broken { promise, what });
+    named("single", of_init).chain(named("revoked", of_tokens)).collect()
 }
 
 /// Nodes whose clocks nothing happens to.

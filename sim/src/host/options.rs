@@ -2,7 +2,6 @@
 
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_node::config::{Config, SEEDS_MAX, SETTINGS, Sources};
-use plimsoll_node::node::NodeOptions;
 use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 
 use super::{SPY, TOKEN};
@@ -25,7 +24,7 @@ pub(super) fn dead_members(count: u8) -> impl Iterator<Item = RosterEntry> {
 }
 
 /// What the node of a host is told.
-pub(super) fn options(number: u8, region: &str, scenario: &Scenario) -> anyhow::Result<NodeOptions> {
+pub(super) fn config(number: u8, region: &str, scenario: &Scenario) -> anyhow::Result<Config> {
     let here = scenario.region_of(number);
     let is_told = |other: &u8| *other != number && (!here.is_apart || scenario.region_of(*other).is_apart);
     let others = (1..=scenario.nodes()).filter(is_told);
@@ -45,9 +44,10 @@ pub(super) fn options(number: u8, region: &str, scenario: &Scenario) -> anyhow::
             flags.push((setting.key, value.clone()));
         }
     }
-    let tokens = format!("acme:{TOKEN}:read+write+admin,spy:{SPY}:read+write");
+    let scopes = if scenario.token_rate() > 0.0 { "read+write+admin+tokens" } else { "read+write+admin" };
+    let tokens = format!("acme:{TOKEN}:{scopes},spy:{SPY}:read+write");
     let variables = vec![("PLIMSOLL_TOKENS".to_owned(), tokens)];
-    Ok(Config::load(&Sources { file: None, variables, flags })?.node_options())
+    Ok(Config::load(&Sources { file: None, variables, flags })?)
 }
 
 /// A port without a listener.

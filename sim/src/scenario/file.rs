@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use toml::de::DeTable;
 
+use super::management::TOKEN_RATE;
 use super::problem::{Finder, Problems};
 use super::{Region, Scenario, Settings, Workload};
 use crate::assertions;
@@ -50,6 +51,9 @@ const LASTING: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::fro
 const AFTER: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_hours(1);
 
 const RATE: RangeInclusive<f64> = 0.0..=1_000.0;
+
+/// Each token is also used many times, and tried at all nodes in the end.
+const TOKENS: RangeInclusive<f64> = 0.0..=10.0;
 
 const PART: RangeInclusive<f64> = 0.0..=1.0;
 
@@ -82,16 +86,21 @@ fn scenario(mut top: Reader<'_>) -> Scenario {
     let regions = regions(&mut top);
     let places = Places::of(&regions);
     let links = links::read(&mut top, &places);
-    let settings = top.table("node").map_or_else(Settings::none, node::read);
-    let (workload, unposted) = workload(&mut top);
+    let mut settings = top.table("node").map_or_else(Settings::none, node::read);
+    let (workload, unposted) = workload(&mut top, &mut settings);
     let faults = top.tables("fault", FAULTS_MAX);
     let context = fault::Context { places: &places, links: &links, lasting };
     let schedule = schedule::read(faults, &context);
     let swarm = top.table("swarm").map(swarm::read);
     let asserted = top.item("assert");
     let assertions = asserted.map(|asserted| asserted_of(&asserted, &places, calm)).unwrap_or_default();
+    let scenario =
+        Scenario { name, lasting, calm, regions, links, settings, workload, unposted, schedule, swarm, assertions };
+    if scenario.needs_init() && scenario.workload.founder_dies {
+        top.wrong("`founder_dies` cannot be combined with `bootstrap = false`");
+    }
     top.finish();
-    Scenario { name, lasting, calm, regions, links, settings, workload, unposted, schedule, swarm, assertions }
+    scenario
 }
 
 fn name(top: &mut Reader<'_>) -> String {
@@ -163,7 +172,7 @@ fn region_name(item: &Item<'_>, regions: &[Region]) -> Option<String> {
 }
 
 /// What clients do, and what they leave out of it.
-fn workload(top: &mut Reader<'_>) -> (Workload, BTreeSet<String>) {
+fn workload(top: &mut Reader<'_>, settings: &mut Settings) -> (Workload, BTreeSet<String>) {
     let mut workload = Workload::default();
     let Some(mut table) = top.table("workload") else { return (workload, BTreeSet::new()) };
     let count = |item: Item<'_>, bounds| item.whole(bounds).and_then(|count| u32::try_from(count).ok());
@@ -175,6 +184,9 @@ fn workload(top: &mut Reader<'_>) -> (Workload, BTreeSet<String>) {
     }
     if let Some(founder_dies) = table.item("founder_dies").and_then(|item| item.truth()) {
         workload.founder_dies = founder_dies;
+    }
+    if let Some(rate) = table.item("tokens").and_then(|item| item.number(TOKENS)).filter(|rate| *rate > 0.0) {
+        settings.product.insert(TOKEN_RATE.to_owned(), rate.to_string());
     }
     workload.after = table.duration("after", AFTER, workload.after);
     let Workload { posts, reads, watches, directives, packages, resolves, retires, doubled, .. } = &mut workload;

@@ -13,8 +13,9 @@ use toml::{Table, Value};
 
 use super::file::KEPT;
 
-/// Settings that say nothing in a simulation.
-const WITHOUT_MEANING: [&str; 6] = ["advertise_http", "cluster", "log", "log_format", "cors_origins", "anon_read"];
+/// Settings that say nothing in a simulation of a running cluster.
+const WITHOUT_MEANING: [&str; 7] =
+    ["advertise_http", "bootstrap", "cluster", "log", "log_format", "cors_origins", "anon_read"];
 
 /// The configuration file of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -29,7 +29,7 @@ impl super::Scenario {
     }
 
     pub(crate) fn needs_ledger(&self) -> bool {
-        self.workload.directives > 0.0 || self.queue_limits().is_some()
+        self.workload.directives > 0.0 || self.queue_limits().is_some() || self.needs_init()
     }
 
     /// Whether pull requests are merged, packaged and deployed.

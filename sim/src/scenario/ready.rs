@@ -10,7 +10,7 @@ pub struct Ready {
 }
 
 /// All of them.
-pub const READY: [Ready; 28] = [
+pub const READY: [Ready; 31] = [
     Ready { name: "three-regions", text: include_str!("../../scenarios/three-regions.toml") },
     Ready { name: "region-loss", text: include_str!("../../scenarios/region-loss.toml") },
     Ready { name: "flapping-link", text: include_str!("../../scenarios/flapping-link.toml") },
@@ -39,6 +39,9 @@ pub const READY: [Ready; 28] = [
     Ready { name: "wrong-boots", text: include_str!("../../scenarios/wrong-boots.toml") },
     Ready { name: "rolling-upgrade", text: include_str!("../../scenarios/rolling-upgrade.toml") },
     Ready { name: "laptop-legion", text: include_str!("../../scenarios/laptop-legion.toml") },
+    Ready { name: "concurrent-inits", text: include_str!("../../scenarios/concurrent-inits.toml") },
+    Ready { name: "init-after-wipe", text: include_str!("../../scenarios/init-after-wipe.toml") },
+    Ready { name: "revocations", text: include_str!("../../scenarios/revocations.toml") },
 ];
 
 /// The one of a name.

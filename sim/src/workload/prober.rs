@@ -1,11 +1,9 @@
 //! A monitor that asks its node how it is.
 
-use http::Method;
 use rand::rngs::StdRng;
 use serde_json::Value;
 
 use super::{Clients, Pace, now};
-use crate::client::{Asking, ask};
 use crate::history::readiness::{LedgerState, NodeState, Probe};
 use crate::invariants::ready::PATIENCE;
 
@@ -17,8 +15,7 @@ pub(super) fn rate(clients: &Clients) -> f64 {
 pub(super) async fn probe(clients: &Clients, mut rng: StdRng, pace: Pace) {
     let node = clients.nearest;
     while pace.next(&mut rng).await {
-        let answer = ask(&clients.weather, Asking::of(node, Method::GET, "/cluster")).await;
-        let status = answer.map(|answer| answer.body).unwrap_or_default();
+        let status = clients.status().await;
         let node_state = match status["state"].as_str() {
             Some("ready") => NodeState::Ready,
             Some("starting" | "catching_up") => NodeState::CatchingUp,

@@ -5,6 +5,7 @@ mod deployments;
 mod git_logs;
 mod ledger;
 mod lost_members;
+mod management;
 mod pulling;
 mod queues;
 mod whereabouts;
@@ -113,11 +114,13 @@ impl Judge {
             sleep(PAUSE).await;
         }
         let (begun, calm) = (now(), self.plan.scenario.calm);
+        self.finish_init().await;
         let mut agrees = timeout(calm, self.agreeing()).await.is_ok();
         if !agrees && self.has_fence_without_quorum().await {
             self.forget_lost_members().await;
             agrees = timeout(UNFENCED_WITHIN, self.agreeing()).await.is_ok();
         }
+        self.view_ids().await;
         if !agrees {
             let after = calm.as_secs();
             let states = self.states().await.join("; ");
@@ -137,6 +140,7 @@ impl Judge {
         if let Some(node) = self.nodes().pop().filter(|_| self.hosts.iter().all(|host| host.store() == 0)) {
             Follower { weather: &self.weather, history: &self.history }.finish(node).await;
         }
+        self.view_tokens().await;
         self.view_git_logs(Stage::Settled).await;
         for node in self.nodes() {
             if let Err(problem) = self.write(node).await {

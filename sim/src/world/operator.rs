@@ -28,7 +28,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(500);
 /// Does what the plan has for an operator, each at its time.
 pub(super) async fn run(plan: Arc<Plan>, hosts: Arc<Vec<Host>>, weather: Weather, history: Arc<History>) {
     let mut tasks = JoinSet::new();
-    if plan.scenario.needs_ledger() {
+    if plan.scenario.needs_ledger() && !plan.scenario.needs_init() {
         let (plan, hosts, weather) = (Arc::clone(&plan), Arc::clone(&hosts), weather.clone());
         let history = Arc::clone(&history);
         tasks.spawn(async move {

@@ -19,7 +19,7 @@ const PANIC: &str = "its process died";
 const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks.
-const SEARCHES: [(&str, &str, usize, &str); 50] = [
+const SEARCHES: [(&str, &str, usize, &str); 52] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("conflict-without-asking", STANDARD, 40, "honest"),
@@ -70,6 +70,8 @@ const SEARCHES: [(&str, &str, usize, &str); 50] = [
     ("corrections-ignored", "regressions/corrected-clocks-1.toml", 40, "timely"),
     ("single-peer-fences", "regressions/slow-peer-1.toml", 40, "fenced"),
     ("late-pre-vote", "regressions/silent-leader-1.toml", 40, "available"),
+    ("silent-seed-ignored", "init-after-wipe", 10, "single"),
+    ("revocation-in-memory", "revocations", 10, "revoked"),
 ];
 
 fn run(scenario: &str, seed: usize, more: &[&str]) -> String {

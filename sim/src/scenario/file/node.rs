@@ -8,11 +8,25 @@ use super::reader::{Item, Reader, hint};
 use crate::scenario::{DiskKind, Settings, queues};
 
 /// Settings that are the simulation's.
-pub(crate) const KEPT: [&str; 9] =
-    ["listen", "peer_listen", "advertise", "seed", "region", "data_dir", "engine", "tls", "tokens"];
+pub(crate) const KEPT: [&str; 11] = [
+    "listen",
+    "peer_listen",
+    "advertise",
+    "seed",
+    "region",
+    "data_dir",
+    "engine",
+    "tls",
+    "tokens",
+    "cluster_key_file",
+    "only",
+];
 
 /// A token, without which the product takes no settings.
 const SOME_TOKEN: (&str, &str) = ("PLIMSOLL_TOKENS", "acme:simulated-secret-of-all-clients:read+write+admin");
+
+/// Addresses, without which the product refuses `bootstrap = false`.
+const SOME_ADDRESSES: [(&str, &str); 2] = [("peer_listen", "127.0.0.1:7172"), ("seed", "127.0.0.2:7172")];
 
 pub(super) const DISKS: [(&str, DiskKind); 2] = [("memory", DiskKind::Memory), ("redb", DiskKind::Redb)];
 
@@ -94,6 +108,10 @@ fn load(product: &BTreeMap<String, String>) -> Result<Config, ConfigError> {
     Config::load(&Sources {
         file: None,
         variables: vec![(name.to_owned(), token.to_owned())],
-        flags: product.iter().filter_map(flag).collect(),
+        flags: product
+            .iter()
+            .filter_map(flag)
+            .chain(SOME_ADDRESSES.map(|(key, text)| (key, text.to_owned())))
+            .collect(),
     })
 }

@@ -139,6 +139,16 @@ fn a_table_turns_validation_queues_on() {
 }
 
 #[test]
+fn init_and_managed_tokens_are_off_unless_the_file_asks_for_them() {
+    let usual = of("[node]\nbootstrap = true").unwrap();
+    assert_eq!((usual.needs_init(), usual.token_rate()), (false, 0.0));
+    let managed = of("[node]\nbootstrap = false\n[workload]\ntokens = 0.5").unwrap();
+    assert_eq!((managed.needs_init(), managed.token_rate()), (true, 0.5));
+    refused("[workload]\ntokens = 11", "workload.tokens: must be");
+    refused("[node]\nbootstrap = false\n[workload]\nfounder_dies = true", "cannot be combined");
+}
+
+#[test]
 fn hosts_are_restarted_one_after_the_other() {
     let rolled = events("at = \"1s\"\nrolling = \"eu\"\nevery = \"3s\"\ndown = \"2s\"\nnewest = \"all\"");
     let expected = "1000 n1 speaks all versions; 1000 stop n1; 3000 restart n1; \
@@ -193,6 +203,8 @@ fn settings_keep_the_rules_of_the_product() {
     refused("[node]\ncache_mib = 7", "8:13: node.cache_mib: must be a whole number from 8 to 1048576");
     refused("[node]\nengine = \"redb\"", "node.engine: is for the simulation to say");
     refused("[node]\ntokens = [\"a:b\"]", "node.tokens: is for the simulation to say");
+    refused("[node]\ncluster_key_file = \"a\"", "node.cluster_key_file: is for the simulation to say");
+    refused("[node]\nonly = \"projections\"", "node.only: is for the simulation to say");
     refused("[node]\ncache_mib = 1.5", "must be a text, a whole number, true or false, and is a number");
     refused(
         "[node]\nretention_s = 2\nmax_drift_ms = 1000",

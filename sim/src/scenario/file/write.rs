@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::node::DISKS;
 use crate::faults::{Event, Fault, HostNumber};
+use crate::scenario::management::TOKEN_RATE;
 use crate::scenario::quantity::shown;
 use crate::scenario::{Assertion, Link, Scenario, Workload};
 
@@ -49,8 +50,12 @@ fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::R
     }
     let disk = DISKS.iter().find(|(_, disk)| *disk == settings.disk).map_or("", |(name, _)| name);
     writeln!(text, "\n[node]\ndisk = \"{disk}\"")?;
-    settings.product.iter().try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
+    let mut of_nodes = settings.product.iter().filter(|(key, _)| *key != TOKEN_RATE);
+    of_nodes.try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
     push_workload(text, workload)?;
+    if scenario.token_rate() > 0.0 {
+        writeln!(text, "tokens = {:?}", scenario.token_rate())?;
+    }
     push_unposted(text, unposted)?;
     faults.iter().filter(|event| event.at <= *lasting).try_for_each(|event| push_fault(text, event))
 }

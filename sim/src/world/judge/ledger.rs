@@ -97,7 +97,7 @@ impl Judge {
 
     /// The hosts whose votes may be lost for good. Members that leave or are removed count beside a rollback: they may have left the
     /// node that is rolled back as the only voter.
-    fn lost_votes(&self) -> usize {
+    pub(super) fn lost_votes(&self) -> usize {
         let lost = |fault: &Fault| match *fault {
             Fault::Leave(host) | Fault::Remove { member: host, .. } if self.plan.has_rollback() => Some(host),
             _ => fault.replaces_disk_of(),
