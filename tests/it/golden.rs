@@ -7,6 +7,7 @@ mod descriptions;
 mod environments;
 mod grpc;
 mod ledger;
+mod management;
 mod packages;
 mod places;
 mod reports;
