@@ -200,6 +200,13 @@ impl Start {
         self
     }
 
+    /// Without the usual API tokens, which would override those of a configuration file.
+    #[must_use]
+    pub fn without_tokens(mut self) -> Self {
+        self.command.env_remove("PLIMSOLL_TOKENS");
+        self
+    }
+
     /// With its whole log at the end of a file.
     #[must_use]
     pub fn log_to(mut self, file: &Path) -> Self {

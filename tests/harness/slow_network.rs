@@ -12,6 +12,9 @@ use std::time::{Duration, Instant};
 
 use crate::machine::own_listener;
 
+/// The first bytes of a TLS connection, in both directions.
+const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
+
 /// See the module. Its relays end when it is dropped.
 #[derive(Debug)]
 pub struct SlowNetwork {
@@ -82,11 +85,13 @@ impl SlowNetwork {
         self.shared.state().inbound.get(&site).map_or(0, |link| link.bytes)
     }
 
-    pub(crate) fn cut_off(&self, site: u8) {
+    /// Cuts a site off. TLS hides the caller, so with it only the calls to this site are cut.
+    pub fn cut_off(&self, site: u8) {
         self.shared.state().cut_off.insert(site);
     }
 
-    pub(crate) fn heal(&self) {
+    /// Ends all cuts.
+    pub fn heal(&self) {
         self.shared.state().cut_off.clear();
         self.shared.healed.notify_all();
     }
@@ -171,7 +176,7 @@ fn relay(
         for (due, bytes) in on_the_way {
             thread::sleep(due.saturating_duration_since(Instant::now()));
             // No answer names an address before the caller has.
-            if route.caller.get().is_none() {
+            if route.caller.get().is_none() && !beginning.starts_with(&TLS_HANDSHAKE) {
                 beginning.extend_from_slice(&bytes);
                 if let Some(site) = shared.caller_in(&beginning) {
                     route.caller.get_or_init(|| site);

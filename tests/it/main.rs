@@ -18,6 +18,7 @@ mod engine_damage;
 mod folders;
 mod forges;
 mod format;
+mod forming;
 mod fuzz;
 mod golden;
 mod grpc;

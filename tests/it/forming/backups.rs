@@ -1,0 +1,81 @@
+//! Backups with managed tokens, and of the projection store alone.
+
+use std::env;
+use std::os::unix::fs::symlink;
+
+use plimsoll_tests::root;
+
+use super::*;
+
+#[test]
+fn the_projection_store_alone_is_restored_with_its_tokens_and_revocations() {
+    let [mut tokyo, mut paris] = form(only_projections(machines()));
+    tokyo.post("spec");
+    let secrets = ["kept", "before", "after"].map(|name| tokyo.create_token(name));
+    tokyo.revoke("before");
+    tokyo.succeeds("backup backup.tar");
+    assert!(
+        tokyo.metrics().lines().any(|line| line.starts_with("plimsoll_backup_age_seconds ") && !line.ends_with("NaN"))
+    );
+    tokyo.revoke("after");
+    tokyo.wipe();
+    paris.wipe();
+
+    let restore = tokyo.run("restore backup.tar --data-dir data");
+    assert_eq!(restore.code, 0, "{restore:?}");
+    assert_line(&restore.remarks, &["revoked", "work again"]);
+    tokyo.start();
+    paris.start();
+    for machine in [&tokyo, &paris] {
+        until("it has the data", || machine.has("spec"));
+        assert_eq!(secrets.each_ref().map(|secret| machine.answer_to(secret)), [200, 401, 200]);
+        assert_eq!(machine.node().get("/directives").problem(), "product-unavailable");
+    }
+}
+
+#[test]
+fn a_drill_with_the_settings_of_a_member_serves_plain_http_on_loopback() {
+    let [mut tokyo, paris] = machines();
+    tokyo.set_https();
+    let [mut tokyo, _paris] = form([tokyo, paris]);
+    let secret = tokyo.create_token("ci");
+    tokyo.succeeds(&format!("set spec draft --token {secret}"));
+    tokyo.succeeds("backup backups");
+    tokyo.wipe();
+    tokyo.succeeds("restore backups --data-dir data --drill");
+    tokyo.start();
+    assert!(tokyo.node().url.starts_with("http://"));
+    assert_line(&tokyo.succeeds(&format!("list --token {secret}")), &["spec", "draft"]);
+}
+
+/// A later version has to accept these secrets. `PLIMSOLL_GOLDEN=write` writes the backup only if it is missing.
+#[test]
+fn golden_backup_of_format_3_is_restored() {
+    let golden = root().join("tests/golden/backup/format-3");
+    let secrets_file = golden.with_extension("tokens");
+    let mut tokyo = single();
+    symlink(&golden, tokyo.path("golden")).unwrap();
+    if !golden.exists() && env::var("PLIMSOLL_GOLDEN").is_ok_and(|mode| mode == "write") {
+        fs::create_dir(&golden).unwrap();
+        tokyo.start();
+        tokyo.post("spec");
+        tokyo.write_ledger("login");
+        let secrets = ["ci", "leaked"].map(|name| tokyo.create_token(name) + "\n");
+        fs::write(&secrets_file, secrets.concat()).unwrap();
+        tokyo.revoke("leaked");
+        tokyo.succeeds("backup golden");
+        tokyo.wipe();
+    }
+    let manifest = fs::read_dir(golden.join("backups")).unwrap().next().unwrap().unwrap().path();
+    assert_eq!(serde_json::from_slice::<Value>(&fs::read(manifest).unwrap()).unwrap()["format"], 3);
+    tokyo.succeeds("restore golden --data-dir data");
+    tokyo.start();
+    let secrets = fs::read_to_string(secrets_file).unwrap();
+    let (valid, revoked) = secrets.trim().split_once('\n').unwrap();
+    assert_eq!([valid, revoked].map(|secret| tokyo.answer_to(secret)), [200, 401]);
+    for path in ["/projections/spec", "/directives/login"] {
+        until("the token reads the data", || tokyo.get_with(valid, path).status == 200);
+    }
+    assert_eq!(tokyo.browse(&tokyo.sign_in(valid), "/console").status, 200);
+    assert_line(&tokyo.succeeds("tokens list"), &["ci", "acme", " read,write ", "managed"]);
+}
