@@ -127,7 +127,7 @@ fn a_ledger_whose_voters_are_all_damaged_elects_one_and_moves_on_to_the_first_so
     until("the sound node leads", || nodes.leader_first()[0] == sound);
 }
 
-/// redb verifies no checksum when it reads.
+/// A row that was damaged before it was written has a valid checksum.
 #[test]
 fn a_row_that_cannot_be_decoded_is_reported() {
     let folder = tempfile::tempdir().unwrap();

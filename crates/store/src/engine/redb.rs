@@ -12,9 +12,8 @@
 //!
 //! - Pages freed by commits without durability return to use at the next durable one; as every group ends in a sync,
 //!   the file does not grow for it. A scan that is held open keeps its state's pages.
-//! - Checksums are verified after a crash, over the whole file, which takes time in proportion to it. After a clean
-//!   close nothing is verified, at opening or at reading: a flipped bit in a value is served as it is, one in a page's
-//!   frame gives an error, or a panic that is contained here. What must be told from damage needs a checksum above.
+//! - Checksums are verified only when the file is opened, which takes time in proportion to its size. A read would serve a flipped
+//!   bit as it is, so `checked_file` verifies each page that comes from the disk afterwards.
 //! - An empty file counts as a new database. So a database is made under another name and renamed when it is whole,
 //!   and an empty file under the final name is damage.
 //! - After an I/O error every write, and every read that is not answered from the cache, is refused (`PreviousIo`) until
@@ -23,8 +22,10 @@
 //!
 //! It owns no threads. Memory: [`EngineOptions::cache_bytes`], which includes the pages not yet written.
 
+mod checked_file;
+
 use std::fmt;
-use std::fs;
+use std::fs::{self, File};
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
@@ -37,6 +38,7 @@ use ::redb::{
     StorageError, TableDefinition,
 };
 
+use self::checked_file::CheckedFile;
 use super::reopening::Reopenable;
 use super::{
     Batch, Direction, Engine, EngineError, EngineOptions, KeyRange, Plane, Row, Rows, Table, catch_panic,
@@ -90,7 +92,7 @@ struct View {
 }
 
 impl Redb {
-    /// Opens the database in `directory`, which is created if its parent exists. After a crash it reads the whole file
+    /// Opens the database in `directory`, which is created if its parent exists. It reads the whole file
     /// once before it returns.
     ///
     /// # Errors
@@ -130,7 +132,7 @@ impl Files {
         let mut builder = Builder::new();
         builder.set_cache_size(usize::try_from(options.cache_bytes).unwrap_or(usize::MAX));
         let database = catch_panic(|| match backing {
-            Backing::Directory(directory) => open_database(directory, &builder, plane),
+            Backing::Directory(directory) => open_database(directory, &mut builder, plane),
             Backing::Pages(pages) => over_pages(&**pages, &builder, plane),
         })?;
         let view = catch_panic(|| View::latest(&database, plane))?;
@@ -238,20 +240,25 @@ impl View {
     }
 }
 
-fn open_database(directory: &Path, builder: &Builder, plane: Plane) -> Result<Database, EngineError> {
+fn open_database(directory: &Path, builder: &mut Builder, plane: Plane) -> Result<Database, EngineError> {
     let path = directory.join(FILE);
     if path.try_exists()? {
         if fs::metadata(&path)?.len() == 0 {
             return Err(EngineError::Damaged { detail: format!("{FILE} is empty") });
         }
-        return builder.open(&path).map_err(translate);
+        return open_file(builder.set_check_integrity_on_open(true), &path);
     }
     let unfinished = directory.join(UNFINISHED_FILE);
-    let database = builder.create(&unfinished).map_err(translate)?;
+    let database = open_file(builder, &unfinished)?;
     make_tables(&database, plane)?;
     fs::rename(&unfinished, &path)?;
     sync_directory(directory)?;
     Ok(database)
+}
+
+fn open_file(builder: &Builder, path: &Path) -> Result<Database, EngineError> {
+    let file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
+    CheckedFile::new(file).and_then(|file| builder.create_with_backend(file)).map_err(translate)
 }
 
 fn over_pages(pages: &dyn Pages, builder: &Builder, plane: Plane) -> Result<Database, EngineError> {

@@ -24,8 +24,7 @@ pub(super) fn fill_for_damage(place: &EngineFolder) {
     }
 }
 
-/// Opens what was damaged and reads all of it. Whatever comes back is an error, nothing, or what was written, but for
-/// redb, which does not verify values once it was closed cleanly.
+/// Opens what was damaged and reads all of it. Whatever comes back is an error, nothing, or what was written.
 fn survey(place: &EngineFolder, damage: &str) {
     let engine = match place.try_open() {
         Ok(engine) => engine,
@@ -34,7 +33,7 @@ fn survey(place: &EngineFolder, damage: &str) {
     };
     for row in 0..DAMAGE_ROWS {
         if let Ok(Some(value)) = engine.get(Table::Log, &row.to_be_bytes()) {
-            assert!(value == damage_value(row) || place.kind.name == REDB.name, "{damage}: garbled row {row}");
+            assert!(value == damage_value(row), "{damage}: garbled row {row}");
         }
     }
     for direction in [Direction::Forward, Direction::Backward] {
@@ -123,11 +122,11 @@ pub(super) fn missing_files_are_never_a_panic(place: &EngineFolder) {
     damage_each_file(place, &[("removed", |file, _| fs::remove_file(file).unwrap())]);
 }
 
-/// A flip that sled or fjall serves as a value was not found by a checksum; in redb it can be. This pins down which.
 #[test]
-fn only_redb_serves_a_flipped_value_after_a_clean_close() {
+fn redb_finds_a_flipped_value_while_it_runs_and_when_it_opens() {
     let place = EngineFolder::new(REDB);
     fill_for_damage(&place);
+    let engine = crate::engine::redb::Redb::open(&place.path(), EngineOptions { cache_bytes: 0 }).unwrap();
     let file = place.path().join("store.redb");
     let bytes = fs::read(&file).unwrap();
     let needle = damage_value(123);
@@ -135,6 +134,7 @@ fn only_redb_serves_a_flipped_value_after_a_clean_close() {
     for start in (at..bytes.len() - needle.len()).filter(|start| bytes[*start..].starts_with(&needle)) {
         flip(&file, start as u64 + 50);
     }
-    let value = get(place.open().as_ref(), Table::Log, &123_u32.to_be_bytes()).unwrap();
-    assert_ne!(value, needle);
+    assert!(matches!(engine.get(Table::Log, &123_u32.to_be_bytes()), Err(EngineError::Damaged { .. })));
+    drop(engine);
+    assert!(matches!(place.try_open(), Err(EngineError::Damaged { .. })));
 }
