@@ -237,13 +237,17 @@ fn with_validation(region: &str, folder: &Path) -> PathBuf {
 }
 
 /// A member made of an example, with its addresses and paths on this machine.
+///
+/// It also has a certificate that expires, and a setting that differs from the others, because both have metrics.
 fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     let config = with_validation(region, folder);
     let key = folder.join("cluster.key");
+    let tls = folder.join(region).join("tls");
+    succeed(&["tls", "node", "--ca", text(&folder.join("ca")), "--out", text(&tls), "--host", &host.to_string()]);
     let peer = format!("{host}:{}", port(host));
     let seed = if seed.is_empty() { &peer } else { seed };
-    let arguments = ["--config", text(&config), "--cluster-key-file", text(&key)];
-    let addresses = ["--advertise", &peer, "--seed", seed, "--pulse-ms", "400"];
+    let arguments = ["--config", text(&config), "--cluster-key-file", text(&key), "--tls", text(&tls)];
+    let addresses = ["--advertise", &peer, "--seed", seed, "--pulse-ms", "400", "--default-tenant", region];
     let start = Start::on(&folder.join(region).join("data")).at(&format!("{host}:0"));
     start.variable("PLIMSOLL_GITHUB_SECRETS", "acme:hush").arguments(&arguments).arguments(&addresses).start().unwrap()
 }
@@ -265,6 +269,7 @@ fn nodes_of_the_examples_are_ready_and_expose_what_the_alerts_ask_for() {
     let folder = tempfile::tempdir().unwrap();
     let key = folder.path().join("cluster.key");
     succeed(&["cluster", "key", "--out", text(&key)]);
+    succeed(&["tls", "ca", "--out", text(&folder.path().join("ca"))]);
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let mut seed = String::new();
     let mut nodes = Vec::new();
@@ -274,12 +279,17 @@ fn nodes_of_the_examples_are_ready_and_expose_what_the_alerts_ask_for() {
         nodes.push(node);
     }
     succeed(&["cluster", "init", "--url", &nodes[2].url, "--cluster-key-file", text(&key)]);
+    fs::write(&key, "no key").unwrap();
     for node in &nodes {
         until("the cluster is ready", || {
             let status = node.get("/cluster").json();
             let members = status["members"].as_array().unwrap();
             let is_there = |member: &Value| member["state"] == "alive" && member["connected"] == true;
             status["state"] == "ready" && members.len() == 2 && members.iter().all(is_there)
+        });
+        until("the node has noticed the broken key file and the different setting", || {
+            let text = node.get("/metrics").text;
+            text.contains("setting=\"cluster_key_file\"") && text.contains("setting=\"default_tenant\"")
         });
         // A histogram is not there before something was measured.
         assert_eq!(node.get("/projections/none/cursor").status, 404);
