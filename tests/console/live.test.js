@@ -162,7 +162,7 @@ test("a cluster without a ledger shows its artifacts, and how to form one", asyn
   await shows(tab, ["Nothing. All regions are up to date.", "eu-central-1 spec-a draft"]);
   await isSound(tab);
   await tab.getByRole("link", { name: "Directives" }).click();
-  await shows(tab, ["This cluster has no ledger yet", "plimsoll cluster ledger init"]);
+  await shows(tab, ["This cluster has no ledger yet", "plimsoll cluster init"]);
   await isSound(tab);
   await node.call("POST", "/cluster/ledger");
   await shows(tab, "There are no directives yet");

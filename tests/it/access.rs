@@ -79,7 +79,7 @@ fn a_reload_revokes_a_token_with_its_streams_and_can_close_the_metrics() {
 
     fs::write(&file, "acme:not a secret").unwrap();
     node.signal("HUP");
-    until("the mistake is logged", || fs::read_to_string(&log).unwrap().contains("keeps the API tokens"));
+    until("the mistake is logged", || fs::read_to_string(&log).unwrap().contains("a reload has failed"));
     assert_eq!(status("/projections", "leaked"), 200);
 
     // Without a signal, as Kubernetes does it.

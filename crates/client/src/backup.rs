@@ -41,6 +41,14 @@ impl Client {
         self.backup_page(path("/backup/facts", [("position", &point.position), ("after", &after.to_string())])).await
     }
 
+    /// Reads the managed API tokens after a cursor, which is 0 at first. An empty page is the last.
+    ///
+    /// # Errors
+    /// `no-such-route` at an earlier release, or the retries are exhausted.
+    pub async fn backup_tokens(&self, after: u64) -> Result<BackupPage, Error> {
+        self.backup_page(path("/backup/tokens", [("after", &after.to_string())])).await
+    }
+
     /// Reads a tenant's events after a cursor, which is 0 at first, up to the point.
     ///
     /// # Errors

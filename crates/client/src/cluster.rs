@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use http::header::CONNECTION;
 use http::{HeaderValue, Method};
-use plimsoll_wire::http::v1::{ClusterStatus, Health};
+use plimsoll_wire::http::v1::{ClusterFormed, ClusterStatus, Health};
 use plimsoll_wire::problem::Kind;
 
 use crate::attempts::Repeat;
@@ -22,6 +22,9 @@ const SAMPLES: usize = 16;
 
 /// A node that leaves waits up to 30 s each for its files to be copied, for another node to have the rest, and for another one to lead the ledger.
 const LEAVING_TIME_MAX: Duration = Duration::from_secs(95);
+
+/// A node waits a minute for its cluster to accept writes, and then finishes its last round of requests.
+const INIT_TIME_MAX: Duration = Duration::from_secs(90);
 
 const PROBING_TIME_MAX: Duration = Duration::from_secs(3);
 
@@ -64,6 +67,16 @@ impl Client {
             Err(error) if error.kind() == Some(Kind::BadRequest) => self.cluster().await,
             status => status,
         }
+    }
+
+    /// Starts a new cluster and its ledger, and returns once all members accept writes. A cluster that is formed stays as it is.
+    ///
+    /// # Errors
+    /// `member-disagrees` if a seed or a member does not answer or refuses; `ledger-formed` if two members have separate ledgers with
+    /// data; `bad-request` if the settings of the nodes do not allow it; `forbidden`; or the retries are exhausted.
+    pub async fn init_cluster(&self) -> Result<ClusterFormed, Error> {
+        let call = Call { takes: INIT_TIME_MAX, ..command(Method::POST, "/cluster/init".to_owned()) };
+        decode(&self.call_here(call).await?, Repeat::Idempotent)
     }
 
     /// Takes the node that the client uses out of its cluster for good. The response comes when another member has all

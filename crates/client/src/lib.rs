@@ -86,6 +86,7 @@ mod route;
 pub mod sse;
 #[cfg(test)]
 mod tests;
+mod tokens;
 mod transport;
 mod unique_id;
 mod uploads;

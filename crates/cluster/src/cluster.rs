@@ -10,24 +10,30 @@ use futures_util::future::BoxFuture;
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{FactKey, RefKey};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::tokens::TokenEntry;
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::{ReadError, WriteError};
-use plimsoll_store::ledger::LedgerDisk;
+use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::v1::{RosterEntry, decode_kept};
+use plimsoll_wire::peer::v1::{Member, RosterEntry, decode_kept};
 use tokio::sync::mpsc;
 
 use crate::blobs::BlobStore;
 use crate::clock::NodeClock;
 use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
-use crate::context::Context;
+use crate::context::{Context, Origin};
+use crate::managed_tokens::{TokenStore, replication};
 use crate::members::clock_fence;
+use crate::members::init::{self, Formed, InitError};
 use crate::members::leaving::{self, LeaveError};
 use crate::members::ledger_links::LedgerLinks;
+use crate::members::own_settings::OwnSettings;
 use crate::members::proxy::{self, ProxiedRequest};
 use crate::members::roster_sync::ROSTER_NOTE;
+use crate::net::cluster_key::ClusterKeys;
 use crate::net::security::{Network, Security};
+use crate::net::tls::TlsError;
 use crate::projection::acknowledging::{self, Ack, Awaiting};
 use crate::projection::read_repair::{self, Asked};
 use crate::projection::tokens_elsewhere::{self, TokenThere};
@@ -70,6 +76,13 @@ impl Cluster {
     pub fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
         Box::pin(async move {
             let context = &self.context;
+            // A node that has run alone before has a ledger of its own, which would compete with that of the cluster.
+            if context.origin == Origin::Newcomer
+                && disk.ledger().seat()?.is_some()
+                && disk.write_durably(LedgerWriter::clear_if_unused).await?
+            {
+                tracing::info!("discarded this node's empty ledger to join that of its cluster");
+            }
             let options = ConsensusOptions {
                 node: context.node(),
                 disk,
@@ -213,15 +226,48 @@ impl Cluster {
         Box::pin(leaving::forget(&self.context, node))
     }
 
+    /// Starts the cluster and its ledger, unless they are formed. Returns once all members accept writes.
+    pub fn init(&self) -> BoxFuture<'_, Result<Formed, InitError>> {
+        Box::pin(init::run(&self.context))
+    }
+
+    pub fn managed_tokens(&self) -> TokenStore {
+        self.context.tokens.clone()
+    }
+
+    /// Sends a token or its revocation to all members. Returns those that have not stored it within a few seconds.
+    pub fn push_token(&self, entry: TokenEntry) -> BoxFuture<'_, Vec<Member>> {
+        Box::pin(replication::push_to_all(&self.context, entry))
+    }
+
+    /// Fetches the managed tokens of all members. Returns those that have not answered within a few seconds.
+    pub fn fetch_tokens(&self) -> BoxFuture<'_, Vec<Member>> {
+        Box::pin(replication::fetch_from_all(&self.context))
+    }
+
+    /// What this node tells the other members about its settings.
+    pub fn own_settings(&self) -> Arc<OwnSettings> {
+        Arc::clone(&self.context.settings)
+    }
+
+    /// Replaces the cluster keys, if the peer port uses any.
+    pub fn use_keys(&self, keys: &ClusterKeys) -> Result<(), TlsError> {
+        match &self.context.dialer.security {
+            Security::Plain => Ok(()),
+            Security::Tls(tls) => tls.use_keys(keys),
+        }
+    }
+
     /// Reloads the certificate files now.
     pub fn reload_certificates(&self) {
         self.context.dialer.reload_certificates.notify_one();
     }
 
-    /// When the first of this node's certificates expires. `None` without TLS.
+    /// When the first of this node's certificates expires. `None` without the setting `tls`.
     pub fn certificates_end(&self) -> Option<UnixNanos> {
         match &self.context.dialer.security {
             Security::Plain => None,
+            Security::Tls(tls) if tls.is_derived() => None,
             Security::Tls(tls) => tls.current().certificates().map(|(_, certificate)| certificate.not_after).min(),
         }
     }

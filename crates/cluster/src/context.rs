@@ -16,7 +16,7 @@ use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::Fence;
 use plimsoll_store::projection::{ClosedTime, Projections};
 use plimsoll_wire::peer::FrameError;
-use plimsoll_wire::peer::v1::{Hello, RosterEntry};
+use plimsoll_wire::peer::v1::{Hello, Member, RosterEntry};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -29,8 +29,10 @@ use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
 use crate::consensus::WeakConsensus;
 use crate::counters::Counters;
+use crate::managed_tokens::TokenStore;
 use crate::members::cluster_id::ClusterIdentity;
 use crate::members::failure_detector::input::Input;
+use crate::members::own_settings::OwnSettings;
 use crate::members::roster::{Peer, Roster};
 use crate::net::link::{Greeting, Link, LinkError};
 use crate::net::security::Dialer;
@@ -40,6 +42,9 @@ use crate::options::{Bootstrap, ClusterOptions};
 pub(crate) struct Context {
     pub(crate) options: ClusterOptions,
     pub(crate) bootstrap: Bootstrap,
+    pub(crate) origin: Origin,
+    pub(crate) settings: Arc<OwnSettings>,
+    pub(crate) tokens: TokenStore,
     /// A random number that identifies this process.
     pub(crate) instance: u64,
     pub(crate) clock: NodeClock,
@@ -69,6 +74,17 @@ pub(crate) struct Context {
     pub(crate) small_files: DiskTurns,
 }
 
+/// What the node was when this process started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// It had never met a member, and has to join a cluster.
+    Newcomer,
+    /// It had been ready, and had other members.
+    Member,
+    /// It had run alone, may start a cluster, or had not finished joining one.
+    Undecided,
+}
+
 /// The state of acknowledgements for this node's feed that does not belong to one peer.
 #[derive(Default)]
 pub(crate) struct Acks {
@@ -96,6 +112,26 @@ impl Context {
 
     pub(crate) fn node(&self) -> NodeId {
         self.roster.here().node
+    }
+
+    /// Whether this node knows a member, or has heard from all its seeds.
+    pub(crate) fn knows_members(&self) -> bool {
+        self.seeds.have_all_answered() || !self.roster.is_empty()
+    }
+
+    /// The other members, without those that are gone.
+    pub(crate) fn other_members(&self) -> Vec<Member> {
+        self.roster.view(|peers| {
+            peers.values().filter(|peer| !peer.entry.gone).map(|peer| peer.entry.member.clone()).collect()
+        })
+    }
+
+    /// The seeds that this node has not met, each with the reason. The address of a member counts as met.
+    pub(crate) fn unmet_seeds(&self) -> Vec<(String, String)> {
+        let entries = self.roster.entries();
+        let mut unmet = self.seeds.unmet();
+        unmet.retain(|(seed, _)| entries.iter().all(|entry| entry.member.peer != *seed));
+        unmet
     }
 
     pub(crate) fn hello(&self) -> Hello {

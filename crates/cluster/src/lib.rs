@@ -4,6 +4,7 @@
 //! - [`net`]: connections and certificates.
 //! - [`members`]: admission, the roster, and failure detection.
 //! - [`projection`]: replication of the projection plane.
+//! - [`managed_tokens`]: managed API tokens, and their replication.
 //! - [`blobs`]: replication of the files of packages.
 //! - [`consensus`]: Raft, for the ledger.
 //! - [`status`]: the data for `plimsoll status`, probes and metrics.
@@ -18,6 +19,7 @@ mod context;
 mod counters;
 mod deprecated;
 mod error;
+pub mod managed_tokens;
 pub mod members;
 mod mutex;
 pub mod net;

@@ -3,6 +3,7 @@
 //! `link` is the client side of a connection, `tls` secures it, and the simulation replaces `transport`.
 
 pub(crate) mod certificate_reload;
+pub mod cluster_key;
 pub(crate) mod link;
 pub(crate) mod security;
 pub mod tls;

@@ -45,6 +45,6 @@ impl ClusterOptions {
 pub enum Bootstrap {
     #[default]
     Allowed,
-    /// It waits until it has the data of a member that is ready.
+    /// It waits until it has the data of a member that is ready, or until `plimsoll cluster init` starts the cluster.
     Never,
 }

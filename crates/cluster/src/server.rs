@@ -27,11 +27,12 @@ use tokio::time::{sleep, timeout};
 use crate::blobs;
 use crate::consensus::WeakConsensus;
 use crate::context::{Context, is_set};
+use crate::managed_tokens::replication;
 use crate::members::cluster_id::{self, Claim};
 use crate::members::duplicate_nodes::superseded;
 use crate::members::failure_detector::input::Input;
 use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO, NO_LEDGER};
-use crate::members::{admission, clock_readings, condition, proxy};
+use crate::members::{admission, clock_readings, condition, management_requests, proxy};
 use crate::net::link::{Body, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, streamed, whole};
 use crate::net::transport::{Listener, Stream, Tunnel};
 use crate::projection::earlier_releases::FactForm;
@@ -101,6 +102,8 @@ impl Drop for Caller {
 async fn connection(context: Arc<Context>, stream: Box<dyn Stream>) {
     let stream = match timeout(GREETING_TIME_MAX, context.dialer.security.accept(stream)).await {
         Ok(Ok(stream)) => stream,
+        // A check of whether the port is open, such as that of `reconnecting`.
+        Ok(Err(error)) if error.kind() == std::io::ErrorKind::UnexpectedEof => return,
         Ok(Err(error)) => {
             context.counters.callers_refused.add(1);
             return tracing::warn!(%error, "refused a connection to the peer port: it was not authenticated");
@@ -198,6 +201,7 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
         ("tip", Some(_)) => feed_out::tip(&context).map(whole).map_err(Refused::from),
         ("time", Some(_)) => Ok(whole(clock_readings::answer(&context))),
         ("condition", Some(_)) => Ok(whole(condition::answer(&context))),
+        ("report" | "get-tokens" | "put-tokens" | "init", Some(_)) => management(&context, question, body).await,
         ("held", Some(_)) => held(&context, body).await,
         ("covered", Some(_)) => covered(&context, body).await,
         ("promise", Some(_)) => Ok(whole(encode_no_promise())),
@@ -251,6 +255,10 @@ async fn facts(context: Arc<Context>, question: &str, peer: NodeId, body: Incomi
         "fetch" => fetch(&context, peer, body).await,
         _ => differ(&context, peer, body).await,
     }
+}
+
+async fn management(context: &Context, question: &str, body: Incoming) -> Result<Body, Refused> {
+    management_requests::answer(context, question, &frame_of(body).await?).await?.map(whole).map_err(Refused::Status)
 }
 
 async fn bytes_of(body: Incoming) -> Result<Bytes, Refused> {
@@ -406,6 +414,9 @@ async fn fetch(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, 
         return Err(unavailable);
     }
     let Some(link) = context.roster.link(peer) else { return Err(unavailable) };
+    if replication::fetch(context, &link).await.is_err() {
+        return Err(unavailable);
+    }
     match anti_entropy::run_with(context, &link, theirs).await {
         // If this node began to leave meanwhile, its own handover may have missed these facts.
         Ok(_) if leaves_too() => Err(unavailable),

@@ -19,9 +19,10 @@ use crate::context::contact::Probes;
 use crate::context::lifecycle::Lifecycle;
 use crate::context::proxy::Proxy;
 use crate::context::seeds::Seeds;
-use crate::context::{Acks, Context};
+use crate::context::{Acks, Context, Origin};
 use crate::counters::Counters;
 use crate::error::ClusterError;
+use crate::managed_tokens::TokenStore;
 use crate::members::cluster_id::{self, ClusterIdentity};
 use crate::members::failure_detector::input::Input;
 use crate::members::failure_detector::{self, INPUTS_MAX};
@@ -46,17 +47,18 @@ pub(crate) async fn start(
 ) -> Result<(Arc<Context>, ClusterTasks), ClusterError> {
     let Network { listener, connector, security } = network;
     let address = listener.local_addr().map_err(ClusterError::Address)?;
-    if !security.allows(address) {
-        return Err(ClusterError::Unprotected { address });
-    }
-    if options.advertise.is_none() && address.ip().is_unspecified() {
-        return Err(ClusterError::Nowhere);
-    }
+    security.check_port(address, options.advertise.as_deref())?;
     let kept = kept(&projections, &options)?;
     // The wall time keeps the generation growing after a backup is restored, and orders two copies of one data directory.
     let generation = (kept.generation + 1).max(clock.time().get() / 1_000_000);
     let here = here(&options, &projections, address, generation);
     let knows_others = !kept.roster.is_empty();
+    let origin = origin(&kept, bootstrap);
+    if origin == Origin::Newcomer && options.seeds.is_empty() {
+        return Err(ClusterError::NoSeed);
+    }
+    let tokens = TokenStore::open(projections.clone())?;
+    tokens.begin_catching_up();
     let identity = ClusterIdentity::read(&projections, kept.joined, knows_others)?;
     let closed_time = Mutex::new(projections.stored_closed_time()?);
     let (failure_detector, inputs) = mpsc::channel(INPUTS_MAX);
@@ -64,6 +66,9 @@ pub(crate) async fn start(
         seeds: Seeds::new(options.seeds.clone()),
         options,
         bootstrap,
+        origin,
+        settings: Arc::default(),
+        tokens,
         instance: seed,
         clock,
         clock_check: ClockCheck::default(),
@@ -106,6 +111,17 @@ pub(crate) async fn start(
     let tasks = spawn_tasks(&context, listener, inputs, snapshot);
     let cut = context.cut.clone();
     Ok((context, ClusterTasks { tasks, cut, has_panicked: false }))
+}
+
+fn origin(kept: &Kept, bootstrap: Bootstrap) -> Origin {
+    let knows_others = !kept.roster.is_empty();
+    if kept.joined && knows_others {
+        Origin::Member
+    } else if !kept.joined && !knows_others && bootstrap == Bootstrap::Never {
+        Origin::Newcomer
+    } else {
+        Origin::Undecided
+    }
 }
 
 fn kept(projections: &Projections, options: &ClusterOptions) -> Result<Kept, ClusterError> {

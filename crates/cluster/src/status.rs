@@ -1,5 +1,7 @@
 //! Reports on the cluster as this node sees it: for `plimsoll status`, probes, metrics and the staleness of reads.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use plimsoll_domain::id::{ClusterId, ClusterName, NodeId};
@@ -13,7 +15,7 @@ use tokio::sync::watch;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
-use crate::members::{condition, probing};
+use crate::members::{condition, ledger_members, probing};
 use crate::mutex::lock;
 use crate::projection::acknowledging::{self, Ack};
 use crate::projection::joining;
@@ -61,6 +63,10 @@ pub struct MemberStatus {
     /// The fingerprint of all its facts, as it said last.
     pub facts: Option<Fingerprint>,
     pub trouble: Option<String>,
+    /// The settings that must be equal on all members, and in which it differs from this node.
+    pub different_settings: BTreeSet<&'static str>,
+    /// The settings that it could not reload.
+    pub failed_reloads: Vec<String>,
 }
 
 impl Cluster {
@@ -139,7 +145,7 @@ impl Cluster {
     /// Whether this node knows a member, or has heard from all its seeds. Otherwise there may be a whole cluster that it cannot
     /// reach.
     pub fn knows_members(&self) -> bool {
-        self.context.seeds.have_all_answered() || !self.context.roster.is_empty()
+        self.context.knows_members()
     }
 
     /// Whether this node has caught up with its peers.
@@ -164,13 +170,23 @@ impl Cluster {
     /// Why a seed refuses this node, if one does. Another seed may have admitted it.
     pub fn seed_refusal(&self) -> Option<String> {
         let (seed, why) = self.context.seeds.refusal()?;
-        let way_out = if self.size() == 1 && self.context.has_data() {
+        let way_out = if self.size() == 1 && self.context.has_data() && self.context.seeds.has_answered(&seed) {
             "; correct `seed`. To join that cluster with the data of this node, run `plimsoll artifacts export`, start with an \
              empty data directory, and import the files"
         } else {
             ""
         };
         Some(format!("{seed} refuses this node: {why}{way_out}"))
+    }
+
+    /// Whether a member has ever told this node of a seat in the ledger.
+    pub fn has_had_seat(&self, member: NodeId) -> bool {
+        ledger_members::contains(&self.context, member)
+    }
+
+    /// The seeds that this node has not met, each with the reason.
+    pub fn unmet_seeds(&self) -> Vec<(String, String)> {
+        self.context.unmet_seeds()
     }
 
     /// Whether a seed refuses this node, and none has admitted it.
@@ -198,23 +214,38 @@ impl Cluster {
     }
 }
 
+/// After a member has moved to another address, DNS may give the old one for about this long.
+const STALE_DNS_MAX: Duration = Duration::from_secs(60);
+
+/// A tunnel that only bridges an outdated answer of DNS is no problem for the operator.
+fn tunnel_reason(context: &Context, peer: &Peer) -> Option<String> {
+    let uses_dns =
+        [context.roster.here(), &peer.entry.member].iter().any(|member| member.peer.parse::<SocketAddr>().is_err());
+    if uses_dns && peer.disconnected_at.elapsed() < STALE_DNS_MAX {
+        return None;
+    }
+    peer.tunnel_reason.clone()
+}
+
 fn status(context: &Context, peer: &Peer) -> MemberStatus {
     let is_unheard = lock(&context.acks.missing_since).is_some() && peer.link.is_some();
     let unheard = || is_unheard.then(|| "it does not receive this node's writes".to_owned());
-    let refuses_posts = peer.condition.refuses_posts.map(|why| condition::describe(why).to_owned());
-    let of_connection = peer.trouble.clone().or_else(|| peer.tunnel_reason.clone()).or_else(unheard);
+    let refuses_posts = peer.report.condition.refuses_posts.map(|why| condition::describe(why).to_owned());
+    let of_connection = peer.trouble.clone().or_else(|| tunnel_reason(context, peer)).or_else(unheard);
     MemberStatus {
         member: peer.entry.member.clone(),
         liveness: if peer.link.is_some() && peer.liveness == Liveness::Down { Liveness::Alive } else { peer.liveness },
         is_gone: peer.entry.gone,
         is_connected: peer.link.is_some(),
         silence: probing::silence(context, peer),
-        is_out_of_ledger: peer.condition.is_out_of_ledger,
+        is_out_of_ledger: peer.report.condition.is_out_of_ledger,
         lag_facts: peer.heartbeat.map(|heartbeat| heartbeat.sequence.saturating_sub(peer.watermark.sequence)),
         lag: context.age_of(peer),
         clock_offset: peer.offset().map(|offset| offset.skew - context.clock.read().time_ahead()),
         last_seen: peer.last_seen,
         facts: peer.heartbeat.map(|heartbeat| heartbeat.facts),
+        different_settings: context.settings.differences(&peer.report.settings),
+        failed_reloads: peer.report.failed_reloads.clone(),
         trouble: refuses_posts.into_iter().chain(of_connection).reduce(|one, other| format!("{one}; {other}")),
     }
 }

@@ -282,3 +282,4 @@ mod purging;
 mod regions;
 mod separate_clusters;
 mod spreading;
+mod tokens;

@@ -2,6 +2,7 @@
 
 mod data;
 mod groups;
+mod guesses;
 mod nouns;
 #[cfg(test)]
 mod reference;
@@ -93,14 +94,26 @@ Examples:
 Examples:
   $ export PLIMSOLL_TOKENS=default:$(openssl rand -hex 32)
   $ plimsoll serve --data-dir /var/lib/plimsoll
-  $ plimsoll serve --config /etc/plimsoll/plimsoll.toml")]
+  $ plimsoll serve --config /etc/plimsoll/plimsoll.toml
+  $ plimsoll serve --cluster-key-file cluster.key --region tokyo --advertise tokyo.example --seed paris.example,lima.example")]
     Serve(ServeArguments),
+    /// Create a cluster key, with which nodes and operators authenticate
+    ///
+    /// Give the same file to each node, in the setting cluster_key_file. Anyone who has the key is a member and an operator.
+    #[command(after_help = "\
+Example:
+  $ plimsoll cluster key --out cluster.key")]
+    Key {
+        /// The new file, which only you can read. It is never overwritten. Without it, the key is printed.
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
     /// Create and inspect the certificates for TLS between nodes
     #[command(subcommand)]
     Tls(TlsCommand),
     /// Back up a running node: statuses, ledger and files of all tenants
     ///
-    /// Any node has all data of its cluster. The API token needs the scope backup. In a folder or a bucket, only what is new is written,
+    /// Any node has all data of its cluster. It needs the cluster key, or an API token with the scope backup. In a folder or a bucket, only what is new is written,
     /// and old backups are removed. Everything that is written is read back and checked.
     #[command(after_help = "\
 Examples:

@@ -1,5 +1,6 @@
-//! The commands of operators: members, the ledger, and certificates.
+//! The commands of operators: forming a cluster, members, the ledger, and certificates.
 
+pub(crate) mod forming;
 pub(crate) mod ledger;
 pub(crate) mod members;
 mod reports;

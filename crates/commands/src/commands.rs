@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::arguments::{
     Arguments, Command, DataCommand, EnvironmentsCommand, PackagesCommand, RepositoriesCommand, command,
 };
-use crate::cluster::{ledger, members, tls};
+use crate::cluster::{forming, ledger, members, tls};
 use crate::comparison::CompareArguments;
 use crate::failure::Failure;
 use crate::options::Global;
@@ -23,7 +23,7 @@ use crate::validation::{self, ValidationCommand};
 use crate::whereabouts::WhereArguments;
 use crate::{
     backup, bench, comparison, dev, directives, environments, local_node, migrate, packages, repositories, serve,
-    whereabouts,
+    tokens, whereabouts,
 };
 
 /// A user waits for the prompt, or a script that reads exit code 3: an address where no server listens is given a few seconds, and any other
@@ -34,6 +34,9 @@ const PATIENCE: RetryPolicy = RetryPolicy {
     budget: Duration::from_mins(1),
     attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
 };
+
+/// For commands whose node does the waiting itself. The retries only cover a node that is just starting.
+const SHORT_PATIENCE: RetryPolicy = RetryPolicy { budget: Duration::from_secs(10), ..PATIENCE };
 
 /// The timeout of one request of `validation wait` and `where`, whose `--timeout` is that of the whole wait.
 const WAIT_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,10 +49,11 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Man { folder } => manual_pages(folder, printer),
         Command::Serve(arguments) => serve::serve(arguments, printer),
         Command::Dev(arguments) => dev::run(arguments, global, printer),
-        Command::Backup(arguments) => backup::backup(arguments, global, printer),
+        Command::Backup(arguments) => backup::backup(arguments, &global.as_operator()?, printer),
         Command::Restore(arguments) => backup::restore(arguments, global, printer),
         Command::Migrate(arguments) => migrate::migrate(arguments, printer),
         Command::Export(arguments) => export::export(arguments, printer),
+        Command::Key { out } => forming::key(out.as_deref(), printer),
         Command::Tls(command) => tls::tls(command, printer),
         Command::Bench(bench) => bench::run(bench, global, printer),
         Command::Data(
@@ -80,6 +84,12 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
             let timeout = arguments.timeout.clamp(Duration::from_millis(1), WAIT_CHECK_TIMEOUT);
             Global { timeout, ..global.clone() }.client(PATIENCE, notices)
         }
+        DataCommand::Init | DataCommand::Tokens(_) => global.as_operator()?.client(SHORT_PATIENCE, notices),
+        DataCommand::Status { .. }
+        | DataCommand::Members
+        | DataCommand::Leave
+        | DataCommand::Forget { .. }
+        | DataCommand::Ledger(_) => global.as_operator()?.client(PATIENCE, notices),
         _ => global.client(PATIENCE, notices),
     }
 }
@@ -144,6 +154,8 @@ pub(crate) async fn ask(
         DataCommand::Events(events) => ledger::events(client, events, printer).await,
         DataCommand::Ledger(command) => ledger::run(client, command, printer).await,
         DataCommand::Status { watch } => members::status(client, *watch, printer).await,
+        DataCommand::Init => forming::init(client, printer).await,
+        DataCommand::Tokens(command) => tokens::run(client, command, printer).await,
         DataCommand::Members => members::members(client, printer).await,
         DataCommand::Leave => members::leave(client, printer).await,
         DataCommand::Forget { node_id } => members::forget(client, node_id, printer).await,

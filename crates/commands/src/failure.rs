@@ -270,7 +270,8 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
              Operators' commands can use PLIMSOLL_CLUSTER_KEY_FILE instead."
         }
         Some(Kind::Forbidden) => {
-            "Give PLIMSOLL_TOKEN or --token-file a token with the required scope. A JWT gets its scopes from the node's [[issuers]]."
+            "Give PLIMSOLL_TOKEN or --token-file a token with the required scope. A JWT gets its scopes from the node's [[issuers]]. \
+             To use the cluster key instead, unset the token."
         }
         Some(Kind::BadRequest) if error.problem()?.field.as_deref() == Some("plimsoll-ack") => {
             "Nothing was written. Regions in --ack, and --ack for a retirement, need a node of release 0.1.5 or later."

@@ -30,6 +30,7 @@ mod projections;
 mod repositories;
 mod runtime;
 mod serve;
+mod tokens;
 mod validation;
 mod version;
 mod whereabouts;

@@ -1,5 +1,6 @@
 //! The options that several commands share.
 
+mod operator;
 mod token;
 
 use std::ffi::OsString;
@@ -32,11 +33,15 @@ pub(crate) struct Global {
     /// --token, PLIMSOLL_TOKEN_FILE, PLIMSOLL_TOKEN.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN_FILE", value_name = "FILE", help_heading = GLOBAL)]
     pub(crate) token_file: Option<OsString>,
+    /// The file with the cluster key. `status`, `cluster`, `tokens` and `backup` use it if no token is set.
+    #[arg(long, global = true, env = "PLIMSOLL_CLUSTER_KEY_FILE", hide_env_values = true, value_name = "FILE", help_heading = GLOBAL)]
+    pub(crate) cluster_key_file: Option<String>,
     /// The format of results and errors: text for people, json for programs.
     #[arg(long, global = true, value_enum, default_value_t = Format::Text, help_heading = GLOBAL)]
     pub(crate) output: Format,
     /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command tries again for up to a minute; if no
-    /// server has accepted a connection, for some seconds. `undelete` tries for 25 seconds, `backup` for two minutes, and `import` for five.
+    /// server has accepted a connection, for some seconds. `tokens` and `cluster init` try for 10 seconds, `undelete` for 25,
+    /// `backup` for two minutes, and `import` for five.
     #[arg(long, global = true, default_value = "10", value_name = "SECONDS", value_parser = seconds, help_heading = GLOBAL)]
     pub(crate) timeout: Duration,
 }
@@ -52,13 +57,14 @@ pub(crate) const GLOBAL: &str = "Global options";
 impl fmt::Debug for Global {
     /// Without the secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { url, url_order, token, token_file, output, timeout } = self;
+        let Self { url, url_order, token, token_file, cluster_key_file, output, timeout } = self;
         formatter
             .debug_struct("Global")
             .field("url", url)
             .field("url_order", url_order)
             .field("token", &token.as_ref().map(|_| "redacted"))
             .field("token_file", token_file)
+            .field("cluster_key_file", cluster_key_file)
             .field("output", output)
             .field("timeout", timeout)
             .finish()
@@ -72,6 +78,17 @@ impl Global {
             (Some(path), _) if !path.is_empty() => Token::File(path.into()),
             (_, Some(secret)) if !secret.is_empty() => Token::Fixed(secret.clone()),
             _ => Token::None,
+        }
+    }
+
+    /// The same options with the operator token, if there is a cluster key and no other token.
+    pub(crate) fn as_operator(&self) -> Result<Self, Failure> {
+        match (self.token(), &self.cluster_key_file) {
+            (Token::None, Some(path)) if !path.is_empty() => {
+                let client = Client::builder_of(&self.url).build()?;
+                Ok(Self { token: Some(operator::token(path.as_ref(), client.urls())?), ..self.clone() })
+            }
+            _ => Ok(self.clone()),
         }
     }
 

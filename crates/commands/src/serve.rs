@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use clap::builder::PossibleValue;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use plimsoll_node::config::{self, Config, SETTING_GROUPS, SETTINGS, Setting, Sources};
 use plimsoll_node::members_file;
@@ -40,10 +40,8 @@ const FILE_VARIABLE: &str = "PLIMSOLL_CONFIG";
 const RESTORED: &str = "restored";
 const RESTORED_VARIABLE: &str = "PLIMSOLL_RESTORED";
 
-/// The flag for a node that runs a part of the product, and the only such part.
-const ONLY: &str = "only";
-const ONLY_VARIABLE: &str = "PLIMSOLL_ONLY";
-const PROJECTIONS: &str = "projections";
+/// The flag that only validates the settings.
+const CHECK: &str = "check";
 
 /// The flag for a file that takes the place of [`TOKENS_VARIABLE`].
 const TOKENS_FILE: &str = "tokens-file";
@@ -60,7 +58,7 @@ pub(crate) struct ServeArguments {
     tokens_file: Option<PathBuf>,
     flags: Vec<(&'static str, String)>,
     is_restored: bool,
-    runs_only_projections: bool,
+    only_checks: bool,
 }
 
 impl Args for ServeArguments {
@@ -81,24 +79,16 @@ impl Args for ServeArguments {
             .long(RESTORED)
             .env(RESTORED_VARIABLE)
             .action(ArgAction::SetTrue)
-            .help("Start on a data directory that was restored from a backup. Use it for the first start only.")
+            .help("Start on a data directory that was put back from a snapshot of its disk. Use it for the first start only.")
             .long_help(
-                "Start on a data directory that was restored from a backup. The votes in a backup are outdated, so the node joins the \
-                 ledger as a new voter. Use it for the first start only.",
+                "Start on a data directory that was put back from a snapshot of its disk. The votes in a snapshot are outdated, so the \
+                 node joins the ledger as a new voter. Use it for the first start only. After `plimsoll restore` it is not needed.",
             );
-        let only = Arg::new(ONLY)
-            .long(ONLY)
-            .value_name("PART")
-            // An empty variable counts as not set, as for the settings.
-            .value_parser([PossibleValue::new(PROJECTIONS), PossibleValue::new("").hide(true)])
-            .env(ONLY_VARIABLE)
-            .help("Run only the projection store, without the ledger and the repositories.")
-            .long_help(
-                "Run only the projection store, with membership, probes and metrics. The ledger, the files of packages and the \
-                 repositories stay closed and untouched, and their routes answer 503. The node keeps its seat in the ledger, and catches \
-                 up when it is started without this flag. It is no key of the configuration file.",
-            );
-        SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, only]), |command, group| {
+        let check = Arg::new(CHECK)
+            .long(CHECK)
+            .action(ArgAction::SetTrue)
+            .help("Only validate the settings and the files that they name. It opens neither the data nor a port, so it works beside a running node.");
+        SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, check]), |command, group| {
             let settings = group.settings.iter().filter(|setting| setting.has_flag);
             command.args(settings.map(|setting| flag(setting).help_heading(group.heading)))
         })
@@ -117,6 +107,7 @@ fn flag(setting: &Setting) -> Arg {
     let action = if setting.is_list() { ArgAction::Append } else { ArgAction::Set };
     Arg::new(setting.key)
         .long(setting.flag())
+        .aliases((setting.key == "seed").then_some("join"))
         .value_name(setting.value)
         .action(action)
         .help(format!("{}{sources}", setting.summary()))
@@ -126,6 +117,8 @@ fn flag(setting: &Setting) -> Arg {
 impl FromArgMatches for ServeArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let flags = SETTINGS.iter().filter(|setting| setting.has_flag);
+        // The global option --cluster-key-file brings its variable along.
+        let flags = flags.filter(|setting| matches.value_source(setting.key) == Some(ValueSource::CommandLine));
         let given = |setting: &Setting| {
             let values: Vec<&str> = matches.get_many::<String>(setting.key)?.map(String::as_str).collect();
             Some(values.join(","))
@@ -133,13 +126,7 @@ impl FromArgMatches for ServeArguments {
         let flags = flags.filter_map(|setting| Some((setting.key, given(setting)?)));
         let is_restored = matches.get_flag(RESTORED);
         let [file, tokens_file] = [FILE, TOKENS_FILE].map(|name| matches.get_one(name).cloned());
-        Ok(Self {
-            file,
-            tokens_file,
-            flags: flags.collect(),
-            is_restored,
-            runs_only_projections: matches.get_one::<String>(ONLY).is_some_and(|part| part == PROJECTIONS),
-        })
+        Ok(Self { file, tokens_file, flags: flags.collect(), is_restored, only_checks: matches.get_flag(CHECK) })
     }
 
     fn update_from_arg_matches(&mut self, _: &ArgMatches) -> Result<(), clap::Error> {
@@ -152,7 +139,9 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
     let variables = variables(std::env::vars_os())?;
     let mut config = load(arguments, &variables)?;
     // The ledger would later open with the votes of the snapshot, and could vote twice in a term.
-    if arguments.is_restored && arguments.runs_only_projections && plimsoll_node::restore::has_ledger(&config.data_dir)
+    if arguments.is_restored
+        && config.validation.runs_only_projections
+        && plimsoll_node::restore::has_ledger(&config.data_dir)
     {
         let detail = "--restored, --only: the data directory has a ledger, which also has to learn that it was restored. Start the node \
                       once with --restored alone";
@@ -160,6 +149,9 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
     }
     let filter = EnvFilter::try_new(&config.log)
         .map_err(|error| Failure::Config { detail: format!("log: {:?} is not a valid filter: {error}", config.log) })?;
+    if arguments.only_checks {
+        return check(&config, &variables, printer);
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.context("cannot start the runtime")?;
     let telemetry = telemetry::begin(filter, config.log_format, runtime.handle())?;
@@ -175,6 +167,17 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
     let served = runtime.block_on(run(&config, (arguments, &variables), &telemetry, printer));
     telemetry.end(&served);
     served
+}
+
+fn check(config: &Config, variables: &[(String, String)], printer: &mut Printer) -> Result<(), Failure> {
+    config.check_files().map_err(|error| failure(&error))?;
+    let unknown = config::unknown_variables(variables.iter().map(|(name, _)| name.as_str()));
+    let mut warnings = config.warnings();
+    warnings.extend(unknown.iter().map(|name| format!("the variable {name} is not a setting, and is ignored")));
+    for warning in &warnings {
+        printer.remark(format!("warning: {warning}"));
+    }
+    printer.answer(&json!({"valid": true, "warnings": warnings}), || "The settings are valid.".to_owned())
 }
 
 fn load(arguments: &ServeArguments, variables: &[(String, String)]) -> Result<Config, Failure> {
@@ -208,12 +211,7 @@ fn read(path: &Path) -> Result<String, Failure> {
 fn reload_tokens(node: &RunningNode, arguments: &ServeArguments, variables: &[(String, String)]) {
     match load(arguments, variables) {
         Ok(config) => node.set_tokens(config.tokens),
-        Err(error) => {
-            tracing::error!(
-                error = error.summary(),
-                "the settings are not valid, so the node keeps the API tokens that it has"
-            );
-        }
+        Err(error) => node.report_failed_reload(&error.summary()),
     }
 }
 
@@ -260,6 +258,7 @@ async fn run(
     let url = node.url();
     printer.answer(&json!({"url": url}), || format!("serving at {url}"))?;
     printer.flush()?;
+    watchdog::report_start();
     let mut seen = None;
     // What has ended by itself is stopped too, for the rest of it.
     let told = loop {
@@ -267,7 +266,7 @@ async fn run(
             biased;
             name = signals.next() => break Some(name),
             _ = hangup.recv() => {
-                tracing::info!("SIGHUP: reloading the certificates and the API tokens; other settings need a restart");
+                tracing::info!("SIGHUP: reloading the cluster key, the certificates and the API tokens; other settings need a restart");
                 node.reload();
                 reload_tokens(&node, arguments, variables);
             }
@@ -317,7 +316,8 @@ pub(crate) fn failed() -> Failure {
 }
 
 async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetry) -> Result<RunningNode, StartError> {
-    let &ServeArguments { is_restored, runs_only_projections, .. } = arguments;
+    let is_restored = arguments.is_restored;
+    let runs_only_projections = config.validation.runs_only_projections;
     let mut platform = if runs_only_projections {
         Platform::real_for_projections(config).await?
     } else {

@@ -12,6 +12,7 @@
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
 //! - [`history`]: the commits of a repository, and which of them contain a change.
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
+//! - [`tokens`]: the API tokens that a cluster manages.
 //! - [`back_off`]: the pause before a retry.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 
@@ -30,5 +31,6 @@ pub mod projection;
 pub mod skew;
 pub mod split_mix;
 pub mod timestamp;
+pub mod tokens;
 pub mod tracking;
 pub mod whereabouts;

@@ -195,6 +195,12 @@ bugs! {
     /// A pre-vote waits for the silent leader, and then starts an election although there is a successor. Breaks *available*.
     /// Needs distant regions, and a leader that falls silent.
     LatePreVote = "late-pre-vote",
+    /// `cluster init` goes on without the seeds that do not answer. Breaks *single*.
+    /// Needs waiting nodes on both sides of a partition, and a call on each side.
+    SilentSeedIgnored = "silent-seed-ignored",
+    /// The revocation of a managed token is not written to the disk. Breaks *revoked*.
+    /// Needs a restart of a node that is cut off.
+    RevocationInMemory = "revocation-in-memory",
 }
 
 impl fmt::Display for Bug {

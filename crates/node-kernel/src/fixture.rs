@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use plimsoll_cluster::clock::NodeClock;
+use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::{Connecting, Listener, Stream};
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -40,6 +41,7 @@ impl App {
         let (projections, writer) =
             Projections::open(Arc::new(Memory::new()), identity, &options).expect("the engine is empty");
         let token: BearerToken = "default:secret".parse().expect("the token is valid");
+        let managed_tokens = TokenStore::open(projections.clone()).expect("the engine is empty");
         let app = Self::new(Inner {
             projections,
             region: Region::parse("default").expect("the region is valid"),
@@ -48,11 +50,15 @@ impl App {
             ledger: None,
             lacks_peer_port: false,
             is_drill: false,
-            access: Access::new(vec![token], None),
+            access: Access::new(vec![token], None).with_managed_tokens(managed_tokens.watch()),
+            managed_tokens,
+            own_settings: Arc::default(),
+            https: None,
             rate_limits: RateLimits::new(None),
             health: Arc::default(),
             runs_only_projections: false,
             has_lost_ledger: false,
+            has_closed_ledger: false,
             behind_mark: BehindMark::default(),
             metrics: Metrics::new([]),
             draining: AtomicBool::default(),

@@ -3,7 +3,7 @@
 //! - [`app`] is the state that they share, and [`mounted`] pairs it with the state of a product.
 //! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones.
 //! - [`middleware`], [`cors`], `unread_body`: steps around every handler. `read_ahead`: one before a handler that streams.
-//! - [`access`]: who may send a request, by an [`api_token`] or a JWT of one of the [`issuers`], and with which [`scopes`].
+//! - [`access`]: who may send a request, by an [`api_token`], a [`managed_token`] or a JWT of one of the [`issuers`], and with which [`scopes`].
 //! - [`rate_limits`], `body_memory`, [`concurrency_limits`]: how much a request may take.
 //! - [`extract`], [`page`], [`passive_reads`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
@@ -17,6 +17,7 @@ pub mod app;
 pub mod behind_mark;
 pub(crate) mod body_memory;
 pub mod concurrency_limits;
+mod configured_tokens;
 pub mod cors;
 pub mod documented_problems;
 pub mod error;
@@ -25,6 +26,7 @@ pub mod freshness;
 pub mod https;
 pub mod idle_connections;
 pub mod issuers;
+pub mod managed_token;
 pub mod metrics;
 pub mod middleware;
 pub mod mounted;

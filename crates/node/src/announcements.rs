@@ -17,18 +17,29 @@ use std::sync::Arc;
 
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 
+use self::announcer::Announcers;
 use crate::environments::state::AllEnvironments;
 use crate::forges::state::Forges;
-use crate::validation::leader::webhooks::Webhook;
+use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 
 pub(crate) fn start(
     supervisor: &mut Supervisor,
-    forges: &Forges,
+    forges: &Arc<Forges>,
     environments: &Arc<AllEnvironments>,
     webhooks: &[Arc<Webhook>],
 ) {
     let (Some(ledger), Some(dialer)) = (&forges.app.ledger, &forges.dialer) else { return };
-    for announcer in announcer::announcers(forges, environments, ledger, webhooks, dialer) {
+    let announcers = Announcers {
+        forges: Arc::clone(forges),
+        environments: Arc::clone(environments),
+        ledger: ledger.clone(),
+        started_at: ledger.now(),
+    };
+    for webhook in webhooks.iter().filter(|webhook| webhook.options.events.contains(&DEPLOYED)) {
+        let announcers = announcers.clone();
+        supervisor.spawn("announcements", Arc::clone(webhook), move |webhook| announcers.clone().run_webhook(webhook));
+    }
+    for announcer in announcers.of_repositories(dialer) {
         supervisor.spawn("announcements", Arc::new(announcer), async |announcer| announcer.run().await);
     }
 }

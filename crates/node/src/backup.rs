@@ -1,5 +1,6 @@
 //! The node's side of backups: the routes that `plimsoll backup` reads, and the restore into a data directory.
 
+pub(crate) mod empty_ledger;
 pub(crate) mod last_backup;
 mod restamping;
 pub mod restore;

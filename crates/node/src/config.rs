@@ -8,6 +8,7 @@
 //! into digests while they are parsed. Those for GitHub are kept in a type that does not show them. No [`ConfigError`]
 //! has a secret.
 
+pub(crate) mod compared;
 mod file;
 mod loading;
 mod settings;
@@ -27,7 +28,7 @@ use plimsoll_node_kernel::http::api_token::{BearerToken, TOKENS_MAX};
 pub use plimsoll_node_kernel::http::cors::CorsOrigins;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 use plimsoll_node_kernel::http::rate_limits::Rate;
-use plimsoll_node_kernel::http::scopes::{Scopes, only_tenant};
+use plimsoll_node_kernel::http::scopes::{Need, Scopes, only_tenant};
 use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_store::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::SPOKEN;
@@ -124,6 +125,7 @@ pub type Setting = crate::settings::Setting<Config>;
 
 impl Setting {
     fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+        config.validation.compared.note_text(self.key, text);
         (self.set)(config, text).map_err(|rule| self.broken(&rule, origin))
     }
 
@@ -240,7 +242,8 @@ pub enum ConfigError {
     },
     /// Every request would be refused.
     #[error(
-        "no API token is configured, so the node would refuse every request. Create a secret, for example with \
+        "no API token is configured, so the node would refuse every request. Set cluster_key_file (see `plimsoll cluster \
+         key`), and then use `plimsoll tokens create`. Or create a secret, for example with \
          `openssl rand -hex 32`, and set PLIMSOLL_TOKENS=default:<secret>, or [[tokens]] in the configuration file. For a \
          read-only node without tokens, set PLIMSOLL_ANON_READ=<tenant> or PLIMSOLL_ANON_PROJECTIONS=<tenant>"
     )]
@@ -295,14 +298,9 @@ impl Config {
             Some(format!("the tenant {tenant} of the webhook {} has no API token", webhook.name))
         });
         let of_issuers = self.validation.issuers.iter().flat_map(IssuerOptions::warnings);
-        unsafe_tokens
-            .chain(has_both.then(|| both.to_owned()))
-            .chain(without_token)
-            .chain(unread)
-            .chain(environments)
-            .chain(webhooks)
-            .chain(of_issuers)
-            .collect()
+        let of_tenants =
+            without_token.chain(unread).chain(environments).chain(webhooks).filter(|_| !self.can_manage_tokens());
+        unsafe_tokens.chain(has_both.then(|| both.to_owned())).chain(of_tenants).chain(of_issuers).collect()
     }
 
     /// The engine's share of the cache: a sixth, for the scans and lists that nothing else caches.
@@ -390,7 +388,12 @@ impl Config {
     }
 
     fn only_tenant(&self) -> Option<&TenantId> {
-        only_tenant(self.grants())
+        self.validation.default_tenant.as_ref().or_else(|| only_tenant(self.grants()))
+    }
+
+    /// Whether an operator can create managed tokens, whose tenants the settings do not show.
+    fn can_manage_tokens(&self) -> bool {
+        self.validation.cluster_key_file.is_some() || self.grants().any(|(_, scopes)| scopes.allow(Need::MANAGE_TOKENS))
     }
 
     fn rate(&self) -> Option<Rate> {

@@ -1,5 +1,6 @@
 //! A Plimsoll node, which programs can embed: store, cluster and HTTP API.
 //!
+//! - [`cluster_key`]: the secret that the members of a cluster share.
 //! - [`config`]: the settings of a node, from a file, variables and flags.
 //! - [`export`]: exports a data directory as files to import.
 //! - [`github`]: keeps the state of pull requests up to date.
@@ -36,12 +37,14 @@ mod node_options;
 pub mod packages;
 pub mod platform;
 mod products;
+mod reloading;
 mod reports;
 pub mod repositories;
 mod routes;
 mod running_node;
 mod settings;
 mod setup;
+mod tokens;
 pub mod validation;
 mod whereabouts;
 
@@ -50,7 +53,7 @@ pub use cluster::members_file;
 #[expect(deprecated, reason = "the modules stay for programs that use them")]
 pub use deprecated::{afresh, environment};
 pub use forges::github;
-pub use plimsoll_cluster::net::tls;
+pub use plimsoll_cluster::net::{cluster_key, tls};
 pub use plimsoll_node_kernel::http::rate_limits::Rate;
 pub use plimsoll_node_kernel::http::trial;
 pub use plimsoll_node_kernel::projections::{check_transition, export};
@@ -62,6 +65,8 @@ pub mod access {
     #[expect(deprecated, reason = "the name stays for programs that use it")]
     pub use plimsoll_node_kernel::http::access::Token;
     pub use plimsoll_node_kernel::http::access::{BearerToken, SECRET_BYTES_MAX, Scope, Scopes, TOKENS_MAX, TokenRule};
+
+    pub use crate::tokens::entropy::Entropy;
 }
 
 /// TLS for clients.

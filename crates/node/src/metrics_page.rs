@@ -53,6 +53,7 @@ async fn render(app: &App, products: &Products) -> String {
     let mut text = String::new();
     plimsoll_node_kernel::http::metrics::render(app, &mut text);
     products.projections.render_metrics(&mut text);
+    last_backup::render_metrics(app, &mut text);
     if let Some(cluster) = &app.cluster {
         member_metrics::render(cluster, &mut text);
     }
@@ -69,7 +70,6 @@ async fn render(app: &App, products: &Products) -> String {
 async fn render_other_products(app: &App, products: &Products) -> String {
     let mut text = String::new();
     ledger_metrics::render(app.ledger.as_ref(), &mut text);
-    last_backup::render_metrics(app, &mut text);
     products.packages.render_metrics(&mut text);
     products.validation.render_metrics(&mut text).await;
     repositories::metrics::render(&products.repositories, &mut text);

@@ -9,13 +9,14 @@ use futures_util::future::{OptionFuture, join as join_pair};
 use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_node_kernel::http::access::Access;
 use plimsoll_node_kernel::http::app::{App, Inner, RequestState};
 use plimsoll_node_kernel::http::behind_mark::BehindMark;
-use plimsoll_node_kernel::http::https;
 use plimsoll_node_kernel::http::issuers::{self, Issuers};
 use plimsoll_node_kernel::http::middleware::Api;
 use plimsoll_node_kernel::http::rate_limits::RateLimits;
@@ -35,7 +36,7 @@ use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 use tokio::sync::watch;
 
-use crate::backup::restore_marks;
+use crate::backup::{empty_ledger, restore_marks};
 use crate::cluster::ledger_tasks::{self, Peers};
 use crate::cluster::state::OverviewSettings;
 pub use crate::error::StartError;
@@ -43,9 +44,10 @@ pub use crate::node_options::NodeOptions;
 use crate::packages::state::PackageSettings;
 use crate::platform::{Platform, Writing};
 use crate::products::{Products, Settings};
+use crate::reloading::Reloader;
 use crate::routes::{self, ROUTES};
 pub use crate::running_node::RunningNode;
-use crate::setup::ValidationSetup;
+use crate::setup::{ValidationSetup, cluster_keys};
 use crate::validation::stovepipe::server::GrpcServer;
 
 /// The former name of the type of [`NodeOptions::cluster`].
@@ -84,8 +86,16 @@ impl Node {
         is_restored: bool,
     ) -> Result<RunningNode, StartError> {
         let platform = Platform { ledger: None, blobs: None, bucket: None, ..platform };
-        let ValidationSetup { issuers, bootstrap, commit, .. } = setup;
-        let setup = ValidationSetup { issuers, bootstrap, commit, ..ValidationSetup::default() };
+        let ValidationSetup { issuers, bootstrap, cluster_key_file, compared, entropy, commit, .. } = setup;
+        let setup = ValidationSetup {
+            issuers,
+            bootstrap,
+            cluster_key_file,
+            compared,
+            entropy,
+            commit,
+            ..ValidationSetup::default()
+        };
         boxed_start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
     }
 }
@@ -119,6 +129,7 @@ async fn start(
     let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform));
     let grpc = grpc.transpose().map_err(StartError::Address)?;
     let mut supervisor = Supervisor::default();
+    let keys = cluster_keys(validation.cluster_key_file.as_deref())?;
 
     let (projections, writer) = open_store(&options, &platform, &clock, &random, is_restored)?;
     let joining = join(&options, &validation, platform.peers.take(), &projections, &clock, local_addr, &random);
@@ -132,32 +143,14 @@ async fn start(
         ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
 
     let (stop, stopping) = watch::channel(false);
-    let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_latest_clock());
-    let directory = platform.directory.as_ref().map(Directory::path);
-    let app = App::new(Inner {
-        has_lost_ledger: ledger.is_none() && directory.is_some() && !runs_only_projections,
-        behind_mark: BehindMark::open(directory, ledger.as_ref()),
-        projections,
-        region: options.region.clone(),
-        clock,
-        cluster,
-        ledger,
-        lacks_peer_port,
-        is_drill: directory.is_some_and(restore_marks::is_drill),
-        access: access(&options, issuers),
-        rate_limits: RateLimits::new(options.rate),
-        metrics: Metrics::new(ROUTES.measured()),
-        health: Arc::clone(&supervisor.health),
-        runs_only_projections,
-        stopping,
-        draining: false.into(),
-        log_lines_lost: Arc::clone(&platform.log_lines_lost),
-        free_bytes: Arc::clone(&platform.free_bytes),
-        reserve_bytes: options.reserve_bytes,
-        requests: RequestState::default(),
-    });
+    let planes = Planes { projections, clock, cluster, ledger, lacks_peer_port, runs_only_projections };
+    let app = kernel(planes, &options, &platform, &mut validation, &supervisor, stopping)?;
+    if let Some(keys) = &keys {
+        app.access.set_cluster_keys(keys);
+    }
     start_kernel_tasks(&app, &mut supervisor, &platform);
 
+    let reloader = start_reloader(&app, &mut supervisor, &validation);
     let settings = product_settings(&app, &options, &mut platform, validation)?;
     let products = Arc::new(Products::start(&app, &mut supervisor, settings).map_err(FormatError::Read)?);
 
@@ -175,7 +168,7 @@ async fn start(
         format: app.projections.format(),
         app,
         program: Arc::clone(&products.overview.program),
-        https: platform.https,
+        reloader,
         stop,
         server: ServerTask::spawn(join_pair(http, grpc).map(drop)),
         cluster_tasks,
@@ -187,10 +180,82 @@ async fn start(
     })
 }
 
-fn access(options: &NodeOptions, issuers: Issuers) -> Access {
+/// The parts of a node that run before its kernel is built.
+struct Planes {
+    projections: Projections,
+    clock: NodeClock,
+    cluster: Option<Cluster>,
+    ledger: Option<Consensus>,
+    lacks_peer_port: bool,
+    runs_only_projections: bool,
+}
+
+fn kernel(
+    planes: Planes,
+    options: &NodeOptions,
+    platform: &Platform,
+    validation: &mut ValidationSetup,
+    supervisor: &Supervisor,
+    stopping: watch::Receiver<bool>,
+) -> Result<App, StartError> {
+    let Planes { projections, clock, cluster, ledger, lacks_peer_port, runs_only_projections } = planes;
+    let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_latest_clock());
+    let directory = platform.directory.as_ref().map(Directory::path);
+    let managed_tokens = managed_tokens(&projections, cluster.as_ref())?;
+    Ok(App::new(Inner {
+        own_settings: cluster.as_ref().map(Cluster::own_settings).unwrap_or_default(),
+        has_lost_ledger: ledger.is_none() && directory.is_some() && !runs_only_projections,
+        has_closed_ledger: runs_only_projections && directory.is_some_and(Directory::has_ledger),
+        behind_mark: BehindMark::open(directory, ledger.as_ref()),
+        projections,
+        region: options.region.clone(),
+        clock,
+        cluster,
+        ledger,
+        lacks_peer_port,
+        is_drill: directory.is_some_and(restore_marks::is_drill),
+        access: access(options, issuers, &managed_tokens),
+        managed_tokens,
+        https: platform.https.clone(),
+        rate_limits: RateLimits::new(options.rate),
+        metrics: Metrics::new(ROUTES.measured()),
+        health: Arc::clone(&supervisor.health),
+        runs_only_projections,
+        stopping,
+        draining: false.into(),
+        log_lines_lost: Arc::clone(&platform.log_lines_lost),
+        free_bytes: Arc::clone(&platform.free_bytes),
+        reserve_bytes: options.reserve_bytes,
+        requests: RequestState::default(),
+    }))
+}
+
+fn access(options: &NodeOptions, issuers: Issuers, managed: &TokenStore) -> Access {
     Access::new(options.tokens.clone(), options.anonymous.clone())
         .with_open_projections(options.anonymous_projections.clone())
         .with_issuers(Arc::new(issuers))
+        .with_managed_tokens(managed.watch())
+}
+
+fn managed_tokens(projections: &Projections, cluster: Option<&Cluster>) -> Result<TokenStore, FormatError> {
+    match cluster {
+        Some(cluster) => Ok(cluster.managed_tokens()),
+        None => TokenStore::open(projections.clone()).map_err(FormatError::Read),
+    }
+}
+
+/// Lets the other members compare their settings with this node's, and watches the files that can change.
+fn start_reloader(app: &App, supervisor: &mut Supervisor, setup: &ValidationSetup) -> Reloader {
+    setup.compared.publish_for_projections(&app.own_settings);
+    if !app.runs_only_projections {
+        setup.compared.publish_for_ledger(&app.own_settings);
+    }
+    let reloader = Reloader { app: app.clone(), key_file: setup.cluster_key_file.clone() };
+    reloader.publish_tokens();
+    if reloader.key_file.is_some() || app.https.is_some() {
+        supervisor.spawn("certificates", reloader.clone(), Reloader::watch_files);
+    }
+    reloader
 }
 
 /// Converts the released structs, which mix the settings of all products.
@@ -207,7 +272,6 @@ fn product_settings(
         move || Some(free_bytes()?.saturating_sub(reserve_bytes).saturating_sub(projections.room_needed()));
     validation.mirror_room.measure_with(Arc::new(spare_bytes));
     let bucket = |storage| Bucket::new(storage, options.packages.bucket.folder(), platform.seed);
-    let has_ledger = platform.directory.as_ref().is_some_and(|directory| Directory::has_ledger(directory.path()));
     Ok(Settings {
         projections: ProjectionSettings {
             ack_timeout: options.ack_timeout,
@@ -220,6 +284,7 @@ fn product_settings(
             blobs: platform.blobs.take(),
             bucket: platform.bucket.take().map(bucket),
         },
+        entropy: validation.entropy,
         queues: validation.queues,
         webhooks: validation.webhooks,
         repositories: validation.repositories,
@@ -231,7 +296,6 @@ fn product_settings(
             github_tenants: options.github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
             version: with_commit(env!("CARGO_PKG_VERSION"), validation.commit),
             has_test_controls: options.has_test_controls,
-            has_closed_ledger: app.runs_only_projections && has_ledger,
         },
         connector: if app.runs_only_projections { None } else { platform.github.take() },
     })
@@ -262,13 +326,13 @@ async fn begin_run_if_alone(projections: &Projections, cluster: Option<&Cluster>
     }
 }
 
-/// Starts the tasks that reload the certificate for clients, fetch the keys of issuers, watch the disk, and follow the clock of a node alone.
+/// Starts the tasks that fetch the keys of issuers, note an empty ledger, watch the disk, and follow the clock of a node alone.
 fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platform) {
-    if let Some(https) = &platform.https {
-        supervisor.spawn("certificates", Arc::clone(https), https::watch);
-    }
     let dialer = platform.github.clone().map(Dialer::new);
     issuers::fetching::start(app.access.issuers(), supervisor, &app.projections, dialer.as_ref());
+    if platform.directory.is_some() && app.ledger.is_some() {
+        supervisor.spawn("housekeeping", app.clone(), empty_ledger::keep_note);
+    }
     if matches!(platform.writing, Writing::Threads) {
         supervisor.spawn_essential(app.projections.clone().watch_disk());
     }

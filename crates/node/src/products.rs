@@ -23,6 +23,7 @@ use crate::packages::state::{PackageSettings, Packages};
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
 use crate::repositories::{RepositorySetup, fetching};
+use crate::tokens::entropy::Entropy;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
 use crate::validation::state::Validation;
@@ -37,6 +38,7 @@ use crate::{announcements, forges};
 pub(crate) struct Settings {
     pub(crate) projections: ProjectionSettings,
     pub(crate) packages: PackageSettings,
+    pub(crate) entropy: Entropy,
     pub(crate) queues: Vec<QueueSetup>,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
     pub(crate) repositories: Vec<RepositorySetup>,
@@ -51,6 +53,7 @@ pub(crate) struct Settings {
 
 pub(crate) struct Products {
     pub(crate) projections: Arc<ProjectionPlane>,
+    pub(crate) entropy: Arc<Entropy>,
     pub(crate) directives: Arc<ComparisonCache>,
     pub(crate) packages: Arc<Packages>,
     pub(crate) repositories: Repositories,
@@ -119,6 +122,7 @@ impl Products {
         let directives = Arc::default();
         Ok(Self {
             projections,
+            entropy: Arc::new(settings.entropy),
             directives,
             packages,
             repositories,

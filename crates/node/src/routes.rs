@@ -38,7 +38,8 @@ use crate::repositories::fetching::REPOSITORIES;
 use crate::validation::queue_in_path;
 use crate::validation::state::VALIDATION;
 use crate::{
-    backup, cluster, directives, environments, forges, metrics_page, packages, repositories, validation, whereabouts,
+    backup, cluster, directives, environments, forges, metrics_page, packages, repositories, tokens, validation,
+    whereabouts,
 };
 
 /// Describing the routes is most of the start of a simulated node, so all nodes of a process share them.
@@ -49,6 +50,8 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         // These are always served. They are all that `--only projections` serves.
         .add(projections::routes::router(), |all| Arc::clone(&all.projections), &[])
         .add(cluster::routes::router(), |all| Arc::clone(&all.overview), &[])
+        .add(tagged("tokens", tokens::routes::router()), |all| Arc::clone(&all.entropy), &[])
+        .add(tagged("backup", backup::routes::router()), |all| Arc::clone(&all.packages), &[])
         .add(probes::router(), |_| Arc::default(), &[])
         .add(metrics_page::router(), Arc::clone, &[])
         // These answer 503 while a product in their list is down.
@@ -68,7 +71,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         )
         .add(webhooks, |all| Arc::clone(&all.forges), &[LEDGER, FORGES])
         .add(whereabouts::routes::router(), |all| Arc::clone(&all.whereabouts), &[LEDGER, REPOSITORIES])
-        .add(tagged("backup", backup::routes::router()), |all| Arc::clone(&all.packages), &[LEDGER])
+        .add(tagged("backup", backup::routes::ledger_router()), |all| Arc::clone(&all.packages), &[LEDGER])
 });
 
 /// Every described route, without the node that it will serve.

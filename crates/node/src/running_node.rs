@@ -10,7 +10,6 @@ use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
 use plimsoll_domain::id::NodeId;
 use plimsoll_node_kernel::http::access::BearerToken;
 use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::https::Https;
 use plimsoll_node_kernel::http::trial::Trial;
 use plimsoll_node_kernel::tasks::connections::ServerTask;
 use plimsoll_node_kernel::tasks::error::StopError;
@@ -23,6 +22,8 @@ use tokio::sync::watch;
 
 use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
+use crate::reloading::Reloader;
+use crate::settings::TOKENS;
 
 /// A node that serves. Dropping it stops it without waiting; [`RunningNode::stop`] waits.
 pub struct RunningNode {
@@ -32,7 +33,7 @@ pub struct RunningNode {
     pub(crate) format: Format,
     pub(crate) app: App,
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
-    pub(crate) https: Option<Arc<Https>>,
+    pub(crate) reloader: Reloader,
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) server: ServerTask,
     pub(crate) cluster_tasks: Option<ClusterTasks>,
@@ -61,7 +62,7 @@ impl RunningNode {
     /// The URL of that.
     #[must_use]
     pub fn url(&self) -> String {
-        let scheme = if self.https.is_some() { "https" } else { "http" };
+        let scheme = if self.app.https.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.local_addr)
     }
 
@@ -114,10 +115,10 @@ impl RunningNode {
         self.app.draining.store(true, Ordering::Relaxed);
     }
 
-    /// Looks at the certificates now, and takes up renewed ones.
+    /// Reloads the cluster key and the certificates now.
     pub fn reload(&self) {
         self.app.cluster.iter().for_each(Cluster::reload_certificates);
-        self.https.iter().for_each(|https| https.reload());
+        self.reloader.reload_files();
     }
 
     /// Replaces the API tokens. The sessions and event streams of a token that is gone end at once.
@@ -125,13 +126,12 @@ impl RunningNode {
     /// # Panics
     /// If there are more than [`TOKENS_MAX`](plimsoll_node_kernel::http::access::TOKENS_MAX).
     pub fn set_tokens(&self, tokens: Vec<BearerToken>) {
-        let (count, had_open_metrics) = (tokens.len(), self.app.access.has_open_metrics());
-        if self.app.access.set_tokens(tokens) {
-            tracing::info!(count, "the API tokens have changed");
-        }
-        if self.app.access.has_open_metrics() && !had_open_metrics {
-            tracing::warn!("no API token has the scope metrics any more, so anybody can read /metrics");
-        }
+        self.reloader.set_tokens(tokens);
+    }
+
+    /// Reports that the API tokens could not be reloaded. All members show that until the next call of [`RunningNode::set_tokens`].
+    pub fn report_failed_reload(&self, error: &str) {
+        self.app.own_settings.record_reload(TOKENS, Err(error));
     }
 
     /// `false`: no node has to start afresh any more.
@@ -172,6 +172,7 @@ impl RunningNode {
             Some(tasks) => Some(tasks.stop().await),
             None => None,
         };
+        drop(self.reloader);
         drop(self.app);
         let clustered = match self.cluster_tasks {
             Some(tasks) => tasks.stop().await.map_err(|_| StopError::Cluster),

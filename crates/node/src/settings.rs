@@ -20,6 +20,8 @@ pub(crate) const SEED: &str = "seed";
 /// The key of the setting that forbids a new cluster.
 pub(crate) const BOOTSTRAP: &str = "bootstrap";
 
+pub(crate) const CLUSTER_KEY_FILE: &str = "cluster_key_file";
+
 /// The key of the repositories in their short form, which may be given one by one.
 pub(crate) const REPOSITORY: &str = "repository";
 

@@ -3,7 +3,7 @@
 //! A backup is a [`Manifest`] and the *objects* that it names. An object has a few megabytes at most, and its name is its BLAKE3 hash. So
 //! backups in one place share what has not changed, and damage is found by hashing. An object is one of:
 //!
-//! - [records](encode_records): facts as a store keeps them, or entries of the ledger's log with one event or one part of a text each;
+//! - [records](encode_records): facts or managed tokens as a store keeps them, or entries of the ledger's log with one event or one part of a text each;
 //! - a list of [`SavedFile`]s, as JSON;
 //! - a piece of a file.
 
@@ -14,8 +14,11 @@ use crate::http::v1::BackupPoint;
 use crate::record::is_v1;
 use crate::record::ledger::{Entry, decode_entry};
 
-/// The newest format. It has the layout of the first, and says that the backup has records that 0.1.3 does not know.
-pub const FORMAT: u32 = 2;
+/// The newest format, which has managed API tokens.
+pub const FORMAT: u32 = 3;
+
+/// It has the layout of the first format, and says that the backup has records that 0.1.3 does not know.
+pub const SECOND_FORMAT: u32 = 2;
 
 /// The format of a backup that each release from 0.1.3 on can restore.
 pub const FIRST_FORMAT: u32 = 1;
@@ -71,6 +74,9 @@ pub struct Manifest {
     pub facts: Vec<String>,
     /// For each tenant of `point`, in the same order.
     pub tenants: Vec<SavedTenant>,
+    /// The objects with the hashes and revocations of managed API tokens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tokens: Vec<String>,
 }
 
 /// One tenant's part of the ledger.
@@ -101,7 +107,7 @@ pub struct Truncated;
 
 /// The lowest format that can have a fact.
 pub fn format_of_fact(record: &[u8]) -> u32 {
-    if is_v1(record) { FIRST_FORMAT } else { FORMAT }
+    if is_v1(record) { FIRST_FORMAT } else { SECOND_FORMAT }
 }
 
 /// The lowest format that can have an entry of the ledger's log.
@@ -113,7 +119,7 @@ pub fn format_of_entry(record: &[u8]) -> u32 {
         {
             FIRST_FORMAT
         }
-        Ok(Entry::Events(_)) | Err(_) => FORMAT,
+        Ok(Entry::Events(_)) | Err(_) => SECOND_FORMAT,
     }
 }
 

@@ -5,11 +5,12 @@
 //!
 //! The payloads of events, which clients read too, have digests and times as texts instead: see `record::ledger::form`.
 
-use plimsoll_domain::id::{ArtifactId, LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::id::{ArtifactId, ClusterId, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::validation::Mark;
 use plimsoll_domain::ledger::{Actor, Digest, IdempotencyKey, Sequence, Version};
 use plimsoll_domain::projection::{FactHash, FactKey, Fingerprint, Horizon};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::tokens::{TokenId, TokenSummary};
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -53,6 +54,9 @@ macro_rules! scalars {
 }
 
 scalars! {
+    ClusterId as u64: |id| id.number(), |number| Ok(Self::new(number));
+    TokenId as u64: |id| id.number(), |number| Ok(Self::new(number));
+    TokenSummary as [u64; 32]: |summary| summary.0, |buckets| Ok(Self(buckets));
     LedgerId as u64: |id| id.number(), |number| Ok(Self::new(number));
     NodeId as u64: |id| id.number(), |number| Ok(Self::new(number));
     SeatId as u64: |id| id.number(), |number| Ok(Self::new(number));

@@ -23,10 +23,11 @@
 //! | 17 | the descriptions of merges, and objections to deployments |
 //! | 18 | a leader hands over its lead, and a seat is told that its disk was rolled back |
 //! | 19 | facts of [version 4](crate::record::v4) |
-//! | 20 | the request `copy` for [`blobs`], and up to 1,024 requests at once |
+//! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
 
 pub mod blobs;
 pub mod ledger;
+pub mod management;
 pub mod v1;
 
 use bincode::config::{Configuration, Limit};
@@ -98,6 +99,9 @@ pub const HAS_TITLES: u16 = 19;
 
 /// From this version on nodes know the request `copy`, and take hundreds of small blobs at once.
 pub const PACES_COPIES: u16 = 20;
+
+/// From this version on nodes know managed tokens, and the other requests of [`management`].
+pub const MANAGES_TOKENS: u16 = 20;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

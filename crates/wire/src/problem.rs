@@ -211,7 +211,7 @@ kinds! {
     NotReady = "not-ready", 503, "The node is not ready";
     /// The node runs with `--only projections`, or a task of the product has failed and is about to restart. Nothing was changed: ask another node.
     ProductUnavailable = "product-unavailable", 503, "This part of the node does not run";
-    /// Directives, packages, validation and environments need a ledger: run `plimsoll cluster ledger init` once.
+    /// Directives, packages, validation and environments need a ledger: run `plimsoll cluster init` once.
     LedgerNotFormed = "ledger-not-formed", 503, "The cluster has no ledger yet";
     /// A member did not agree to form or recover the ledger, or did not respond; `detail` names it.
     MemberDisagrees = "member-disagrees", 503, "A member has not agreed";

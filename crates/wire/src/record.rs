@@ -8,6 +8,7 @@
 
 pub mod ledger;
 mod stamp;
+pub mod token;
 pub mod v1;
 pub mod v2;
 pub mod v3;

@@ -30,9 +30,10 @@ const LAB_PROGRAMS: [(&str, &str); 9] = [
 ];
 
 /// The programs that the tests run, with their Debian packages.
-const PROGRAMS: [(&str, &str); 14] = [
+const PROGRAMS: [(&str, &str); 15] = [
     ("shellcheck", "shellcheck"),
     ("prometheus", "prometheus"),
+    ("prometheus-alertmanager", "prometheus-alertmanager"),
     ("curl", "curl"),
     ("dpkg-shlibdeps", "dpkg-dev"),
     ("ip", "iproute2"),

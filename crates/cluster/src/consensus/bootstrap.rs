@@ -22,7 +22,7 @@ use super::peer_status::{self, PeerStatus, log_rank};
 use super::raft_network::Network;
 use super::rollback;
 use super::runtime::PanicWatch;
-use super::seat::{Seat, raft_config};
+use super::seat::{Seat, VOTERS, raft_config};
 use super::shared::Shared;
 use super::split_brain;
 use super::state_machine::StateMachine;
@@ -186,8 +186,10 @@ async fn ensure_admitted(shared: &Shared, seat: &Seat) -> Result<(), StartError>
 fn is_superseded(shared: &Shared, own: LedgerId, statuses: &[PeerStatus]) -> Result<bool, StartError> {
     let mut others = statuses.iter().filter_map(|peer| Some((peer.seat?.ledger, peer.events)));
     let is_empty = shared.ledger().applied()?.events == 0;
-    // Of two empty ledgers, the lower id wins.
-    Ok(is_empty && others.any(|(other, events)| other != own && (events > 0 || other < own)))
+    // Of two empty ledgers, the lower id wins. But a ledger with several voters never yields.
+    let has_voters = |ledger| statuses.iter().filter(|peer| peer.is_in(ledger)).count() >= VOTERS;
+    let wins = |other| has_voters(other) || other < own;
+    Ok(is_empty && others.any(|(other, events)| other != own && (events > 0 || wins(other))))
 }
 
 /// Discards this node's ledger, or restarts it if it turns out to be in use after all.

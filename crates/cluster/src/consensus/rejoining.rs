@@ -1,7 +1,7 @@
 //! Decides whether a node that has started has its part in the ledger back, so that a rollout may go on to the next node.
 //!
 //! A pod serves nothing while it waits, so it waits only briefly for what is out of its hands. If no member that it reaches has a leader, as
-//! in a region that is cut off, there is nothing to rejoin. And a region that is lost must not keep the others from restarting.
+//! in a region that is cut off, there is nothing to rejoin. And trouble at another member must not keep a sound node from serving.
 
 use std::time::Duration;
 
@@ -14,11 +14,8 @@ use super::status::LedgerState;
 /// How long a member may take to answer. A probe waits meanwhile.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// For this long after the start, a missing leader may be an election: this node may have been the leader.
-const ELECTION_GRACE: Duration = Duration::from_secs(20);
-
-/// For this long after the start, a voter that is down may only be restarting.
-const VOTER_GRACE: Duration = Duration::from_mins(2);
+/// For this long after the start, a missing leader may be an election, and a voter that is down may only be restarting.
+const GRACE: Duration = Duration::from_secs(20);
 
 /// What this node still lacks, if anything.
 pub(super) async fn obstacle(shared: &Shared) -> Option<String> {
@@ -29,7 +26,7 @@ pub(super) async fn obstacle(shared: &Shared) -> Option<String> {
         return Some(obstacle);
     }
     let peers = peer_status::poll(shared, members.iter().copied(), POLL_TIMEOUT).await;
-    let is_early = shared.clock.uptime() < ELECTION_GRACE;
+    let is_early = shared.clock.uptime() < GRACE;
     let is_waiting = match shared.seat.get() {
         Some(seat) if state == LedgerState::Ready => return obstacle_with_leader(shared, &seat, &peers).await,
         Some(_) => peers.iter().any(|peer| peer.leader.is_some()) || is_early,
@@ -43,22 +40,21 @@ async fn obstacle_with_leader(shared: &Shared, seat: &Seat, peers: &[PeerStatus]
         return Some("this node has not caught up with the leader of the ledger".to_owned());
     }
     let voters = seat.voters().all();
+    if voters.iter().any(|(voter, node)| *node == shared.node && *voter != seat.id.seat) {
+        return Some("this node has lost its copy of the ledger, and its former vote is not replaced yet".to_owned());
+    }
+    if shared.clock.uptime() >= GRACE {
+        return None;
+    }
     let seated = 1 + peers.iter().filter(|peer| peer.is_in(seat.id.ledger)).count();
-    if seated >= VOTERS && !(voters.len() == VOTERS && seat.has_several_committed_voters()) {
+    let lacks_voters = seated >= VOTERS && !(voters.len() == VOTERS && seat.has_several_committed_voters());
+    if lacks_voters {
         return Some("the ledger does not have three voters again yet".to_owned());
     }
-    voters.into_iter().filter(|(voter, _)| *voter != seat.id.seat).find_map(|(voter, node)| {
-        let peer = peers.iter().find(|peer| peer.node == node);
-        let has_other_seat =
-            node == shared.node || peer.is_some_and(|peer| peer.seat.is_none_or(|own| own.seat != voter));
-        if has_other_seat {
-            return Some(format!("the voter {node} has lost its copy of the ledger, and is not replaced yet"));
-        }
-        let is_awaited = peer.is_none_or(|peer| peer.leader.is_none()) && shared.clock.uptime() < VOTER_GRACE;
-        is_awaited.then(|| {
-            format!(
-                "the voter {node} is down or has no leader: this node waits for it until two minutes after its start"
-            )
-        })
-    })
+    let takes_part =
+        |voter| peers.iter().any(|peer| peer.leader.is_some() && peer.seat.is_some_and(|own| own.seat == voter));
+    let (_, absent) = voters.into_iter().find(|(voter, _)| *voter != seat.id.seat && !takes_part(*voter))?;
+    Some(format!(
+        "the voter {absent} is down or has no leader: this node waits for it until 20 seconds after its start"
+    ))
 }

@@ -164,7 +164,7 @@ impl Shared {
         seat.is_leader() && self.lacks_voters(seat)
     }
 
-    fn lacks_voters(&self, seat: &Seat) -> bool {
+    pub(super) fn lacks_voters(&self, seat: &Seat) -> bool {
         !seat.has_several_committed_voters()
             && self.peers.members().iter().filter(|(node, _)| self.peers.runs_ledger(*node)).count() >= VOTERS
             && self.ledger().applied().is_ok_and(|applied| applied.events == 0)

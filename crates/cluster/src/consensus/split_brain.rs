@@ -6,12 +6,19 @@ use plimsoll_domain::id::LedgerId;
 use plimsoll_wire::record::ledger::FormerLedger;
 
 use super::peer_status::{PeerStatus, poll_all};
+use super::seat::VOTERS;
 use super::shared::Shared;
 
 /// Records whether a member has another ledger than `own`.
 pub(super) fn detect(shared: &Shared, own: LedgerId, statuses: &[PeerStatus]) {
-    let mut ledgers = statuses.iter().filter_map(|peer| Some((peer.node, peer.seat?.ledger)));
-    let other = ledgers.find(|(_, ledger)| *ledger != own);
+    // An empty ledger of one or two members is about to yield, as when a node joins that has run alone before.
+    let members = |ledger| statuses.iter().filter(|peer| peer.is_in(ledger)).count();
+    let yields = |ledger, events| events == 0 && members(ledger) < VOTERS;
+    let has_voters = shared.seat.get().is_some_and(|seat| seat.has_several_committed_voters());
+    let own_yields = !has_voters && shared.ledger().applied().is_ok_and(|applied| applied.events == 0);
+    let mut ledgers = statuses.iter().filter_map(|peer| Some((peer.node, peer.seat?.ledger, peer.events)));
+    let other = ledgers.find(|(_, ledger, events)| *ledger != own && !own_yields && !yields(*ledger, *events));
+    let other = other.map(|(node, ledger, _)| (node, ledger));
     let previous = shared.divergence.swap_other_ledger(other.map(|(_, ledger)| ledger));
     if let Some((node, ledger)) = other.filter(|(_, ledger)| previous != Some(*ledger)) {
         tracing::error!(

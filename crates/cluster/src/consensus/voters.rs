@@ -27,8 +27,8 @@ pub(super) async fn run(shared: Arc<Shared>) {
     let mut waiting_since = None;
     loop {
         shared.seat.taken().await;
-        // Clients wait for the voters of a new ledger.
-        let heartbeats = if shared.seat.get().is_some_and(|seat| shared.awaits_voters(&seat)) { 1 } else { 10 };
+        // Clients wait for the voters of a new ledger. Its founder may not have been elected yet.
+        let heartbeats = if shared.seat.get().is_some_and(|seat| shared.lacks_voters(&seat)) { 1 } else { 10 };
         shared.clock.ticker().tick(shared.timing().heartbeat * heartbeats).await;
         let Some(seat) = shared.seat.get().filter(|seat| seat.is_leader()) else { continue };
         let before = shared.reported_seats.get();

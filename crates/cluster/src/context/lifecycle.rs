@@ -19,6 +19,8 @@ pub(crate) struct Lifecycle {
     has_left: AtomicBool,
     /// Held during an attempt to leave, so that the rollback of one attempt cannot lift the fence of another.
     pub(crate) leave_attempt: Mutex<()>,
+    /// Held while the roster and these flags are stored, so that an older state cannot replace a newer one.
+    pub(crate) storing: Mutex<()>,
 }
 
 impl Lifecycle {
@@ -62,7 +64,7 @@ impl Lifecycle {
         self.has_joined.load(SeqCst)
     }
 
-    /// Called by `start`.
+    /// Called by `start`, and by `init` at the node that starts the cluster.
     pub(crate) fn set_joined(&self) {
         self.has_joined.store(true, SeqCst);
     }

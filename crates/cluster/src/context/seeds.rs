@@ -5,17 +5,25 @@ use std::sync::Mutex;
 
 use crate::mutex::lock;
 
-/// Only `reconnecting` changes it, with one task for each seed.
+/// Only `reconnecting` changes it.
 pub(crate) struct Seeds {
     pub(crate) addresses: Vec<String>,
     unanswered: Mutex<BTreeSet<String>>,
     /// The reason of each seed that refused the latest call.
     refusals: Mutex<BTreeMap<String, String>>,
+    /// The seeds with which no handshake has succeeded yet, each with the latest reason.
+    unmet: Mutex<BTreeMap<String, String>>,
 }
 
 impl Seeds {
     pub(crate) fn new(addresses: Vec<String>) -> Self {
-        Self { unanswered: Mutex::new(addresses.iter().cloned().collect()), refusals: Mutex::default(), addresses }
+        let unmet = addresses.iter().map(|seed| (seed.clone(), "it has not answered yet".to_owned())).collect();
+        Self {
+            unmet: Mutex::new(unmet),
+            unanswered: Mutex::new(addresses.iter().cloned().collect()),
+            refusals: Mutex::default(),
+            addresses,
+        }
     }
 
     /// Whether each seed has answered at least once, if only with a refusal.
@@ -23,8 +31,27 @@ impl Seeds {
         lock(&self.unanswered).is_empty()
     }
 
+    /// A seed with another cluster key has not.
+    pub(crate) fn has_answered(&self, seed: &str) -> bool {
+        !lock(&self.unanswered).contains(seed)
+    }
+
     pub(crate) fn set_answered(&self, seed: &str) {
         lock(&self.unanswered).remove(seed);
+    }
+
+    pub(crate) fn unmet(&self) -> Vec<(String, String)> {
+        lock(&self.unmet).clone().into_iter().collect()
+    }
+
+    pub(crate) fn set_met(&self, seed: &str) {
+        lock(&self.unmet).remove(seed);
+    }
+
+    pub(crate) fn set_failure(&self, seed: &str, reason: String) {
+        if let Some(latest) = lock(&self.unmet).get_mut(seed) {
+            *latest = reason;
+        }
     }
 
     /// A seed that refuses this node, and its reason.

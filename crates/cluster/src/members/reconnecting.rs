@@ -8,7 +8,8 @@ use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::TELLS_TIME;
-use plimsoll_wire::peer::v1::{Condition, Hello, HelloRefusal, Wanted};
+use plimsoll_wire::peer::management::Report;
+use plimsoll_wire::peer::v1::{Hello, HelloRefusal, Wanted};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -94,33 +95,47 @@ async fn call_seed(context: Arc<Context>, seed: String) {
     let mut outage = Outage::new();
     loop {
         until_healed(&context).await;
-        let made = Link::connect(&context.dialer, &seed, CONNECT_TIMEOUT, || context.greeting(true)).await;
-        if matches!(made, Ok(_) | Err(LinkError::Refused(_))) {
-            context.seeds.set_answered(&seed);
-        }
-        let refusal = match &made {
-            Err(LinkError::Refused(refusal)) if *refusal != HelloRefusal::Yourself => {
-                Some(RefusedByPeer(refusal).to_string())
-            }
-            _ => None,
-        };
-        context.seeds.set_refusal(&seed, refusal);
-        match made {
-            Ok((_, hello)) => {
-                if accept(&context, hello).await.is_ok() {
-                    return;
-                }
-                sleep(REFUSED_BACKOFF).await;
-            }
+        match meet_seed(&context, &seed).await {
+            Ok(Seed::Member) => return,
+            Ok(Seed::ThisNode) if !context.roster.is_empty() => return,
             // A DNS name with several addresses may lead to another node next time.
-            Err(LinkError::Refused(HelloRefusal::Yourself)) if !context.roster.is_empty() => return,
-            Err(LinkError::Refused(HelloRefusal::Yourself)) => sleep(REFUSED_BACKOFF).await,
+            Ok(Seed::ThisNode) | Err(LinkError::Unwelcome(_)) => sleep(REFUSED_BACKOFF).await,
             Err(error) => {
                 let backoff = outage.failed(&context, None, &seed, &error);
                 sleep(backoff).await;
             }
         }
     }
+}
+
+/// The node that has answered at the address of a seed.
+pub(crate) enum Seed {
+    Member,
+    ThisNode,
+}
+
+/// Calls a seed once, and records the outcome.
+pub(crate) async fn meet_seed(context: &Context, seed: &str) -> Result<Seed, LinkError> {
+    let made = Link::connect(&context.dialer, seed, CONNECT_TIMEOUT, || context.greeting(true)).await;
+    if matches!(made, Ok(_) | Err(LinkError::Refused(_))) {
+        context.seeds.set_answered(seed);
+    }
+    let met = match made {
+        Ok((_, hello)) => accept(context, hello).await.map(|_| Seed::Member).map_err(LinkError::Unwelcome),
+        Err(LinkError::Refused(HelloRefusal::Yourself)) => Ok(Seed::ThisNode),
+        Err(error) => Err(error),
+    };
+    let refusal = match &met {
+        Err(LinkError::Refused(refusal)) => Some(RefusedByPeer(refusal).to_string()),
+        Err(LinkError::Key(mismatch)) => Some(mismatch.to_string()),
+        _ => None,
+    };
+    context.seeds.set_refusal(seed, refusal);
+    match &met {
+        Ok(_) => context.seeds.set_met(seed),
+        Err(error) => context.seeds.set_failure(seed, error.to_string()),
+    }
+    met
 }
 
 /// The caller's side of admission.
@@ -217,7 +232,7 @@ async fn hold(context: &Arc<Context>, link: &Link, node: NodeId, bypassed_addres
         peer.disconnected_at = Instant::now();
         peer.heartbeat = None;
         peer.time = None;
-        peer.condition = Condition::default();
+        peer.report = Report::default();
         peer.tunnel_reason = None;
     });
     error
@@ -355,6 +370,7 @@ impl Outage {
                 }
                 REFUSED_BACKOFF
             }
+            LinkError::Key(_) => BACKOFF_MAX,
             _ => self.backoff(),
         }
     }

@@ -15,7 +15,8 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{ClockFilter, Moment, Offset, Skew};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::v1::{Condition, HelloRefusal, Member, ROSTER_MAX, RosterEntry};
+use plimsoll_wire::peer::management::Report;
+use plimsoll_wire::peer::v1::{HelloRefusal, Member, ROSTER_MAX, RosterEntry};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -90,8 +91,8 @@ pub(crate) struct Peer {
     pub(crate) clock: ClockFilter,
     /// Its latest answer to the question `time` (`clock_readings`), cleared with the connection.
     pub(crate) time: Option<Sample>,
-    /// Its latest answer to the question `condition`, cleared with the connection.
-    pub(crate) condition: Condition,
+    /// Its latest report (`condition`), cleared with the connection.
+    pub(crate) report: Report,
     /// All facts that it had stamped by then are here. Never goes back (`feed_in`).
     as_of: Option<Moment>,
     /// All facts that it has stamped up to this time are here, and it stamps no more as early (`feed_in`).
@@ -130,7 +131,7 @@ impl Peer {
             heartbeat: None,
             clock: ClockFilter::default(),
             time: None,
-            condition: Condition::default(),
+            report: Report::default(),
             as_of: None,
             promised: None,
             fetched: Watermark::default(),

@@ -41,8 +41,9 @@ impl Snapshot {
     }
 }
 
-/// Stores the roster, the cluster id and the lifecycle flags. Of two concurrent calls, the older state may win.
+/// Stores the roster, the cluster id and the lifecycle flags.
 pub(crate) async fn store(context: &Context) -> Result<(), WriteError> {
+    let _storing = context.lifecycle.storing.lock().await;
     // Read before `has_joined`, which is set before a node settles by itself.
     let identity = context.identity.claim();
     let here = context.roster.here();

@@ -15,23 +15,16 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Runs for ever; does nothing where there are no certificates.
 pub(crate) async fn watch(context: Arc<Context>) {
     let Security::Tls(tls) = context.dialer.security.clone() else { return };
+    if tls.is_derived() {
+        return;
+    }
     let mut logged = None;
-    let mut trouble = None;
     loop {
-        match tls.reload() {
-            Ok(Reloaded::Unchanged) => trouble = None,
-            Ok(Reloaded::Changed) => {
-                trouble = None;
-                tracing::info!("the renewed certificates are in use");
-            }
-            Err(error) => {
-                let text = error.to_string();
-                if trouble.as_ref() != Some(&text) {
-                    tracing::error!(%error, "cannot use the renewed certificates: the previous ones stay in use");
-                }
-                trouble = Some(text);
-            }
+        let reloaded = tls.reload();
+        if matches!(reloaded, Ok(Reloaded::Changed)) {
+            tracing::info!("the renewed certificates are in use");
         }
+        context.settings.record_reload("tls", reloaded.map(drop));
         let worst = worst(&tls, context.clock.time());
         if worst.as_ref().map(|(severity, ..)| *severity) != logged {
             if let Some((severity, file, days)) = &worst {

@@ -26,6 +26,7 @@ use tokio::time::timeout;
 
 use crate::members::cluster_id::{self, Claim, ClusterIdentity};
 use crate::net::security::Dialer;
+use crate::net::tls::KeyMismatch;
 use crate::net::transport::Stream;
 
 /// The prefix of all paths of the peer port.
@@ -71,6 +72,8 @@ pub(crate) enum LinkError {
     Connect(#[source] std::io::Error),
     #[error("no connection within {} ms", .0.as_millis())]
     ConnectTimeout(Duration),
+    #[error(transparent)]
+    Key(KeyMismatch),
     #[error("the connection failed: {0}")]
     Http(#[from] hyper::Error),
     #[error("{0}")]
@@ -214,7 +217,9 @@ impl Link {
         let connecting = plimsoll_dial::within(time_max, dialer.connector.connect(address)).await;
         let stream = connecting.map_err(|_| LinkError::ConnectTimeout(time_max))?.map_err(LinkError::Connect)?;
         let handshakes = async {
-            let stream = dialer.security.connect(host_of(address), stream).await.map_err(LinkError::Connect)?;
+            let stream = dialer.security.connect(host_of(address), stream).await;
+            let stream =
+                stream.map_err(|error| KeyMismatch::of(&error).map_or(LinkError::Connect(error), LinkError::Key))?;
             Self::handshake(stream, greeting()).await
         };
         timeout(HELLO_TIME_MAX, handshakes).await.map_err(|_| LinkError::Timeout(HELLO_TIME_MAX))?

@@ -5,8 +5,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::sync::Notify;
 
+use crate::error::ClusterError;
 use crate::net::tls::Tls;
 use crate::net::transport::{Connector, Listener, Stream};
 
@@ -27,17 +29,34 @@ impl Security {
         }
     }
 
+    /// Refuses a peer port that is open to anybody, or whose address other nodes could not know.
+    pub fn check_port(&self, address: SocketAddr, advertise: Option<&str>) -> Result<(), ClusterError> {
+        if !self.allows(address) {
+            return Err(ClusterError::Unprotected { address });
+        }
+        if advertise.is_none() && address.ip().is_unspecified() {
+            return Err(ClusterError::Nowhere);
+        }
+        Ok(())
+    }
+
     pub(crate) async fn connect(&self, host: &str, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         match self {
             Self::Plain => Ok(stream),
-            Self::Tls(tls) => Ok(Box::new(tls.connect(host, stream).await?)),
+            Self::Tls(tls) if tls.has_several_keys() => {
+                // The peer may trust only this node's second key. Its refusal comes in place of its first bytes, and HTTP/2 would hide it.
+                let mut stream = BufReader::new(tls.establish(tls.connect(host, stream)).await?);
+                stream.fill_buf().await?;
+                Ok(Box::new(stream))
+            }
+            Self::Tls(tls) => tls.establish(tls.connect(host, stream)).await,
         }
     }
 
     pub(crate) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         match self {
             Self::Plain => Ok(stream),
-            Self::Tls(tls) => Ok(Box::new(tls.accept(stream).await?)),
+            Self::Tls(tls) => tls.establish(tls.accept(stream)).await,
         }
     }
 }

@@ -3,7 +3,8 @@
 //! The cluster's CA decides who may connect. Both ends present a certificate that it has signed, and the client checks the server's
 //! name against the dialled host. Which member is calling is established afterwards, by the `hello` handshake.
 //!
-//! A node's files are in one directory:
+//! With a [cluster key](crate::net::cluster_key), the CA and the node's certificate are derived from it. Otherwise they are files in one
+//! directory:
 //!
 //! - `ca.pem`: the CA's certificate. During a rotation it holds two, and both are trusted.
 //! - `node.pem`: the node's certificate, followed by any intermediates.
@@ -20,10 +21,12 @@
 
 mod certificate;
 mod credentials;
+mod derived;
 mod description;
 mod error;
 mod files;
 pub mod issue;
+mod keyed_stream;
 #[cfg(test)]
 mod tests;
 
@@ -35,15 +38,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use plimsoll_store::options::WallClock;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::watch;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
 pub use certificate::{Certificate, Severity, warning_of};
 pub use credentials::Credentials;
+pub(crate) use derived::KeyMismatch;
 pub use description::{Described, Description, describe};
 pub use error::TlsError;
 pub use files::{CA_FILE, CA_KEY_FILE, FILE_BYTES_MAX, NODE_FILE, NODE_KEY_FILE};
 
 use files::Files;
+use keyed_stream::KeyedStream;
+
+use crate::mutex::lock;
+use crate::net::cluster_key::ClusterKeys;
+use crate::net::transport::Stream;
 
 /// The one protocol that is spoken inside: HTTP/2.
 const ALPN: &[u8] = b"h2";
@@ -57,9 +67,19 @@ pub struct Tls {
 }
 
 struct Shared {
-    directory: PathBuf,
+    source: Source,
     wall_clock: WallClock,
     current: Mutex<Arc<Credentials>>,
+}
+
+#[derive(Debug)]
+enum Source {
+    Directory(PathBuf),
+    Keys {
+        keys: Mutex<ClusterKeys>,
+        /// Signals each removal of a key.
+        removals: watch::Sender<()>,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +94,7 @@ impl fmt::Debug for Tls {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("Tls")
-            .field("directory", &self.shared.directory)
+            .field("source", &self.shared.source)
             .field("current", &self.current())
             .finish_non_exhaustive()
     }
@@ -90,7 +110,54 @@ impl Tls {
     pub fn open(directory: &Path, wall_clock: WallClock) -> Result<Self, TlsError> {
         let credentials = Credentials::load(directory, Arc::clone(&wall_clock))?;
         let current = Mutex::new(Arc::new(credentials));
-        Ok(Self { shared: Arc::new(Shared { directory: directory.to_path_buf(), wall_clock, current }) })
+        Ok(Self {
+            shared: Arc::new(Shared { source: Source::Directory(directory.to_path_buf()), wall_clock, current }),
+        })
+    }
+
+    /// Derives the credentials from cluster keys.
+    ///
+    /// # Errors
+    /// The operating system gives no random numbers.
+    pub fn of_keys(keys: ClusterKeys, wall_clock: WallClock) -> Result<Self, TlsError> {
+        let current = Mutex::new(derive(&keys, &wall_clock)?);
+        let source = Source::Keys { keys: Mutex::new(keys), removals: watch::Sender::default() };
+        Ok(Self { shared: Arc::new(Shared { source, wall_clock, current }) })
+    }
+
+    /// Whether the credentials come from cluster keys, and so never expire.
+    pub(crate) fn is_derived(&self) -> bool {
+        matches!(self.shared.source, Source::Keys { .. })
+    }
+
+    pub(crate) fn has_several_keys(&self) -> bool {
+        self.is_derived() && self.current().authorities().len() > 1
+    }
+
+    /// Replaces the cluster keys, and closes all connections if one is removed. Credentials from a directory stay as they are.
+    pub(crate) fn use_keys(&self, new_keys: &ClusterKeys) -> Result<(), TlsError> {
+        let Source::Keys { keys, removals } = &self.shared.source else { return Ok(()) };
+        let mut keys = lock(keys);
+        if *keys == *new_keys {
+            return Ok(());
+        }
+        *self.lock() = derive(new_keys, &self.shared.wall_clock)?;
+        if !new_keys.includes(&keys) {
+            removals.send_replace(());
+        }
+        keys.clone_from(new_keys);
+        Ok(())
+    }
+
+    /// Runs [`Tls::accept`] or [`Tls::connect`], and ties the connection to the cluster keys, if there are any.
+    pub(crate) async fn establish(
+        &self,
+        handshake: impl Future<Output = io::Result<impl Stream>>,
+    ) -> io::Result<Box<dyn Stream>> {
+        let Source::Keys { removals, .. } = &self.shared.source else { return Ok(Box::new(handshake.await?)) };
+        // Before the handshake reads the credentials, so that no removal is missed.
+        let removals = removals.subscribe();
+        Ok(Box::new(KeyedStream::new(handshake.await.map_err(derived::explain)?, removals)))
     }
 
     /// The credentials that the next connection will use.
@@ -106,11 +173,12 @@ impl Tls {
     /// # Errors
     /// [`TlsError`], as [`Credentials::load`] gives it. What was in use stays in use.
     pub fn reload(&self) -> Result<Reloaded, TlsError> {
-        let files = Files::read(&self.shared.directory)?;
+        let Source::Directory(directory) = &self.shared.source else { return Ok(Reloaded::Unchanged) };
+        let files = Files::read(directory)?;
         if self.current().is_of(&files) {
             return Ok(Reloaded::Unchanged);
         }
-        let credentials = Credentials::of(files, &self.shared.directory, Arc::clone(&self.shared.wall_clock))?;
+        let credentials = Credentials::of(files, directory, Arc::clone(&self.shared.wall_clock))?;
         *self.lock() = Arc::new(credentials);
         Ok(Reloaded::Changed)
     }
@@ -147,6 +215,7 @@ impl Tls {
     where
         IO: AsyncRead + AsyncWrite + Unpin,
     {
+        let name = if self.is_derived() { derived::PEER_NAME } else { name };
         let server_name = ServerName::try_from(name.to_owned()).map_err(|_| {
             io::Error::new(io::ErrorKind::InvalidInput, format!("{name:?} is neither an IP address nor a DNS name"))
         })?;
@@ -160,6 +229,15 @@ impl Tls {
     fn lock(&self) -> MutexGuard<'_, Arc<Credentials>> {
         self.shared.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn derive(keys: &ClusterKeys, wall_clock: &WallClock) -> Result<Arc<Credentials>, TlsError> {
+    let place = Path::new("memory");
+    let failed = |error: rcgen::Error| TlsError::Unfit {
+        path: place.to_path_buf(),
+        source: rustls::Error::General(error.to_string()),
+    };
+    Credentials::of(derived::files(keys).map_err(failed)?, place, Arc::clone(wall_clock)).map(Arc::new)
 }
 
 /// TLS refuses a peer that offers other protocols only; one that offers none at all gets through to here.

@@ -20,6 +20,7 @@ use plimsoll_domain::projection::Fingerprint;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::Context;
+use crate::managed_tokens::replication;
 use crate::members::roster::Peer;
 use crate::net::link::Link;
 use crate::options::Bootstrap;
@@ -65,6 +66,11 @@ pub(crate) async fn run(context: Arc<Context>) {
         if context.roster.lacks_own_facts() {
             data_of_departed::compare_with_connected(&context).await;
         }
+        // A token may have been revoked while this node was down. If this fails, the reports of the members bring the revocation.
+        let _timed_out = timeout(replication::PATIENCE, fetch_tokens(&context)).await;
+    }
+    if context.knows_members() {
+        context.tokens.end_catching_up();
     }
     tracing::info!("the node is ready");
     context.lifecycle.set_ready();
@@ -85,16 +91,20 @@ pub(crate) fn describe_wait(context: &Context) -> String {
         return "this node is new, and fetches the data of its cluster".to_owned();
     }
     let seeds = context.seeds.addresses.join(", ");
-    format!("this node is empty and has `bootstrap = false`: it waits for a ready member of its cluster at {seeds}")
+    format!(
+        "this node is empty, and waits for a ready member of its cluster at {seeds}. If the cluster is new, run \
+         `plimsoll cluster init` once"
+    )
 }
 
 fn has_ready_peer(context: &Context) -> bool {
     best_peer(context, &BTreeSet::new()).is_some()
 }
 
-/// Returns once this node has the data of a ready peer. If that peer goes away halfway, it waits for the next.
+/// Returns once this node has the data of a ready peer, or `init` has started the cluster here. If the peer goes away halfway, it waits
+/// for the next.
 async fn join(context: &Context) {
-    loop {
+    while must_join(context) {
         let mut log_at = Instant::now() + LOG_INTERVAL;
         while !has_ready_peer(context) {
             if Instant::now() >= log_at {
@@ -102,12 +112,22 @@ async fn join(context: &Context) {
                 log_at = Instant::now() + WAITING_LOG_INTERVAL;
             }
             sleep(POLL_INTERVAL).await;
+            if !must_join(context) {
+                return;
+            }
         }
         InitialSync::new(context).run(false).await;
-        if compare(context).await {
+        if compare(context).await && fetch_tokens(context).await {
             return;
         }
     }
+}
+
+/// Fetches the managed tokens of the best peer. Returns whether it has succeeded.
+async fn fetch_tokens(context: &Context) -> bool {
+    let Some((node, link, _)) = best_peer(context, &BTreeSet::new()) else { return false };
+    let fetched = replication::fetch(context, &link).await;
+    fetched.inspect_err(|error| tracing::warn!(peer = %node, %error, "cannot fetch the API tokens of a peer")).is_ok()
 }
 
 /// Whether a ready node should commit to its cluster id. Without members and data it has nothing to protect.

@@ -18,6 +18,7 @@ use crate::projections::list::ListArguments;
 use crate::projections::mirror::MirrorArguments;
 use crate::projections::set::SetArguments;
 use crate::projections::track::TrackArguments;
+use crate::tokens::TokensCommand;
 use crate::validation::ValidationCommand;
 use crate::whereabouts::WhereArguments;
 
@@ -336,11 +337,26 @@ Examples:
     /// commands need an API token with the scope admin.
     #[command(subcommand)]
     Ledger(LedgerCommand),
+    /// Start a new cluster and its ledger
+    ///
+    /// Run it once, at any node, after all nodes were started. Every seed and member has to agree; otherwise the command names those
+    /// that have not, and changes nothing. It returns when all members accept writes, and it is safe to repeat. Never run it at boot:
+    /// nodes that have all lost their data look like a new cluster. Needs the cluster key, or an API token with the scope admin.
+    #[command(after_help = "\
+Example:
+  $ plimsoll cluster init --cluster-key-file cluster.key
+  Started a cluster of 3 nodes in 3 regions: lima, paris, tokyo.")]
+    Init,
+    /// Create, list and revoke API tokens
+    ///
+    /// These commands work at any node, even when it is cut off. They need the cluster key, or an API token with the scope tokens.
+    #[command(subcommand, alias = "token")]
+    Tokens(TokensCommand),
     /// Show a node and its cluster
     ///
     /// One line shows the node, and one line each other member as this node sees it: the data that has not arrived from there yet, the
     /// age of the data that has, the difference of its clock, and whether its data is equal. Members report their data every few
-    /// seconds, so it can differ for a moment during writes. A member is silent if it has not answered for two seconds. Needs an API token with the scope admin.
+    /// seconds, so it can differ for a moment during writes. A member is silent if it has not answered for two seconds. Needs the cluster key, or an API token with the scope admin.
     #[command(after_help = "\
 Examples:
   $ plimsoll status --watch
@@ -352,7 +368,7 @@ Examples:
     },
     /// List the members of the cluster with their addresses and versions
     ///
-    /// Needs an API token with the scope admin.
+    /// Needs the cluster key, or an API token with the scope admin.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster members")]
@@ -360,7 +376,7 @@ Example:
     /// Take a node out of its cluster for good
     ///
     /// The node stops accepting writes, waits until another member has all of its data, and tells the other members that it leaves. Then
-    /// stop it. It can rejoin only as a new node, with an empty data directory. Needs an API token with the scope admin.
+    /// stop it. It can rejoin only as a new node, with an empty data directory. Needs the cluster key, or an API token with the scope admin.
     #[command(after_help = "\
 Example:
   $ plimsoll --url http://lima.example:7171 cluster leave")]
@@ -368,15 +384,15 @@ Example:
     /// Remove a member that will not come back
     ///
     /// The other members stop contacting it and waiting for it. Data that only this member had is lost. It can rejoin only as a new node.
-    /// Needs an API token with the scope admin.
+    /// Needs the cluster key, or an API token with the scope admin.
     #[command(
         alias = "remove",
         after_help = "\
 Example:
-  $ plimsoll cluster forget 00c0ffee00c0ffee"
+  $ plimsoll cluster forget d2aaf198"
     )]
     Forget {
-        /// The id of the member, from `plimsoll cluster members`.
+        /// The id of the member, or its first digits, from `plimsoll status`.
         #[arg(value_name = "NODE")]
         node_id: String,
     },

@@ -10,14 +10,14 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _};
 
-use super::{Arguments, Command};
+use super::{Arguments, Command, guesses};
 use crate::options::Global;
 
 /// The names of the commands, under the headings of `--help`.
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Try it", &["dev"]),
     ("A spec has a status", &["track", "set", "list", "get", "history", "artifacts"]),
-    ("Every region knows it", &["serve", "status", "cluster", "backup", "restore"]),
+    ("Every region knows it", &["serve", "status", "cluster", "tokens", "backup", "restore"]),
     (
         "Its pull requests lead to production",
         &["where", "compare", "deployed", "environments", "repositories", "validation", "packages", "directives"],
@@ -44,8 +44,8 @@ pub(super) const NOUNS: [Noun; 3] = [
     },
     Noun {
         name: "cluster",
-        about: Some("Manage members, the ledger and certificates; migrate or measure a node"),
-        verbs: &["status", "members", "leave", "forget", "ledger", "events", "tls", "migrate", "bench"],
+        about: Some("Start a cluster; manage its members and ledger; migrate or measure a node"),
+        verbs: &["key", "init", "status", "members", "leave", "forget", "ledger", "events", "tls", "migrate", "bench"],
     },
     Noun { name: "packages", about: None, verbs: &["push", "pull", "manifest"] },
 ];
@@ -105,11 +105,16 @@ fn point_to_global_options(command: clap::Command) -> clap::Command {
 /// Reads a command line, which begins with the name of the program.
 pub(crate) fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Arguments, clap::Error> {
     let mut root = command_with_short_help();
-    let matches = root.try_get_matches_from_mut(line)?;
+    let matches = root.try_get_matches_from_mut(line).map_err(guesses::with_hint)?;
     refuse_options_before_verb(&mut root, &matches)?;
     let mut global = Global::from_arg_matches(&matches).map_err(|error| error.format(&mut root))?;
     let is_option = |name| matches.value_source(name) == Some(ValueSource::CommandLine);
     if is_option("token") && !is_option("token_file") {
+        global.token_file = None;
+    }
+    // An option overrides a variable here, too.
+    if is_option("cluster_key_file") && !is_option("token") && !is_option("token_file") {
+        global.token = None;
         global.token_file = None;
     }
     let command = Command::from_arg_matches(without_noun(&matches)).map_err(|error| error.format(&mut root))?;

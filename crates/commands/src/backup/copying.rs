@@ -7,8 +7,8 @@ use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::backup::{
-    FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant, decode_records, format_of_entry,
-    format_of_fact,
+    FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SECOND_FORMAT, SavedFile, SavedTenant, decode_records,
+    format_of_entry, format_of_fact,
 };
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
@@ -83,7 +83,8 @@ impl<'a> Saver<'a> {
                 tenants => {
                     let tenants = tenants?;
                     self.save_facts(&point, &mut cursor, &mut facts).await?;
-                    return Ok(Manifest { format: self.format.get(), point, facts, tenants });
+                    let tokens = self.save_tokens(&point).await?;
+                    return Ok(Manifest { format: self.format.get(), point, facts, tenants, tokens });
                 }
             }
         }
@@ -111,9 +112,27 @@ impl<'a> Saver<'a> {
         }
     }
 
+    async fn save_tokens(&self, point: &BackupPoint) -> Result<Vec<String>, Failure> {
+        let mut objects = Vec::new();
+        // A node of an earlier release lacks the route.
+        if point.tokens == 0 {
+            return Ok(objects);
+        }
+        self.format.set(FORMAT);
+        let mut cursor = 0;
+        loop {
+            let page = self.client.backup_tokens(cursor).await.map_err(Failure::request("read the API tokens"))?;
+            if page.cursor <= cursor {
+                return Ok(objects);
+            }
+            objects.push(self.put(page.records).await?);
+            cursor = page.cursor;
+        }
+    }
+
     /// So an older release refuses the backup at once, also with `restore --check`, if it could not restore it.
     fn raise_format(&self, records: &[u8], format_of: fn(&[u8]) -> u32) -> Result<(), Failure> {
-        if self.format.get() < FORMAT {
+        if self.format.get() < SECOND_FORMAT {
             let records = decode_records(records).context("the node has sent a damaged page")?;
             self.format.set(records.into_iter().map(format_of).fold(self.format.get(), u32::max));
         }

@@ -112,8 +112,13 @@ impl Repository {
     /// All objects of a backup.
     pub(super) async fn objects_of(&self, manifest: &Manifest) -> Result<BTreeSet<Digest>> {
         let of_tenants = manifest.tenants.iter().flat_map(|tenant| tenant.events.iter().chain(&tenant.files));
-        let mut objects =
-            manifest.facts.iter().chain(of_tenants).map(|name| digest(name)).collect::<Result<BTreeSet<_>>>()?;
+        let mut objects = manifest
+            .facts
+            .iter()
+            .chain(&manifest.tokens)
+            .chain(of_tenants)
+            .map(|name| digest(name))
+            .collect::<Result<BTreeSet<_>>>()?;
         for list in manifest.tenants.iter().flat_map(|tenant| &tenant.files) {
             for piece in self.files(list).await?.iter().flat_map(|file| &file.pieces) {
                 objects.insert(digest(piece)?);

@@ -108,6 +108,9 @@ impl Backup {
         }
         self.print("restored", printer).await?;
         printer.remark(format!("changes after {:.19}Z are not in it", self.point().time));
+        if !self.manifest.tokens.is_empty() {
+            printer.remark("API tokens that were revoked since then work again: check `plimsoll tokens list`, and revoke them once more");
+        }
         printer.remark(if is_drill {
             "start a node on the data directory: it runs alone, and does not push, post webhooks, build or use a bucket"
         } else {
@@ -144,7 +147,13 @@ impl Backup {
                 skipped.extend(copies.into_iter().flatten());
             }
         }
-        restore.finish(&self.point().tenants).await?;
+        let tokens: Vec<_> = self.objects(&self.manifest.tokens).try_collect().await?;
+        restore.add_tokens(&tokens).await?;
+        if self.point().ledger.is_empty() {
+            restore.finish_without_ledger().await?;
+        } else {
+            restore.finish(&self.point().tenants).await?;
+        }
         Ok(skipped)
     }
 

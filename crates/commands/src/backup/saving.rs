@@ -183,7 +183,7 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     }
     client.report_backup(&point).await.map_err(Failure::request("tell the node of its backup, which is complete"))?;
     if let Some(warning) = &point.warning {
-        printer.remark(format!("the backup may lack changes of other nodes: {warning}"));
+        printer.remark(format!("the backup may be incomplete: {warning}"));
     }
     let events = point.events();
     let value = json!({

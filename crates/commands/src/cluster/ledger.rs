@@ -9,7 +9,7 @@ use plimsoll_client::wire::http::v1::{LedgerEvent, LedgerVerification};
 use plimsoll_client::{Client, EventQuery};
 use serde_json::Value;
 
-use super::members::ledger_line;
+use super::members::{ledger_line, name_of};
 use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
@@ -19,7 +19,7 @@ use crate::printer::{Lines, Printer};
 pub(crate) enum LedgerCommand {
     /// Form the ledger of a cluster
     ///
-    /// Run it once, on any node. All members have to agree, so all of them have to be reachable and of a version with a ledger. A node
+    /// `plimsoll cluster init` includes this step. Run it once, on any node. All members have to agree, so all of them have to be reachable and of a version with a ledger. A node
     /// that never had another member has a ledger from the start, and nodes that join it share that ledger.
     #[command(after_help = "\
 Example:
@@ -70,6 +70,8 @@ pub(crate) struct EventsArguments {
     subject_id: Option<String>,
 }
 
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
 /// As long as a node waits.
 const WAIT: Duration = Duration::from_secs(30);
 
@@ -101,15 +103,15 @@ pub(crate) async fn run(client: &Client, command: &LedgerCommand, printer: &mut 
             let status = client.cluster().await.map_err(Failure::request("read the state of the ledger"))?;
             printer.answer(&status.ledger, || match &status.ledger {
                 Some(ledger) => {
-                    let voters = ledger.voters.iter().map(|voter| format!("votes: {voter}"));
+                    let voters = ledger.voters.iter().map(|voter| format!("votes: {}", name_of(&status, voter)));
                     let digest = format!("digest: {}", ledger.digest);
-                    let node = format!("as seen by: {}", status.node_id);
+                    let node = format!("as seen by: {}", name_of(&status, &status.node_id));
                     let other = ledger.other_id.iter().map(|id| {
                         format!(
                             "this cluster has another ledger, {id}: the two stay separate until you remove one of them"
                         )
                     });
-                    iter::once(ledger_line(ledger)).chain(voters).chain([digest, node]).chain(other).collect()
+                    iter::once(ledger_line(&status, ledger)).chain(voters).chain([digest, node]).chain(other).collect()
                 }
                 None => Lines::from(format!(
                     "the node {} runs without the ledger: it has --only projections, or its log says why",
@@ -136,6 +138,7 @@ pub(crate) async fn events(client: &Client, arguments: &EventsArguments, printer
             Ok(page) => page,
             Err(error) if *follow && error.is_transient() => {
                 printer.remark(format!("plimsoll: cannot read the events at the moment ({error}); still trying"));
+                tokio::time::sleep(RETRY_PAUSE).await;
                 continue;
             }
             Err(error) => return Err(Failure::request("read the events")(error)),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{
-    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState, SourceKind,
+    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -16,6 +16,8 @@ use crate::failure::Failure;
 use crate::printer::age::age;
 use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
+
+const ID_DIGITS: usize = 16;
 
 /// How often a status that is watched is asked for.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -82,6 +84,12 @@ impl Differences {
         self.0.values().any(|difference| !difference.has_changed && difference.since.elapsed() < TELLING)
     }
 
+    /// How the data of a member compares with that of the node that is asked.
+    fn describe(&self, member: &ClusterMember, status: &ClusterStatus) -> &'static str {
+        let is_in_transit = self.0.contains_key(&member.node_id) && !self.lasts(member);
+        if is_in_transit { "in transit" } else { data(member, &status.digest) }
+    }
+
     fn lasts(&self, member: &ClusterMember) -> bool {
         self.0.get(&member.node_id).is_some_and(|difference| difference.since.elapsed() >= TELLING)
     }
@@ -97,22 +105,19 @@ fn show(
         printer.begin_screen()?;
     }
     printer.answer(status, || {
-        let has_forge = status.sources.iter().any(|source| source.kind() == SourceKind::Poll);
         let ledger = status.ledger.as_ref().map(|ledger| {
             // Its cluster may have a ledger, so it must not be told to form one.
-            if ledger.state() == LedgerState::None
-                && matches!(status.state(), NodeState::Starting | NodeState::CatchingUp)
-            {
+            let is_joining = matches!(status.state(), NodeState::Starting | NodeState::CatchingUp);
+            if ledger.state() == LedgerState::None && (is_joining || !status.unreachable_seeds.is_empty()) {
                 return "\nno ledger at this node yet".to_owned();
             }
-            let github =
-                if has_forge && ledger.github_tenants.is_empty() { String::new() } else { github_line(ledger) };
-            format!("\n{}{github}", ledger_line(ledger))
+            format!("\n{}{}", ledger_line(status, ledger), github_line(ledger))
         });
         let summary = summary(status, differences);
+        let seeds = seed_lines(status);
         Lines::of(&format!(
-            "{}\n\n{summary}{}{}{}",
-            status_table(status),
+            "{}\n\n{summary}{seeds}{}{}{}",
+            status_table(status, differences),
             ledger
                 .as_deref()
                 .unwrap_or("\nthis node runs without the ledger: it has --only projections, or its log says why"),
@@ -144,9 +149,30 @@ pub(crate) async fn leave(client: &Client, printer: &mut Printer) -> Result<(), 
     })
 }
 
-pub(crate) async fn forget(client: &Client, node_id: &str, printer: &mut Printer) -> Result<(), Failure> {
+pub(crate) async fn forget(client: &Client, wanted: &str, printer: &mut Printer) -> Result<(), Failure> {
+    let node_id = &complete_id(client, wanted).await?;
     client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
     printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))
+}
+
+/// The id of the one member that begins with these digits. Any other text is left to the checks of the request.
+async fn complete_id(client: &Client, wanted: &str) -> Result<String, Failure> {
+    let prefix = wanted.to_ascii_lowercase();
+    let is_prefix = (1..ID_DIGITS).contains(&prefix.len()) && prefix.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if !is_prefix {
+        return Ok(prefix);
+    }
+    let status = client.cluster().await.map_err(Failure::request("list the members"))?;
+    let matching = Vec::from_iter(status.names().map(|name| name.node_id).filter(|id| id.starts_with(&prefix)));
+    match &matching[..] {
+        [id] => Ok(id.clone()),
+        [] => Err(Failure::Missing {
+            detail: format!("no member has an id that begins with {prefix}: see `plimsoll status`"),
+        }),
+        ids => Err(Failure::Ambiguous {
+            detail: format!("several members match, so give more digits: {}", ids.join(", ")),
+        }),
+    }
 }
 
 fn members_table(status: &ClusterStatus) -> String {
@@ -167,7 +193,7 @@ fn members_table(status: &ClusterStatus) -> String {
     table([header, here].into_iter().chain(status.members.iter().map(member)))
 }
 
-fn status_table(status: &ClusterStatus) -> String {
+fn status_table(status: &ClusterStatus, differences: &Differences) -> String {
     let header = ["node", "region", "state", "http", "version", "behind", "clock", "last seen", "data"];
     let here = [
         status.node_id.clone(),
@@ -178,13 +204,13 @@ fn status_table(status: &ClusterStatus) -> String {
         NOTHING.to_owned(),
         NOTHING.to_owned(),
         NOTHING.to_owned(),
-        format!("{} facts", status.facts),
+        counted(status.facts, "fact"),
     ];
-    let members = status.members.iter().map(|member| status_row(member, &status.digest));
+    let members = status.members.iter().map(|member| status_row(member, differences.describe(member, status)));
     table([header.map(str::to_owned), here].into_iter().chain(members))
 }
 
-fn status_row(member: &ClusterMember, digest: &str) -> [String; 9] {
+fn status_row(member: &ClusterMember, data: &str) -> [String; 9] {
     let or_nothing = |text: Option<String>| text.unwrap_or_else(|| NOTHING.to_owned());
     [
         member.node_id.clone(),
@@ -195,7 +221,7 @@ fn status_row(member: &ClusterMember, digest: &str) -> [String; 9] {
         behind(member),
         or_nothing(member.clock_offset_ms.map(clock)),
         or_nothing(member.last_seen.as_deref().map(to_the_second)),
-        data(member, digest).to_owned(),
+        data.to_owned(),
     ]
 }
 
@@ -206,7 +232,7 @@ fn state(member: &ClusterMember) -> &str {
 
 /// How much of a member is not here yet, and how long ago all of it was.
 fn behind(member: &ClusterMember) -> String {
-    let facts = member.lag_facts.map(|facts| format!("{facts} facts"));
+    let facts = member.lag_facts.map(|facts| counted(facts, "fact"));
     let age = member.lag_ms.map(Duration::from_millis).map(age);
     let parts: Vec<String> = [facts, age].into_iter().flatten().collect();
     if parts.is_empty() { NOTHING.to_owned() } else { parts.join(", ") }
@@ -231,27 +257,47 @@ fn is_gone(member: &ClusterMember) -> bool {
     member.state() == MemberState::Gone
 }
 
+/// `tokyo (d2aaf198)`, or the id if the node is no known member.
+pub(super) fn name_of(status: &ClusterStatus, node_id: &str) -> String {
+    status.names().find(|name| name.node_id == node_id).map_or_else(|| node_id.to_owned(), |name| name.to_string())
+}
+
+/// `1 node`, `2 nodes`.
+pub(super) fn counted(count: u64, noun: &str) -> String {
+    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
+}
+
+fn seed_lines(status: &ClusterStatus) -> String {
+    let lines = status
+        .unreachable_seeds
+        .iter()
+        .map(|seed| format!("\nno connection to the seed {}: {}", seed.address, seed.reason));
+    Vec::from_iter(lines).concat()
+}
+
 /// How the ledger is, in a line.
-pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
+pub(crate) fn ledger_line(status: &ClusterStatus, ledger: &LedgerStatus) -> String {
     let id = ledger.id.as_deref().unwrap_or(NOTHING);
     let LedgerStatus { applied, leader, voters, absent_voters, .. } = ledger;
-    let voters = if voters.len() == 1 { "1 voter".to_owned() } else { format!("{} voters", voters.len()) };
-    let absent = match absent_voters.join(", ") {
+    let events = counted(*applied, "event");
+    let voters = counted(voters.len() as u64, "voter");
+    let absent = match Vec::from_iter(absent_voters.iter().map(|voter| name_of(status, voter))).join(", ") {
         ids if ids.is_empty() => ids,
         ids => format!("; down, or without the ledger: {ids}"),
     };
-    let led = leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+    let led =
+        leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {}", name_of(status, leader)));
     match ledger.state() {
         LedgerState::None => {
-            "no ledger yet, so only statuses can be written: form one with `plimsoll cluster ledger init`".to_owned()
+            "no ledger yet, so only statuses can be written: form one with `plimsoll cluster init`".to_owned()
         }
-        LedgerState::Ready => format!("ledger {id}: {applied} events, {led}, {voters}{absent}"),
+        LedgerState::Ready => format!("ledger {id}: {events}, {led}, {voters}{absent}"),
         LedgerState::Forming => {
-            format!("ledger {id}: this node or other voters are still joining it; {applied} events so far")
+            format!("ledger {id}: this node or other voters are still joining it; {events} so far")
         }
         LedgerState::NoMajority => {
             format!(
-                "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters}) can be reached, \
+                "ledger {id}: read-only, with {events}, because no quorum (a majority of the {voters}) can be reached, \
                  or this node's disk is full{absent}"
             )
         }
@@ -270,13 +316,10 @@ pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
 
 /// For whom GitHub is asked, where the ledger is in use.
 fn github_line(ledger: &LedgerStatus) -> String {
-    match (ledger.applied, ledger.github_tenants.join(", ")) {
-        (0, _) => String::new(),
-        (_, tenants) if tenants.is_empty() => {
-            "\nGitHub is not polled for pull requests: this node has no github_tokens".to_owned()
-        }
-        (_, tenants) => format!("\nGitHub is polled for pull requests of these tenants only: {tenants}"),
+    if ledger.applied == 0 || ledger.github_tenants.is_empty() {
+        return String::new();
     }
+    format!("\nGitHub is polled for pull requests of these tenants only: {}", ledger.github_tenants.join(", "))
 }
 
 /// Whether all is well, in a line; what is not, in a line each.
@@ -323,8 +366,15 @@ fn what_is_wrong(member: &ClusterMember, status: &ClusterStatus, differences: &D
         Some(digest) if *digest != status.digest && differences.lasts(member) => Some("has different data".to_owned()),
         Some(_) => None,
     };
-    let found: Vec<String> = [presence, data, member.trouble.clone()].into_iter().flatten().collect();
-    (!found.is_empty()).then(|| format!("{} in {} {}", member.node_id, member.region, found.join("; ")))
+    let found = Vec::from_iter(presence.into_iter().chain(data).chain(member.problems_of_settings())).join("; ");
+    let name = member.name();
+    // The trouble is a sentence of its own.
+    match (found.as_str(), &member.trouble) {
+        ("", None) => None,
+        ("", Some(trouble)) => Some(format!("{name}: {trouble}")),
+        (found, None) => Some(format!("{name} {found}")),
+        (found, Some(trouble)) => Some(format!("{name} {found}; {trouble}")),
+    }
 }
 
 #[cfg(test)]
@@ -333,6 +383,8 @@ mod tests {
 
     fn member(node_id: &str) -> ClusterMember {
         ClusterMember {
+            different_settings: Vec::new(),
+            failed_reloads: Vec::new(),
             node_id: node_id.to_owned(),
             region: "us".to_owned(),
             state: "alive".to_owned(),
@@ -353,6 +405,7 @@ mod tests {
 
     fn status(members: Vec<ClusterMember>) -> ClusterStatus {
         ClusterStatus {
+            unreachable_seeds: Vec::new(),
             sources: Vec::new(),
             backlog: None,
             issuers: Vec::new(),
@@ -396,7 +449,7 @@ node  region  state  http             version  behind           clock  last seen
 n-1   eu      ready  this node        0.1.0    -                -      -                     7 facts
 n-2   us      alive  us.example:7171  0.1.0    0 facts, 120 ms  -3 ms  2026-04-22T18:04:11Z  equal
 n-3   us      down   us.example:7171  0.1.0    -                -      -                     unknown";
-        assert_eq!(status_table(&status(vec![member("n-2"), unheard])), expected);
+        assert_eq!(status_table(&status(vec![member("n-2"), unheard]), &Differences::default()), expected);
     }
 
     #[test]
@@ -425,11 +478,11 @@ n-2   us      us.example:7172  us.example:7171  alive  0.1.0";
         let wrong = |member: ClusterMember| summary(&status(vec![member])).lines().nth(1).unwrap().trim().to_owned();
         let trouble = Some("no answer".to_owned());
         let down = ClusterMember { state: "down".to_owned(), connected: false, trouble, ..member("n-2") };
-        assert_eq!(wrong(down), "n-2 in us is down; no answer");
+        assert_eq!(wrong(down), "us (n-2) is down; no answer");
         let silent = ClusterMember { silent_ms: Some(4_200), ..member("n-2") };
-        assert_eq!(wrong(silent), "n-2 in us is silent: no contact for 4.2 s");
-        assert_eq!(wrong(ClusterMember { connected: false, ..member("n-2") }), "n-2 in us is not connected");
-        assert_eq!(wrong(ClusterMember { digest: None, ..member("n-2") }), "n-2 in us has not reported its data yet");
+        assert_eq!(wrong(silent), "us (n-2) is silent: no contact for 4.2 s");
+        assert_eq!(wrong(ClusterMember { connected: false, ..member("n-2") }), "us (n-2) is not connected");
+        assert_eq!(wrong(ClusterMember { digest: None, ..member("n-2") }), "us (n-2) has not reported its data yet");
         let fenced = ClusterStatus { state: "clock_fenced".to_owned(), ..status(Vec::new()) };
         assert!(summary(&fenced).ends_with("with problems:\n  this node is clock_fenced"));
         let unheard = ClusterStatus { trouble: Some("nobody hears it".to_owned()), ..status(Vec::new()) };
@@ -449,7 +502,7 @@ n-2   us      us.example:7172  us.example:7171  alive  0.1.0";
         sleep(TELLING / 2).await;
         assert_eq!(see("f"), "2 members of the cluster c, with changes in transit", "it gets on");
         sleep(TELLING).await;
-        assert!(see("f").ends_with("n-2 in us has different data"));
+        assert!(see("f").ends_with("us (n-2) has different data"));
         assert_eq!(see("d"), "2 members of the cluster c, all equal");
     }
 

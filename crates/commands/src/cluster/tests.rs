@@ -16,7 +16,7 @@ async fn a_status_is_a_table_and_a_summary_and_for_programs_the_body() {
     assert!(lines[1].starts_with("00c0ffee00c0ffee  eu      ready  this node"), "{lines:?}");
     assert!(lines[2].ends_with("equal") && lines[3].ends_with("unknown"), "{lines:?}");
     assert_eq!(lines[5], "3 members of the cluster c, with problems:");
-    assert_eq!(lines[6], "  00000000000000d0 in us is down; has not reported its data yet");
+    assert_eq!(lines[6], "  us (00000000) is down; has not reported its data yet");
     assert_eq!(lines[7], "this node runs without the ledger: it has --only projections, or its log says why");
     let run = node.run(&["status", "--output", "json"]).await;
     let status: Value = serde_json::from_str(&run.answers).unwrap();

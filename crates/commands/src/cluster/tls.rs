@@ -1,6 +1,6 @@
 //! `plimsoll cluster tls`: makes the CA of a cluster and the certificates of its nodes, and tells what is in a TLS directory.
 
-mod new_files;
+pub(super) mod new_files;
 #[cfg(test)]
 mod tests;
 

@@ -1,7 +1,14 @@
-//! Heartbeats for the watchdog of systemd.
+//! Tells systemd that the node has started, and sends heartbeats to its watchdog.
 
 use sd_notify::NotifyState;
 use tokio::time::sleep;
+
+/// Ends `systemctl start`. It does not wait for the cluster, which may need an operator or the other nodes first.
+pub(super) fn report_start() {
+    if let Err(error) = sd_notify::notify(&[NotifyState::Ready]) {
+        tracing::warn!(%error, "cannot tell systemd that the node has started");
+    }
+}
 
 /// Runs as a task, on the threads that serve requests: if all of them hang, the heartbeats stop. It ends at once without `WatchdogSec`.
 ///

@@ -29,6 +29,9 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
             (headline(context, &regions))
             p.lead { (lead(context, &regions, ledger.as_ref())) }
             @if let Some(trouble) = status.as_ref().and_then(|status| status.trouble.as_ref()) { p.odd { (words::sentence(trouble)) } }
+            @for member in status.iter().flat_map(|status| &status.members) {
+                @for problem in member.problems_of_settings() { p.odd { bdi { (member.name()) } " " (problem) "." } }
+            }
         }
         (map::figure(context, &regions, ledger.as_ref().and_then(|ledger| ledger.leader)))
         (trial::panel(context).await)

@@ -1,24 +1,30 @@
 //! Authentication and authorization. A request has an API token, or a JWT of a configured issuer. Both give a tenant and scopes.
 //!
-//! The secret of an API token is hashed, and the digest is compared with every known one in constant time. So neither the time of an answer
-//! nor the node's memory tells anything about those secrets. Guessing is not slowed down: a secret is expected to be random.
+//! The secret of an API token is hashed, and the digest is looked up in a map. So the time of an answer and the node's memory can reveal
+//! only digests, and no secret. Guessing is not slowed down: a secret is expected to be random.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, header};
+use plimsoll_cluster::managed_tokens::KnownTokens;
+use plimsoll_cluster::net::cluster_key::{ClusterKeys, OPERATOR_TOKEN_PREFIX};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::problem::Kind;
-use subtle::{Choice, ConditionallySelectable, ConstantTimeEq};
 use tokio::sync::watch;
+use tokio::time::sleep;
 
 #[expect(deprecated, reason = "the name stays for programs that use it")]
 pub use super::api_token::Token;
 pub use super::api_token::{BearerToken, TOKENS_MAX};
+use super::api_token::{GENERATED_PREFIX, SecretKind};
+use super::configured_tokens::ConfiguredTokens;
 use super::error::ApiError;
-use super::issuers::Issuers;
 use super::issuers::refusal::Refusal;
+use super::issuers::{Issuers, RECHECK_INTERVAL};
+use super::managed_token;
 use super::scopes::{Grant, Need};
 pub use super::scopes::{SECRET_BYTES_MAX, Scope, Scopes, TokenRule};
 
@@ -51,12 +57,13 @@ impl From<Grant> for Caller {
 /// The API tokens and issuers of a node, and the tenants that allow anonymous reads. Clones share the tokens.
 #[derive(Clone)]
 pub struct Access {
-    tokens: watch::Sender<Vec<BearerToken>>,
+    tokens: watch::Sender<ConfiguredTokens>,
+    managed: watch::Receiver<KnownTokens>,
     issuers: Arc<Issuers>,
     anonymous: Option<TenantId>,
     anonymous_projections: Option<TenantId>,
-    /// Whether it takes the secrets of sessions in place of those of tokens.
-    is_of_sessions: bool,
+    /// The kind of secrets that it takes.
+    secrets: SecretKind,
 }
 
 impl Access {
@@ -64,10 +71,11 @@ impl Access {
     pub fn new(tokens: Vec<BearerToken>, anonymous: Option<TenantId>) -> Self {
         let access = Self {
             tokens: watch::Sender::default(),
+            managed: watch::Sender::default().subscribe(),
             issuers: Arc::default(),
             anonymous,
             anonymous_projections: None,
-            is_of_sessions: false,
+            secrets: SecretKind::Token,
         };
         access.set_tokens(tokens);
         access
@@ -83,15 +91,56 @@ impl Access {
         Self { issuers, ..self }
     }
 
-    /// The access of the console: it takes the secrets of sessions in place of those of API tokens, and allows no write.
-    pub fn of_sessions(&self) -> Self {
-        Self { is_of_sessions: true, ..self.clone() }
+    /// The same, where the managed tokens of the cluster count too.
+    pub fn with_managed_tokens(self, managed: watch::Receiver<KnownTokens>) -> Self {
+        Self { managed, ..self }
     }
 
-    /// Replaces the tokens. Returns whether they have changed.
+    /// The access of the console: it takes the secrets of sessions in place of those of API tokens, and allows no write.
+    pub fn of_sessions(&self) -> Self {
+        Self { secrets: SecretKind::Session, ..self.clone() }
+    }
+
+    /// Replaces the tokens of the settings. Returns whether they have changed.
     pub fn set_tokens(&self, tokens: Vec<BearerToken>) -> bool {
         assert!(tokens.len() <= TOKENS_MAX, "{} tokens are known; the configuration allows fewer", tokens.len());
-        self.tokens.send_if_modified(|known| std::mem::replace(known, tokens) != *known)
+        self.tokens
+            .send_if_modified(|known| known.replace_with(ConfiguredTokens::new(tokens, known.of_operators.clone())))
+    }
+
+    /// Accepts the operator tokens of these keys, and no others. Returns whether they have changed.
+    pub fn set_cluster_keys(&self, keys: &ClusterKeys) -> bool {
+        let tokens = keys.all().map(BearerToken::of_operator).collect();
+        self.tokens
+            .send_if_modified(|known| known.replace_with(ConfiguredTokens::new(known.of_settings.clone(), tokens)))
+    }
+
+    pub fn has_cluster_key(&self) -> bool {
+        !self.tokens.borrow().of_operators.is_empty()
+    }
+
+    pub fn tokens_of_settings(&self) -> Vec<BearerToken> {
+        self.tokens.borrow().of_settings.clone()
+    }
+
+    /// The time by which tokens expire.
+    pub fn now(&self) -> UnixNanos {
+        self.issuers.now()
+    }
+
+    /// Returns at the first change of any API token after this call.
+    pub fn tokens_changed(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut configured = self.tokens.subscribe();
+        let mut managed = self.managed.clone();
+        managed.mark_unchanged();
+        async move {
+            tokio::select! {
+                biased;
+                Ok(()) = configured.changed() => {}
+                Ok(()) = managed.changed() => {}
+                else => std::future::pending().await,
+            }
+        }
     }
 
     /// Returns once the token of a request has expired or lost its right, with the refusal that the request would get now. Streams end then.
@@ -99,12 +148,12 @@ impl Access {
         let access = self.clone();
         let credentials = headers.get(header::AUTHORIZATION).cloned();
         let admitted = self.grant(headers, need).map(|grant| grant.tenant);
-        let mut changes = self.tokens.subscribe();
         async move {
             // The settings that let in a request without a token do not change while the node runs.
             let Some(credentials) = credentials else { return std::future::pending().await };
             let headers = HeaderMap::from_iter([(header::AUTHORIZATION, credentials.clone())]);
             loop {
+                let changed = access.tokens_changed();
                 match access.grant(&headers, need) {
                     Ok(grant) if admitted.as_ref().is_ok_and(|tenant| *tenant == grant.tenant) => {}
                     Ok(_) => return unauthenticated("the token now belongs to another tenant", INVALID_TOKEN),
@@ -112,10 +161,20 @@ impl Access {
                 }
                 tokio::select! {
                     biased;
-                    changed = changes.changed() => changed.expect("`access` is a sender"),
-                    () = access.issuers.may_have_ended(bearer(&credentials).unwrap_or_default()) => {}
+                    () = changed => {}
+                    () = access.may_have_expired(bearer(&credentials).unwrap_or_default()) => {}
                 }
             }
+        }
+    }
+
+    /// Returns when it is time to check the token of a stream again; never, if it cannot expire.
+    async fn may_have_expired(&self, secret: &[u8]) {
+        let expires_at =
+            self.managed.borrow().set.find(&Digest::of(secret)).and_then(|entry| entry.token.as_ref()?.expires_at);
+        match expires_at {
+            Some(expires_at) => sleep(expires_at.since(self.now()).min(RECHECK_INTERVAL)).await,
+            None => self.issuers.may_have_ended(secret).await,
         }
     }
 
@@ -131,8 +190,11 @@ impl Access {
     /// The tenants that a request can speak for.
     pub fn tenants(&self) -> BTreeSet<TenantId> {
         let tokens = self.tokens.borrow();
-        let of_tokens = tokens.iter().map(BearerToken::tenant).chain(self.issuers.rules().map(|rule| &rule.tenant));
-        of_tokens.chain(&self.anonymous).chain(&self.anonymous_projections).cloned().collect()
+        let of_tokens =
+            tokens.of_settings.iter().map(BearerToken::tenant).chain(self.issuers.rules().map(|rule| &rule.tenant));
+        let managed = self.managed.borrow();
+        let of_managed = managed.set.valid(self.now()).map(|token| &token.tenant);
+        of_tokens.chain(of_managed).chain(&self.anonymous).chain(&self.anonymous_projections).cloned().collect()
     }
 
     pub fn admits_guests(&self) -> bool {
@@ -142,7 +204,11 @@ impl Access {
     /// The rights of requests that have no token.
     fn guest(&self) -> Option<Grant> {
         let tokens = self.tokens.borrow();
-        tokens.iter().find(|token| self.is_of_sessions && token.is_for_console_guests).map(|token| token.grant.clone())
+        tokens
+            .of_settings
+            .iter()
+            .find(|token| self.secrets == SecretKind::Session && token.is_for_console_guests)
+            .map(|token| token.grant.clone())
     }
 
     /// Authorizes a request on the data of its tenant.
@@ -176,26 +242,39 @@ impl Access {
         self.any_grant(headers).map(Caller::from)
     }
 
+    /// Whether a request has the operator token.
+    pub(super) fn is_operator(&self, headers: &HeaderMap) -> bool {
+        self.any_grant(headers).is_ok_and(|grant| grant.scopes == Scopes::OPERATOR)
+    }
+
     /// Authorizes a request that reads the data of all tenants.
     pub fn authorize_backup(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
         self.grant(headers, Need::BACKUP).map(Caller::from)
     }
 
-    /// Authorizes a request for the metrics. They are open while no token and no rule has their scope.
+    /// Authorizes a request for the metrics. They are open while no token and no rule has their scope, and no managed token
+    /// has ever had it.
     pub fn authorize_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         if self.has_open_metrics() { Ok(()) } else { self.grant(headers, Need::METRICS).map(drop) }
     }
 
     pub fn has_open_metrics(&self) -> bool {
         let tokens = self.tokens.borrow();
-        let mut scopes =
-            tokens.iter().map(|token| token.grant.scopes).chain(self.issuers.rules().map(|rule| rule.scopes));
-        !scopes.any(|scopes| scopes.allow(Need::METRICS))
+        let of_managed = Scopes::from_bits(self.managed.borrow().set.scopes_ever_granted());
+        let scopes = tokens
+            .of_settings
+            .iter()
+            .map(|token| token.grant.scopes)
+            .chain(self.issuers.rules().map(|rule| rule.scopes));
+        !scopes.chain([of_managed]).any(|scopes| scopes.allow(Need::METRICS))
     }
 
     fn grant(&self, headers: &HeaderMap, need: Need) -> Result<Grant, ApiError> {
         let grant = self.any_grant(headers)?;
-        let scopes = if self.is_of_sessions { grant.scopes.in_console() } else { grant.scopes };
+        let scopes = match self.secrets {
+            SecretKind::Token => grant.scopes,
+            SecretKind::Session => grant.scopes.in_console(),
+        };
         if scopes.allow(need) { Ok(grant) } else { Err(forbidden(need)) }
     }
 
@@ -208,23 +287,28 @@ impl Access {
             let detail = "the header Authorization must be: Bearer <token>";
             return Err(unauthenticated(detail, "Bearer realm=\"plimsoll\", error=\"invalid_request\""));
         };
-        self.find_api_token(token).map_or_else(|| self.issuers.verify(token).map_err(ApiError::from), Ok)
+        Ok(self.check_api_token(token).unwrap_or_else(|| self.issuers.verify(token))?)
     }
 
-    /// Compares with every token, whether or not one was found already.
-    fn find_api_token(&self, secret: &[u8]) -> Option<Grant> {
+    /// `None` if the secret may be a JWT.
+    fn check_api_token(&self, secret: &[u8]) -> Option<Result<Grant, Refusal>> {
         if secret.len() > SECRET_BYTES_MAX {
             return None;
         }
-        let digest = blake3::hash(secret);
-        let tokens = self.tokens.borrow();
-        let mut found = 0_u32;
-        for (place, token) in (1_u32..).zip(tokens.iter()) {
-            let known = if self.is_of_sessions { &token.session_digest } else { &token.digest };
-            let equal: Choice = digest.as_bytes().ct_eq(known);
-            found.conditional_assign(&place, equal);
+        let digest = Digest::of(secret);
+        if let Some(grant) = self.tokens.borrow().find(self.secrets, digest) {
+            return Some(Ok(grant));
         }
-        tokens.get(usize::try_from(found).ok()?.checked_sub(1)?).map(|token| token.grant.clone())
+        let managed = self.managed.borrow();
+        if let Some(verdict) = managed_token::check(&managed, self.secrets, &digest, || self.now()) {
+            return Some(verdict);
+        }
+        let has_prefix = |prefix: &str| secret.starts_with(prefix.as_bytes());
+        if has_prefix(OPERATOR_TOKEN_PREFIX) {
+            return Some(Err(Refusal::OtherClusterKey));
+        }
+        let may_be_managed = has_prefix(managed_token::PREFIX) && !has_prefix(GENERATED_PREFIX);
+        (may_be_managed && managed.is_catching_up).then_some(Err(Refusal::TokensPending))
     }
 }
 
@@ -239,7 +323,11 @@ impl From<Refusal> for ApiError {
         let error = match refusal {
             Refusal::NoRule { .. } | Refusal::NoAuthor(_) => Self::new(Kind::Forbidden, refusal.to_string()),
             // The token may be valid, and another node may know that.
-            Refusal::KeysPending(_) | Refusal::KeysUnavailable(_) => Self::not_ready(refusal.to_string()),
+            Refusal::KeysPending(_) | Refusal::KeysUnavailable(_) | Refusal::TokensPending => {
+                Self::not_ready(refusal.to_string())
+            }
+            // A 401 would be final, and a crash can still lose the revocation.
+            Refusal::BeingRevoked(_) => Self::not_ready(refusal.to_string()),
             _ => unauthenticated(refusal.to_string(), INVALID_TOKEN),
         };
         error.because_of(refusal)

@@ -5,16 +5,28 @@
 use std::fmt;
 use std::str::FromStr;
 
+use plimsoll_cluster::net::cluster_key::ClusterKey;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::ledger::{Actor, Digest};
 
 use super::scopes::{Grant, SECRET_BYTES_MAX, Scopes, TokenRule};
 
-/// The most tokens a node knows: each request is compared with all of them, at some ten nanoseconds each.
+/// The most tokens in the settings of a node. A cluster can have many more managed tokens.
 pub const TOKENS_MAX: usize = 256;
 
 /// A secret of fewer bytes can be guessed, even one that is random.
 const SECRET_BYTES_SAFE: usize = 16;
+
+/// The Debian package begins the secrets that it generates with this.
+pub(super) const GENERATED_PREFIX: &str = "plimsoll_local_";
+
+/// Each token has two secrets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SecretKind {
+    Token,
+    /// That of its console sessions.
+    Session,
+}
 
 /// Renamed.
 #[deprecated(note = "is `BearerToken`")]
@@ -24,10 +36,11 @@ pub type Token = BearerToken;
 #[derive(Clone, PartialEq, Eq)]
 pub struct BearerToken {
     pub(super) grant: Grant,
-    pub(super) digest: [u8; blake3::OUT_LEN],
+    pub(super) digest: Digest,
     /// The digest of the secret of its console sessions.
-    pub(super) session_digest: [u8; blake3::OUT_LEN],
+    pub(super) session_digest: Digest,
     safe: bool,
+    is_generated: bool,
     pub(super) is_for_console_guests: bool,
 }
 
@@ -51,11 +64,24 @@ impl BearerToken {
         if !is_bearer(secret.as_bytes()) {
             return Err(TokenRule::Secret);
         }
-        let digest = blake3::hash(secret.as_bytes()).into();
+        let digest = Digest::of(secret.as_bytes());
         let actor = Actor::parse(tenant.as_str()).map_err(TokenRule::Name)?;
-        let session_digest = blake3::hash(session_secret(secret).as_bytes()).into();
+        let session_digest = Digest::of(session_secret(secret).as_bytes());
         let safe = secret.len() >= SECRET_BYTES_SAFE;
-        Ok(Self { grant: Grant { tenant, actor, scopes }, digest, session_digest, safe, is_for_console_guests: false })
+        let is_generated = secret.starts_with(GENERATED_PREFIX);
+        Ok(Self {
+            grant: Grant { tenant, actor, scopes },
+            digest,
+            session_digest,
+            safe,
+            is_generated,
+            is_for_console_guests: false,
+        })
+    }
+
+    /// Its scopes open no data of its tenant, which only names it in the limits of requests.
+    pub(super) fn of_operator(key: &ClusterKey) -> Self {
+        Self::new("operator", &key.operator_token(), Scopes::OPERATOR).expect("the name and the secret are plain ASCII")
     }
 
     /// Makes the console show what this token may read to visitors who have not signed in. That is for a token that is public anyway.
@@ -82,6 +108,25 @@ impl BearerToken {
     #[doc(hidden)]
     pub const fn scopes(&self) -> Scopes {
         self.grant.scopes
+    }
+
+    /// The name of its holder.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.grant.actor.as_str()
+    }
+
+    /// Whether the Debian package has generated it.
+    #[doc(hidden)]
+    pub const fn is_generated(&self) -> bool {
+        self.is_generated
+    }
+
+    /// A hash of its secret and its rights, with which members compare their tokens. It is the same in all releases.
+    #[doc(hidden)]
+    pub fn fingerprint(&self) -> [u8; 32] {
+        let Grant { tenant, actor, scopes } = &self.grant;
+        blake3::hash(format!("{}:{tenant}:{}:{actor}", self.digest, scopes.bits()).as_bytes()).into()
     }
 
     /// Whether another token has the same secret.

@@ -4,9 +4,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use http::HeaderMap;
+use parking_lot::Mutex;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
+use plimsoll_cluster::managed_tokens::TokenStore;
+use plimsoll_cluster::members::own_settings::OwnSettings;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::ledger::Actor;
 use plimsoll_store::options::FreeBytes;
@@ -19,6 +22,7 @@ use super::behind_mark::BehindMark;
 use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::error::{ApiError, STORE_RETRY};
+use super::https::Https;
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::scopes::Need;
@@ -47,10 +51,16 @@ pub struct Inner {
     pub lacks_peer_port: bool,
     /// Whether the ledger in its data directory could not be opened or started.
     pub has_lost_ledger: bool,
+    /// Whether the data directory has a ledger that `--only projections` has left closed.
+    pub has_closed_ledger: bool,
     pub behind_mark: BehindMark,
     /// Whether the data directory was restored for a drill.
     pub is_drill: bool,
     pub access: Access,
+    pub managed_tokens: TokenStore,
+    pub own_settings: Arc<OwnSettings>,
+    /// The certificate for clients, if they use TLS.
+    pub https: Option<Arc<Https>>,
     pub rate_limits: RateLimits,
     pub metrics: Metrics,
     pub health: Arc<Health>,
@@ -83,6 +93,8 @@ pub struct RequestState {
     pub trial: OnceLock<Arc<dyn Trial>>,
     /// Whether the startup probe has passed.
     pub(crate) has_started: AtomicBool,
+    /// Why it has failed, as logged last.
+    pub(crate) startup_obstacle: Mutex<Option<String>>,
 }
 
 impl std::ops::Deref for App {
@@ -118,6 +130,20 @@ impl App {
     /// Refuses a request for data while the node waits for its cluster: it would answer 404 for what exists.
     pub fn require_cluster(&self) -> Result<(), ApiError> {
         self.cluster.as_ref().and_then(Cluster::awaited_cluster).map_or(Ok(()), |wait| Err(ApiError::not_ready(wait)))
+    }
+
+    /// Refuses a request while a member speaks only earlier versions of the peer protocol.
+    pub fn require_protocol(&self, version: u16) -> Result<(), ApiError> {
+        let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.has_member_before(version)) else {
+            return Ok(());
+        };
+        let earlier = cluster.members_before(version);
+        let members = cluster.members().into_iter().filter(|status| earlier.contains(&status.member.node));
+        let names = Vec::from_iter(members.map(|status| status.member.name())).join(", ");
+        Err(ApiError::new(
+            Kind::UpgradeNeeded,
+            format!("these members run a release that does not support this yet: {names}"),
+        ))
     }
 
     /// Whether balancers are being told that the node stops.

@@ -10,9 +10,10 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
+use plimsoll_cluster::net::tls::{Certificate, Severity, warning_of};
 use plimsoll_cluster::net::{Connecting, Listener, Stream};
+use plimsoll_domain::timestamp::UnixNanos;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -20,9 +21,6 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
-
-/// How often the files are looked at.
-const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A certificate for clients cannot be used.
 #[derive(Debug, Error)]
@@ -45,8 +43,10 @@ struct Current {
     files: [Vec<u8>; 2],
     http1: TlsAcceptor,
     http2: TlsAcceptor,
-    /// The last error that was logged about the files.
-    trouble: Option<String>,
+    /// The server's own certificate. Clients may ignore the rest of the chain, so its dates do not count.
+    leaf: Option<Certificate>,
+    /// The last warning about its expiry.
+    warned: Option<Severity>,
 }
 
 impl std::fmt::Debug for Https {
@@ -64,24 +64,31 @@ impl Https {
 
     /// Takes up the files if they have changed. Connections that stand are not touched.
     #[doc(hidden)]
-    pub fn reload(&self) {
-        let renewed = Current::read(&self.certificate, &self.key);
+    pub fn try_reload(&self) -> Result<(), HttpsError> {
+        let renewed = Current::read(&self.certificate, &self.key)?;
         let mut current = self.lock();
-        match renewed {
-            Ok(renewed) if renewed.files == current.files => current.trouble = None,
-            Ok(renewed) => {
-                *current = renewed;
-                tracing::info!("the renewed certificate for clients is in use");
-            }
-            // Two files cannot be replaced in one step: the next look finds them whole.
-            Err(error) => {
-                let trouble = Some(error.to_string());
-                if current.trouble != trouble {
-                    current.trouble = trouble;
-                    tracing::warn!(%error, "cannot use the renewed certificate for clients: the previous one stays in use");
-                }
-            }
+        if renewed.files != current.files {
+            *current = renewed;
+            tracing::info!("the renewed certificate for clients is in use");
         }
+        Ok(())
+    }
+
+    /// Logs a warning each time the expiry has become more urgent.
+    #[doc(hidden)]
+    pub fn warn_of_expiry(&self, now: UnixNanos) {
+        let mut current = self.lock();
+        let Some(days_left) = current.leaf.as_ref().map(|leaf| leaf.days_left(now)) else { return };
+        if let Some(severity) = warning_of(days_left)
+            && current.warned.replace(severity) != Some(severity)
+        {
+            let file = self.certificate.display();
+            tracing::warn!(%file, days_left, severity = severity.name(), "a certificate expires soon, or has expired");
+        }
+    }
+
+    pub(crate) fn expires_at(&self) -> Option<UnixNanos> {
+        self.lock().leaf.as_ref().map(|leaf| leaf.not_after)
     }
 
     fn lock(&self) -> MutexGuard<'_, Current> {
@@ -97,6 +104,7 @@ impl Current {
         let chain = CertificateDer::pem_slice_iter(&files[0]).collect::<Result<Vec<_>, _>>();
         let chain = chain.ok().filter(|chain| !chain.is_empty());
         let chain = chain.ok_or_else(|| broken(certificate, "holds no certificate in PEM".to_owned()))?;
+        let leaf = Certificate::parse(&chain[0]);
         let private = PrivateKeyDer::from_pem_slice(&files[1])
             .map_err(|_| broken(key, "holds no private key in PEM that is not encrypted".to_owned()))?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -109,15 +117,7 @@ impl Current {
             config.alpn_protocols = vec![protocol.to_vec()];
             TlsAcceptor::from(Arc::new(config))
         };
-        Ok(Self { files, http1: acceptor(b"http/1.1"), http2: acceptor(b"h2"), trouble: None })
-    }
-}
-
-/// Takes up renewed files. Runs for ever.
-pub async fn watch(https: Arc<Https>) {
-    loop {
-        tokio::time::sleep(LOOK_INTERVAL).await;
-        https.reload();
+        Ok(Self { files, http1: acceptor(b"http/1.1"), http2: acceptor(b"h2"), leaf, warned: None })
     }
 }
 

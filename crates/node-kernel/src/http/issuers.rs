@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jsonwebtoken::dangerous::insecure_decode_claims;
-use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::{IssuerStatus, RefusedTokens};
@@ -44,7 +43,7 @@ const NOT_BEFORE_LEEWAY: Duration = Duration::from_secs(60);
 const KEYS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// How soon a stream notices that the key of its token was withdrawn, or that the node's clock was set.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The issuers that a node trusts.
 pub struct Issuers {
@@ -71,6 +70,10 @@ impl Issuers {
 
     pub(crate) fn rules(&self) -> impl Iterator<Item = &Rule> {
         self.all.iter().flat_map(|issuer| &issuer.options.rules)
+    }
+
+    pub(super) fn now(&self) -> UnixNanos {
+        (self.clock)()
     }
 
     /// Checks a token. If it names an unknown key, that may start a fetch.
@@ -152,9 +155,10 @@ impl Issuers {
         troubles.reduce(|one, other| format!("{one}; {other}"))
     }
 
-    /// The issuers that have a rule for a tenant.
-    pub fn status(&self, tenant: &TenantId) -> Vec<IssuerStatus> {
-        let own = self.all.iter().filter(|issuer| issuer.options.rules.iter().any(|rule| rule.tenant == *tenant));
+    /// The issuers that have a rule for a tenant that the caller may see.
+    pub fn status(&self, may_see: impl Fn(&str) -> bool) -> Vec<IssuerStatus> {
+        let own =
+            self.all.iter().filter(|issuer| issuer.options.rules.iter().any(|rule| may_see(rule.tenant.as_str())));
         let described = own.map(|issuer| IssuerStatus {
             url: issuer.options.url.clone(),
             keys: issuer.key_count() as u64,
@@ -163,9 +167,9 @@ impl Issuers {
         described.collect()
     }
 
-    /// The refusals of the last hour, as an operator of a tenant may see them.
-    pub fn recent_refusals(&self, tenant: &TenantId) -> Vec<RefusedTokens> {
-        let has_all_rules = self.rules().all(|rule| rule.tenant == *tenant);
+    /// The refusals of the last hour, as an operator of these tenants may see them.
+    pub fn recent_refusals(&self, may_see: impl Fn(&str) -> bool) -> Vec<RefusedTokens> {
+        let has_all_rules = self.rules().all(|rule| may_see(rule.tenant.as_str()));
         let disclosure = if has_all_rules { Disclosure::Causes } else { Disclosure::ReasonsOnly };
         self.refusals.recent((self.clock)(), disclosure)
     }

@@ -1,5 +1,7 @@
 //! The metrics of the kernel: the process, its requests and their memory, and the health of its products.
 
+use plimsoll_cluster::cluster::Cluster;
+
 use super::app::App;
 use crate::metrics::text_format::{counter, gauge, or_nan};
 
@@ -16,6 +18,7 @@ pub fn render(app: &App, text: &mut String) {
     let help = "Lines of the log that were dropped because the reader of the log was too slow.";
     counter(text, "plimsoll_log_lines_lost_total", help).value((app.log_lines_lost)());
     app.health.render(text);
+    render_credentials(app, text);
     app.access.issuers().render_metrics(text);
 
     gauge(text, "plimsoll_event_streams", "Open streams of server-sent events.")
@@ -29,4 +32,18 @@ pub fn render(app: &App, text: &mut String) {
     gauge(text, "plimsoll_response_memory_bytes", help).value(responses.bytes());
     let help = "Connections of slow readers that were closed because other responses needed their memory.";
     counter(text, "plimsoll_response_evictions_total", help).value(responses.evictions());
+}
+
+fn render_credentials(app: &App, text: &mut String) {
+    let of_peers = app.cluster.as_ref().and_then(Cluster::certificates_end);
+    let of_clients = app.https.as_ref().and_then(|https| https.expires_at());
+    if let Some(end) = of_peers.into_iter().chain(of_clients).min() {
+        let help = "Time at which the first certificate of `tls` or `https_cert` expires.";
+        gauge(text, "plimsoll_certificate_end_timestamp_seconds", help).value(end.get() / 1_000_000_000);
+    }
+    let help = "1 for each setting whose last reload has failed, so that its previous value is still in use.";
+    gauge(text, "plimsoll_reload_failed", help)
+        .by("setting", app.own_settings.failed_reloads().into_iter().map(|name| (name, 1)));
+    gauge(text, "plimsoll_managed_tokens", "Managed API tokens that are neither revoked nor expired.")
+        .value(app.managed_tokens.read().set.valid(app.access.now()).count());
 }

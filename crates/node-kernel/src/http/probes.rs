@@ -83,8 +83,8 @@ async fn readyz(app: App) -> Response {
 /// Check whether the node has rejoined its cluster and the ledger, for a rollout
 ///
 /// Stop the next node only after this has answered 200: the node has caught up with both planes, and three members vote again. A node
-/// that has lost the ledger keeps answering 503. If no member that it reaches has a leader, as in a region that is cut off, it answers
-/// 200 from 20 seconds after its start. For a voter that is down it waits two minutes. After the first 200 the answer no longer changes.
+/// that has lost the ledger keeps answering 503. For trouble at other members, such as a voter that is down or a missing leader, it
+/// waits only until 20 seconds after its start. After the first 200 the answer no longer changes.
 #[utoipa::path(
     get,
     path = "/startupz",
@@ -100,6 +100,11 @@ async fn startupz(app: App) -> Response {
     let has_started = &app.requests.has_started;
     let trouble = if has_started.load(Ordering::Relaxed) { None } else { rollout_obstacle(&app).await };
     has_started.fetch_or(trouble.is_none(), Ordering::Relaxed);
+    if let Some(reason) = &trouble
+        && app.requests.startup_obstacle.lock().replace(reason.clone()) != trouble
+    {
+        tracing::info!(reason, "the startup probe /startupz does not pass yet");
+    }
     let status = if trouble.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let reason = trouble.as_ref().map(|_| Kind::NotReady.uri());
     uncached_json(status, &Readiness { ready: trouble.is_none(), reason, trouble })
@@ -118,9 +123,9 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
     }
     match &app.ledger {
         Some(ledger) => match app.cluster.as_ref().and_then(|cluster| replaced_voter(cluster, ledger)) {
-            Some(voter) => {
-                Some(format!("a new node has the address of the voter {voter}: run `plimsoll cluster forget {voter}`"))
-            }
+            Some(voter) => Some(format!(
+                "this node is new, and has the address of the voter {voter}: run `plimsoll cluster forget {voter}`"
+            )),
             None if ledger.state() == LedgerState::Failed => trouble(app),
             None => ledger.rollout_obstacle().await,
         },
@@ -129,16 +134,12 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
     }
 }
 
-/// A voter whose disk was replaced. It stays a voter until an operator removes it, so only two vote.
+/// The voter that this node was before its disk was replaced. It stays a voter until an operator removes it, so only two vote.
 fn replaced_voter(cluster: &Cluster, ledger: &Consensus) -> Option<NodeId> {
     let status = ledger.status().ok().filter(|status| status.state == LedgerState::Ready)?;
-    let (connected, absent): (Vec<_>, Vec<_>) = cluster.members().into_iter().partition(|member| member.is_connected);
-    let taken: Vec<_> =
-        connected.iter().map(|status| &status.member).chain([cluster.here()]).map(|member| &member.peer).collect();
-    let mut absent = absent.iter().filter(|status| !status.is_gone).map(|status| &status.member);
-    absent
-        .find(|member| status.voters.contains(&member.node) && taken.contains(&&member.peer))
-        .map(|member| member.node)
+    let absent = cluster.members().into_iter().filter(|status| !status.is_connected && !status.is_gone);
+    let at_this_address = absent.filter(|status| status.member.peer == cluster.here().peer);
+    at_this_address.map(|status| status.member.node).find(|node| status.voters.contains(node))
 }
 
 /// An answer that no cache keeps: it is about this moment.
@@ -213,6 +214,7 @@ pub fn trouble(app: &App) -> Option<String> {
         app.projections.damage().map(str::to_owned),
         app.cluster.as_ref().and_then(Cluster::awaited_cluster),
         of_cluster,
+        failed_reloads(app),
         disk_trouble(app),
         wrong_clock(app),
         stamps_ahead(app),
@@ -221,6 +223,13 @@ pub fn trouble(app: &App) -> Option<String> {
         app.health.trouble(|_| true),
     ];
     troubles.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
+}
+
+/// The cause is left out, because anybody can read this.
+fn failed_reloads(app: &App) -> Option<String> {
+    let settings = app.own_settings.failed_reloads().join(", ");
+    (!settings.is_empty())
+        .then(|| format!("the reload of {settings} has failed, so the previous value is still in use: see the log"))
 }
 
 fn disk_trouble(app: &App) -> Option<String> {

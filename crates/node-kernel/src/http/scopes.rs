@@ -10,15 +10,22 @@ use thiserror::Error;
 /// The maximum length of a secret. Longer ones are not hashed.
 pub const SECRET_BYTES_MAX: usize = 256;
 
-const READ: u8 = Scope::Read as u8;
-const WRITE: u8 = Scope::Write as u8;
-const ADMIN: u8 = Scope::Admin as u8;
-const BACKUP: u8 = 8;
-const METRICS: u8 = 16;
-const PROJECTIONS_READ: u8 = 32;
-const PROJECTIONS_WRITE: u8 = 64;
+/// The names of all scopes, for messages.
+pub const SCOPE_NAMES: &str = "read, write, admin, backup, metrics, tokens, projections:read or projections:write";
 
-const NAMES: [(u8, &str); 7] = [
+// Managed tokens store these bits, so they never change.
+const READ: u16 = Scope::Read as u16;
+const WRITE: u16 = Scope::Write as u16;
+const ADMIN: u16 = Scope::Admin as u16;
+const BACKUP: u16 = 8;
+const METRICS: u16 = 16;
+const PROJECTIONS_READ: u16 = 32;
+const PROJECTIONS_WRITE: u16 = 64;
+const TOKENS: u16 = 128;
+/// The routes below `/cluster`, without the rights that `admin` has on the data of a tenant. Only the operator token has it.
+const CLUSTER: u16 = 256;
+
+const NAMES: [(u16, &str); 8] = [
     (READ, "read"),
     (WRITE, "write"),
     (ADMIN, "admin"),
@@ -26,9 +33,10 @@ const NAMES: [(u8, &str); 7] = [
     (METRICS, "metrics"),
     (PROJECTIONS_READ, "projections:read"),
     (PROJECTIONS_WRITE, "projections:write"),
+    (TOKENS, "tokens"),
 ];
 
-fn names(bits: u8) -> impl Iterator<Item = &'static str> {
+fn names(bits: u16) -> impl Iterator<Item = &'static str> {
     NAMES.into_iter().filter(move |(bit, _)| bits & bit != 0).map(|(_, name)| name)
 }
 
@@ -56,28 +64,47 @@ impl Scope {
     }
 }
 
-/// The permissions of a token. Besides each [`Scope`] there are `backup` and `metrics`, which are about all tenants, and
+/// The permissions of a token. Besides each [`Scope`] there are `backup`, `metrics` and `tokens`, which are about all tenants, and
 /// `projections:read` and `projections:write`, which are parts of `read` and `write`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Scopes(u8);
+pub struct Scopes(u16);
 
 impl Scopes {
     /// The default: to read and to write.
     pub const READ_WRITE: Self = Self(READ | WRITE);
 
+    pub(crate) const OPERATOR: Self = Self(CLUSTER | BACKUP | TOKENS);
+
+    #[doc(hidden)]
+    pub const fn from_bits(bits: u16) -> Self {
+        Self(bits)
+    }
+
+    #[doc(hidden)]
+    pub const fn bits(self) -> u16 {
+        self.0
+    }
+
+    /// Their names in configuration.
+    #[must_use]
+    pub fn names(self) -> Vec<String> {
+        names(self.0).map(str::to_owned).collect()
+    }
+
     /// Whether a scope is among them.
     #[must_use]
     pub const fn contains(self, scope: Scope) -> bool {
-        self.0 & scope as u8 != 0
+        self.0 & scope as u16 != 0
     }
 
-    pub(crate) const fn allow(self, need: Need) -> bool {
+    #[doc(hidden)]
+    pub const fn allow(self, need: Need) -> bool {
         self.0 & need.0 != 0
     }
 
     /// Whether one of them is about the token's own tenant.
     const fn are_of_a_tenant(self) -> bool {
-        self.0 & !(BACKUP | METRICS) != 0
+        self.0 & !(BACKUP | METRICS | TOKENS) != 0
     }
 
     /// Those that count in the console, which writes nothing and shows more than projections.
@@ -108,13 +135,15 @@ impl FromStr for Scopes {
 
 /// The scopes that open a route. Any one of them is enough.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Need(u8);
+pub struct Need(u16);
 
 impl Need {
     pub const READ_PROJECTIONS: Self = Self(READ | PROJECTIONS_READ);
     pub(crate) const POST_TRANSITIONS: Self = Self(WRITE | PROJECTIONS_WRITE);
     pub(crate) const BACKUP: Self = Self(BACKUP);
     pub(crate) const METRICS: Self = Self(METRICS);
+    pub const MANAGE_TOKENS: Self = Self(TOKENS);
+    pub(crate) const MANAGE_CLUSTER: Self = Self(ADMIN | CLUSTER);
     pub const DOWNLOAD_CLIENT: Self = Self(READ | WRITE | ADMIN | BACKUP | METRICS);
 
     /// Whether `anon_read` opens the route.
@@ -129,7 +158,7 @@ impl Need {
 
 impl From<Scope> for Need {
     fn from(scope: Scope) -> Self {
-        Self(scope as u8)
+        Self(scope as u16)
     }
 }
 
@@ -142,7 +171,7 @@ pub struct Grant {
     pub(crate) scopes: Scopes,
 }
 
-/// The tenant of some tokens, if they all have the same one. Those only for backups or metrics count if there is no other.
+/// The tenant of some tokens, if they all have the same one. Those only for backups, metrics or tokens count if there is no other.
 pub fn only_tenant<'a>(tokens: impl Iterator<Item = (&'a TenantId, Scopes)>) -> Option<&'a TenantId> {
     let (of_a_tenant, others): (Vec<_>, Vec<_>) = tokens.partition(|(_, scopes)| scopes.are_of_a_tenant());
     let mut tenants = if of_a_tenant.is_empty() { others } else { of_a_tenant }.into_iter().map(|(tenant, _)| tenant);
@@ -165,9 +194,7 @@ pub enum TokenRule {
     #[error("its name {0}")]
     Name(TextRule),
     /// A scope is unknown.
-    #[error(
-        "its scopes must be read, write, admin, backup, metrics, projections:read or projections:write, joined by +"
-    )]
+    #[error("its scopes must be {SCOPE_NAMES}, joined by +")]
     Scopes,
 }
 

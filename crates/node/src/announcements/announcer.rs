@@ -1,10 +1,13 @@
 //! Follows the deployments of a tenant for one consumer, while this node leads the ledger.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
@@ -27,7 +30,7 @@ use crate::environments::state::AllEnvironments;
 use crate::forges::comments::Comments;
 use crate::forges::state::Forges;
 use crate::ledger::leader::while_leading;
-use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
+use crate::validation::leader::webhooks::Webhook;
 
 /// New events are read in batches at least this far apart.
 const BATCH_INTERVAL: Duration = Duration::from_millis(250);
@@ -64,39 +67,67 @@ enum FollowError {
     Submit(#[from] SubmitError),
 }
 
-/// An announcer for each repository with `comment`, and one for each tenant of a webhook that asks for deployments.
-pub(crate) fn announcers(
-    forges: &Forges,
-    environments: &Arc<AllEnvironments>,
-    ledger: &Consensus,
-    webhooks: &[Arc<Webhook>],
-    dialer: &Dialer,
-) -> Vec<Announcer> {
-    let new = |tenant: &TenantId, name: String, audience| {
-        let health = forges.reports.sources.get(tenant, SourceKind::Announcer, &name);
-        let consumer = Consumer::parse(name).inspect_err(|rule| health.failed(format_args!("its name {rule}"))).ok()?;
-        let context =
-            Context { all: Arc::clone(environments), ledger: ledger.clone(), tenant: tenant.clone(), consumer, health };
-        Some(Announcer { context, audience, started_at: ledger.now() })
-    };
-    let mut announcers = Vec::new();
-    for repository in forges.repositories.all() {
-        let Some(options) = repository.settings.forge.as_ref().filter(|forge| !forge.comment.is_empty()) else {
-            continue;
-        };
-        let tenant = &repository.settings.tenant;
-        let forge = Comments::new(options.clone(), forges.client(tenant, &options.account, dialer));
-        let commenter = Commenter::new(Arc::clone(repository), forge);
-        let name = format!("comments:{}", repository.name.as_ref().unwrap_or(&options.path));
-        announcers.extend(new(tenant, name, Audience::PullRequests(Box::new(commenter))));
+/// What all announcers of a node share.
+#[derive(Clone)]
+pub(crate) struct Announcers {
+    pub(crate) forges: Arc<Forges>,
+    pub(crate) environments: Arc<AllEnvironments>,
+    pub(crate) ledger: Consensus,
+    pub(crate) started_at: UnixNanos,
+}
+
+impl Announcers {
+    /// An announcer for each repository with `comment`.
+    pub(crate) fn of_repositories(&self, dialer: &Dialer) -> Vec<Announcer> {
+        let mut announcers = Vec::new();
+        for repository in self.forges.repositories.all() {
+            let Some(options) = repository.settings.forge.as_ref().filter(|forge| !forge.comment.is_empty()) else {
+                continue;
+            };
+            let tenant = &repository.settings.tenant;
+            let forge = Comments::new(options.clone(), self.forges.client(tenant, &options.account, dialer));
+            let commenter = Commenter::new(Arc::clone(repository), forge);
+            let name = format!("comments:{}", repository.name.as_ref().unwrap_or(&options.path));
+            announcers.extend(self.announcer(tenant, name, Audience::PullRequests(Box::new(commenter))));
+        }
+        announcers
     }
-    for webhook in webhooks.iter().filter(|webhook| webhook.options.events.contains(&DEPLOYED)) {
-        for tenant in webhook.options.tenant.clone().map_or_else(|| forges.app.access.tenants(), |only| [only].into()) {
-            let name = format!("webhook:{}", webhook.options.name);
-            announcers.extend(new(&tenant, name, Audience::Webhook(Arc::clone(webhook))));
+
+    /// Runs an announcer for each tenant of a webhook, including tenants that get their first token later.
+    pub(crate) async fn run_webhook(self, webhook: Arc<Webhook>) {
+        let access = &self.forges.app.access;
+        let mut served = BTreeSet::new();
+        let mut running = FuturesUnordered::new();
+        loop {
+            let tokens_changed = access.tokens_changed();
+            let tenants = webhook.options.tenant.clone().map_or_else(|| access.tenants(), |only| [only].into());
+            for tenant in &tenants - &served {
+                let name = format!("webhook:{}", webhook.options.name);
+                if let Some(announcer) = self.announcer(&tenant, name, Audience::Webhook(Arc::clone(&webhook))) {
+                    running.push(async move { announcer.run().await });
+                }
+                served.insert(tenant);
+            }
+            tokio::select! {
+                biased;
+                () = tokens_changed => {}
+                Some(()) = running.next() => {}
+            }
         }
     }
-    announcers
+
+    fn announcer(&self, tenant: &TenantId, name: String, audience: Audience) -> Option<Announcer> {
+        let health = self.forges.reports.sources.get(tenant, SourceKind::Announcer, &name);
+        let consumer = Consumer::parse(name).inspect_err(|rule| health.failed(format_args!("its name {rule}"))).ok()?;
+        let context = Context {
+            all: Arc::clone(&self.environments),
+            ledger: self.ledger.clone(),
+            tenant: tenant.clone(),
+            consumer,
+            health,
+        };
+        Some(Announcer { context, audience, started_at: self.started_at })
+    }
 }
 
 impl Announcer {

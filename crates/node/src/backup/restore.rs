@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::split_mix::SplitMix64;
@@ -29,6 +30,7 @@ use plimsoll_wire::backup::{Truncated, decode_records};
 use plimsoll_wire::http::v1::BackupTenant;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
+use plimsoll_wire::record::token::decode_token_entry;
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
 use thiserror::Error;
 
@@ -184,6 +186,17 @@ impl Restore {
         Ok(self.projections.absorb(facts).await?.into_iter().try_for_each(|outcome| outcome.map(drop))?)
     }
 
+    /// Adds the objects with managed API tokens.
+    pub async fn add_tokens(&self, objects: &[impl AsRef<[u8]>]) -> Result<(), RestoreError> {
+        let store = TokenStore::open(self.projections.clone()).map_err(FormatError::Read)?;
+        for object in objects {
+            let entries =
+                decode_records(object.as_ref())?.into_iter().map(decode_token_entry).collect::<Result<_, _>>()?;
+            store.merge(entries).await?;
+        }
+        Ok(())
+    }
+
     /// Adds the next object with events of a tenant.
     pub fn add_events(&mut self, tenant: &BackupTenant, object: &[u8]) -> Result<(), RestoreError> {
         let mut texts = Vec::new();
@@ -208,8 +221,17 @@ impl Restore {
     }
 
     /// Checks that each tenant has the events of the backup's point, and makes the directory that of a node.
-    pub async fn finish(mut self, tenants: &[BackupTenant]) -> Result<(), RestoreError> {
+    pub async fn finish(self, tenants: &[BackupTenant]) -> Result<(), RestoreError> {
         self.check_events(tenants)?;
+        self.move_into_place(&FOLDERS).await
+    }
+
+    /// Finishes the restore of a node that ran only projections. The directory gets no ledger.
+    pub async fn finish_without_ledger(self) -> Result<(), RestoreError> {
+        self.move_into_place(&[]).await
+    }
+
+    async fn move_into_place(mut self, folders: &[&str]) -> Result<(), RestoreError> {
         plimsoll_cluster::found_cluster(&self.projections).await?;
         let node = self.projections.identity().node;
         self.ledger.begin_again(LedgerId::new(self.random.draw()), SeatId::new(self.random.draw()), node)?;
@@ -221,7 +243,7 @@ impl Restore {
         if is_drill {
             File::create(path.join(DRILL))?.sync_all()?;
         }
-        for name in FOLDERS.into_iter().chain([engine]) {
+        for name in folders.iter().chain([&engine]) {
             fs::rename(path.join(UNFINISHED).join(name), path.join(name))?;
             File::open(&path)?.sync_all()?;
         }

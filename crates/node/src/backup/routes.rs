@@ -15,12 +15,14 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::tokens::TokenId;
 use plimsoll_node_kernel::http::access::Caller;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_node_kernel::http::extract::{NoQuery, Query, from_json, number, read_whole};
 use plimsoll_node_kernel::http::mounted::Mounted;
 use plimsoll_node_kernel::http::response::json;
+use plimsoll_node_kernel::tasks::health::LEDGER;
 use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::Position;
@@ -28,11 +30,12 @@ use plimsoll_wire::backup::{PIECE_BYTES, encode_records};
 use plimsoll_wire::http::v1::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 use plimsoll_wire::problem::Kind;
 use plimsoll_wire::record::ledger::{Entry, encode_entry};
+use plimsoll_wire::record::token::encode_token_entry;
 use tokio::time::timeout;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::last_backup;
+use super::{empty_ledger, last_backup};
 use crate::ledger::errors::{not_found, submit_error};
 use crate::ledger::requests::ledger_of;
 use crate::packages::errors::blob_error;
@@ -50,10 +53,16 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Packages>> {
     OpenApiRouter::new()
         .routes(routes!(get_backup_point))
         .routes(routes!(get_backup_facts))
+        .routes(routes!(get_backup_tokens))
+        .routes(routes!(post_backup_completed))
+}
+
+/// The routes that need the ledger.
+pub(crate) fn ledger_router() -> OpenApiRouter<Mounted<Packages>> {
+    OpenApiRouter::new()
         .routes(routes!(get_backup_events))
         .routes(routes!(list_backup_files))
         .routes(routes!(get_backup_piece))
-        .routes(routes!(post_backup_completed))
 }
 
 /// A caller with the scope `backup`.
@@ -63,7 +72,9 @@ impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for BackupReader {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        app.access.authorize_backup(&head.headers).map(Self)
+        let caller = app.access.authorize_backup(&head.headers)?;
+        app.require_cluster()?;
+        Ok(Self(caller))
     }
 }
 
@@ -94,7 +105,8 @@ problems! {
 
 /// Read the point that a backup goes up to
 ///
-/// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or has no ledger, answers 503.
+/// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or lacks the ledger of its cluster,
+/// answers 503.
 #[utoipa::path(get, path = "/backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
 async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Response, ApiError> {
     if app.is_drill {
@@ -106,8 +118,36 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Respo
         let detail = "this node is still catching up with its cluster, so a backup of it would be incomplete";
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(5)));
     }
-    let consensus = ledger_of(&app)?;
     let time = app.clock.time();
+    let LedgerPoint { ledger, tenants, warning } =
+        if app.runs_only_projections { without_ledger(&app)? } else { ledger_point(&app).await? };
+    let missing = app.cluster.as_ref().and_then(|cluster| cluster.freshness().regions_missing.into_iter().next());
+    let facts = app.projections.fingerprint()?;
+    Ok(json(&BackupPoint {
+        time: time.to_text(),
+        node_id: app.projections.identity().node.to_string(),
+        cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
+        position: app.projections.position().to_string(),
+        facts: facts.count,
+        facts_digest: facts.to_string(),
+        ledger,
+        tenants,
+        tokens: app.managed_tokens.read().set.len() as u64,
+        warning: warning
+            .or_else(|| missing.map(|region| format!("the node receives nothing from the region {region}"))),
+    }))
+}
+
+/// The ledger's part of a [`BackupPoint`].
+struct LedgerPoint {
+    ledger: String,
+    tenants: Vec<BackupTenant>,
+    warning: Option<String>,
+}
+
+async fn ledger_point(app: &App) -> Result<LedgerPoint, ApiError> {
+    app.require(&[LEDGER])?;
+    let consensus = ledger_of(app)?;
     // A new member is ready for statuses a moment before it has joined the ledger.
     let Some(ledger) = consensus.id() else {
         let detail = "this node has no ledger yet, so a backup of it would have only statuses";
@@ -125,20 +165,35 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Respo
         events: head.last.number(),
         events_digest: format!("{:032x}", head.history),
     });
-    let missing = app.cluster.as_ref().and_then(|cluster| cluster.freshness().regions_missing.into_iter().next());
-    let facts = app.projections.fingerprint()?;
-    Ok(json(&BackupPoint {
-        time: time.to_text(),
-        node_id: app.projections.identity().node.to_string(),
-        cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
-        position: app.projections.position().to_string(),
-        facts: facts.count,
-        facts_digest: facts.to_string(),
-        ledger: ledger.to_string(),
-        tenants: tenants.collect(),
-        warning: warning
-            .or_else(|| missing.map(|region| format!("the node receives nothing from the region {region}"))),
-    }))
+    Ok(LedgerPoint { ledger: ledger.to_string(), tenants: tenants.collect(), warning })
+}
+
+/// A node that runs only projections has all data only if its cluster uses no ledger.
+fn without_ledger(app: &App) -> Result<LedgerPoint, ApiError> {
+    let refusal = |advice: &str| {
+        let detail =
+            format!("this node was started with `--only projections`, so its backup would lack the ledger: {advice}");
+        ApiError::new(Kind::ProductUnavailable, detail).retry_after(Duration::from_secs(2))
+    };
+    let was_empty = empty_ledger::is_noted(app);
+    let mut warning = None;
+    if let Some(cluster) = &app.cluster {
+        for other in cluster.members().iter().filter(|other| !other.is_gone) {
+            let name = other.member.name();
+            let runs_ledger = other.is_connected && !other.is_out_of_ledger;
+            let had_seat = cluster.has_had_seat(other.member.node);
+            if runs_ledger || (had_seat && !was_empty) {
+                return Err(refusal(&format!("back up a member that runs it, such as {name}")));
+            }
+            if had_seat {
+                warning = Some(format!("the ledger of {name} is left out, which was empty when this node last saw it"));
+            }
+        }
+    }
+    if app.has_closed_ledger && !was_empty {
+        return Err(refusal("start it without that setting. If the ledger is empty, one such start is enough"));
+    }
+    Ok(LedgerPoint { ledger: String::new(), tenants: Vec::new(), warning })
 }
 
 parameters! {
@@ -174,6 +229,25 @@ async fn get_backup_facts(
         )
     })?;
     Ok(page_of(page.up_to, page.facts.iter().map(|(_, fact)| fact)))
+}
+
+/// Read a page of managed API tokens for a backup
+///
+/// It has their hashes and revocations, and no secret. An empty page is the last.
+#[utoipa::path(
+    get,
+    path = "/backup/tokens",
+    params(AfterCursor),
+    responses(
+        (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
+        OfBackup,
+    ),
+)]
+async fn get_backup_tokens(app: App, _: BackupReader, Query(AfterCursor { after }): Query<AfterCursor>) -> Response {
+    let known = app.managed_tokens.read();
+    let entries = Vec::from_iter(known.set.after(Some(TokenId::new(after))).take(PAGE_ITEMS));
+    let cursor = entries.last().map_or(after, |entry| entry.id.number());
+    page_of(cursor, entries.into_iter().map(encode_token_entry))
 }
 
 /// Read a page of a tenant's events for a backup

@@ -73,14 +73,6 @@ fn node(cluster: &Cluster, text: &mut String) {
     .value(or_nan(freshness.staleness.map(|staleness| staleness.as_secs_f64())));
     gauge(text, "plimsoll_regions_missing", "Regions from which this node has received nothing lately.")
         .value(freshness.regions_missing.len());
-    if let Some(end) = cluster.certificates_end() {
-        gauge(
-            text,
-            "plimsoll_certificate_end_timestamp_seconds",
-            "Time at which the first certificate of the peer port expires.",
-        )
-        .value(end.get() / 1_000_000_000);
-    }
 }
 
 fn members(members: &[MemberStatus], text: &mut String) {
@@ -98,4 +90,11 @@ fn members(members: &[MemberStatus], text: &mut String) {
     let help = "Difference between the member's clock and this node's. Positive if the member's clock is ahead.";
     gauge(text, "plimsoll_member_clock_offset_seconds", help)
         .each(&members, |member| Some(or_nan(member.clock_offset.map(|skew| skew.0 as f64 / 1e9))));
+    let help = "1 for each setting that must be equal on all members, and in which the member differs from this node.";
+    let mut differs = gauge(text, "plimsoll_member_setting_differs", help);
+    for (labels, member) in &members {
+        for setting in &member.different_settings {
+            differs.sample(format_args!("{labels},setting=\"{setting}\""), 1);
+        }
+    }
 }

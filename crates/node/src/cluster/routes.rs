@@ -4,6 +4,7 @@ mod activity;
 mod client_program;
 mod event_origin;
 mod events;
+mod init;
 mod ledger;
 mod members;
 mod nodes;
@@ -20,6 +21,7 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Overview>> {
         .routes(routes!(nodes::list_nodes))
         .routes(routes!(client_program::get_client))
         .routes(routes!(members::get_cluster))
+        .routes(routes!(init::init_cluster))
         .routes(routes!(members::post_leave))
         .routes(routes!(members::delete_member))
         .routes(routes!(members::put_cut, members::delete_cut))

@@ -16,8 +16,6 @@ pub(crate) struct OverviewSettings {
     pub(crate) github_tenants: Vec<String>,
     /// Whether an admin may cut the node off from its peers, for a test.
     pub(crate) has_test_controls: bool,
-    /// Whether the data directory has a ledger that `--only projections` has left closed.
-    pub(crate) has_closed_ledger: bool,
 }
 
 pub(crate) struct Overview {

@@ -30,6 +30,13 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
         ConfigError::Syntax { path: path.to_path_buf(), line, rule: format!("{}{hint}", error.message()) }
     })?;
     let origin = Origin::File(path.to_path_buf());
+    for key in
+        [validation::settings::KEY, repositories::settings::KEY, environments::settings::KEY, issuers::options::KEY]
+    {
+        if let Some(tables) = table.get(key) {
+            config.validation.compared.note_tables(key, tables);
+        }
+    }
     let deferred = Deferred {
         validation: table.remove(validation::settings::KEY),
         repositories: table.remove(repositories::settings::KEY),

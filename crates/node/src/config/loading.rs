@@ -1,6 +1,6 @@
 //! Makes a [`Config`] from the defaults, a file, variables and flags, and checks how its settings fit together.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIA
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::packages::PackageOptions;
-use crate::settings::{BOOTSTRAP, REPOSITORY, variable_of};
+use crate::settings::{BOOTSTRAP, REPOSITORY, SEED, variable_of};
 use crate::{environments, repositories, validation};
 
 /// What people write for `true` and `false`. Each of them is also a valid name of a tenant.
@@ -67,10 +67,7 @@ impl Config {
         }
         config.check()?;
         config.check_anonymous_tenants(sources)?;
-        if config.validation.bootstrap == Bootstrap::Never && (config.seed.is_empty() || config.peer_listen.is_none()) {
-            let rule = "`false` needs `seed` and `peer_listen`, or the node could never find its cluster".to_owned();
-            return Err(ConfigError::Invalid { setting: BOOTSTRAP, origin: sources.origin_of(BOOTSTRAP), rule });
-        }
+        config.complete_cluster_settings(sources)?;
         if let Some((path, deferred)) = deferred {
             config.apply_deferred(path, &deferred)?;
         }
@@ -79,6 +76,32 @@ impl Config {
         let invalid = |rule| ConfigError::of_rule(REPOSITORY, sources.origin_of(REPOSITORY), &rule);
         config.validation.repositories.extend(entries.map_err(invalid)?);
         Ok(config)
+    }
+
+    /// Applies the defaults of a node with a cluster key, and checks that a node which has to join a cluster can find it.
+    fn complete_cluster_settings(&mut self, sources: &Sources) -> Result<(), ConfigError> {
+        let invalid = |setting, rule: &str| ConfigError::Invalid {
+            setting,
+            origin: sources.origin_of(setting),
+            rule: rule.to_owned(),
+        };
+        let joins_with_key =
+            self.validation.cluster_key_file.is_some() && (self.advertise.is_some() || !self.seed.is_empty());
+        if joins_with_key && self.peer_listen.is_none() {
+            let lacks_address =
+                || invalid(SEED, "needs `advertise`, the address at which the other nodes reach this one");
+            self.peer_listen = Some(default_peer_listen(self.advertise.as_deref().ok_or_else(lacks_address)?));
+        }
+        if self.validation.bootstrap == Bootstrap::Never && (self.seed.is_empty() || self.peer_listen.is_none()) {
+            return Err(invalid(
+                BOOTSTRAP,
+                "`false` needs `seed` and `peer_listen`, or the node could never find its cluster",
+            ));
+        }
+        if joins_with_key && !self.validation.is_bootstrap_set {
+            self.validation.bootstrap = Bootstrap::Never;
+        }
+        Ok(())
     }
 
     fn apply_deferred(&mut self, path: &Path, deferred: &file::Deferred) -> Result<(), ConfigError> {
@@ -100,9 +123,9 @@ impl Config {
         Ok(())
     }
 
-    /// The tenant of a repository that names none: the only one with API tokens, or the anonymous one if there are no tokens.
+    /// The tenant of a repository that names none: `default_tenant`, the only one with API tokens, or the anonymous one if there are no tokens.
     fn tenant_of_repositories(&self) -> Option<TenantId> {
-        if self.grants().next().is_none() {
+        if self.grants().next().is_none() && self.validation.default_tenant.is_none() {
             self.tenant_of(&self.anon_read).or_else(|| self.tenant_of(&self.anon_projections))
         } else {
             self.only_tenant().cloned()
@@ -168,7 +191,8 @@ impl Config {
 
     fn check(&self) -> Result<(), ConfigError> {
         let anonymous = [&self.anon_read, &self.anon_projections];
-        if self.tokens.is_empty() && self.validation.issuers.is_empty() && anonymous == [&AnonRead::Nothing; 2] {
+        let has_tokens = !self.tokens.is_empty() || !self.validation.issuers.is_empty() || self.can_manage_tokens();
+        if !has_tokens && anonymous == [&AnonRead::Nothing; 2] {
             return Err(ConfigError::NoTokens);
         }
         let one_tenant = self.grants().next().is_none() || self.only_tenant().is_some();
@@ -192,6 +216,17 @@ impl Config {
     }
 }
 
+/// The port of `advertise` on all addresses, because the advertised one may belong to a NAT. A loopback address stays as it is.
+fn default_peer_listen(advertise: &str) -> SocketAddr {
+    let port =
+        advertise.rsplit(':').next().and_then(|port| port.parse().ok()).expect("the setting has checked the port");
+    match advertise.parse::<SocketAddr>() {
+        Ok(address) if address.ip().is_loopback() => address,
+        Ok(SocketAddr::V6(_)) => (Ipv6Addr::UNSPECIFIED, port).into(),
+        _ => (Ipv4Addr::UNSPECIFIED, port).into(),
+    }
+}
+
 /// The variables that look like settings but are not: perhaps they are misspelt.
 #[must_use]
 pub fn unknown_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
@@ -202,7 +237,7 @@ pub fn unknown_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<&'
 
 /// Variables that are not the node's, and not wrong: what the command line takes besides settings, and what Kubernetes
 /// sets for a service named `plimsoll`.
-const OTHER_VARIABLES: [&str; 8] = ["CONFIG", "ONLY", "RESTORED", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
+const OTHER_VARIABLES: [&str; 7] = ["CONFIG", "RESTORED", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
 
 fn is_unknown(name: &str) -> bool {
     let Some(rest) = name.strip_prefix(VARIABLE_PREFIX) else { return false };

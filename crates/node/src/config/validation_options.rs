@@ -1,10 +1,13 @@
 //! The settings that the released `Config` has no field for.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use plimsoll_cluster::cluster::Bootstrap;
+use plimsoll_domain::id::TenantId;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
+use super::compared::ComparedSettings;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::options::WebhookSecrets;
 use crate::repositories::options::RepositoryOptions;
@@ -27,4 +30,11 @@ pub struct ValidationOptions {
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) issuers: Vec<IssuerOptions>,
     pub(crate) bootstrap: Bootstrap,
+    /// Whether `bootstrap` was set. Otherwise it depends on the cluster key.
+    pub(crate) is_bootstrap_set: bool,
+    pub(crate) cluster_key_file: Option<PathBuf>,
+    pub(crate) default_tenant: Option<TenantId>,
+    /// Whether the node is to run the projection store and nothing else.
+    pub runs_only_projections: bool,
+    pub(crate) compared: ComparedSettings,
 }

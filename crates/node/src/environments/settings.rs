@@ -81,7 +81,8 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<Environment
     let fields = Fields::new(table, KEYS)?;
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| default_tenant.cloned());
     let settings = EnvironmentSettings {
-        tenant: tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?,
+        tenant: tenant
+            .ok_or("tenant: must be set, unless all API tokens belong to one tenant, or default_tenant is set")?,
         name: fields.required_text("name", name)?,
         after: fields.text("after", name)?,
         repository: fields.text("repository", not_empty)?.map(RepositoryName::new),

@@ -31,7 +31,7 @@ pub(crate) fn submit_error(error: SubmitError) -> ApiError {
     match error {
         SubmitError::Refused(refusal) => refusal_error(refusal),
         SubmitError::Unavailable(LedgerState::None) => {
-            let detail = "the cluster has no ledger yet: `plimsoll cluster ledger init` forms one, once, at any node";
+            let detail = "the cluster has no ledger yet: `plimsoll cluster init` forms one, once, at any node";
             ApiError::new(Kind::LedgerNotFormed, detail).retry_after(OPERATOR_RETRY)
         }
         SubmitError::Unavailable(_) => ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),

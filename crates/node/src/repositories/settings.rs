@@ -54,7 +54,7 @@ pub(crate) const fn rows<Config: Has<Locations>>() -> &'static [Setting<Config>]
         default: "",
         meaning: "Git repositories to follow for `plimsoll where`. They are separated by commas, or each has a flag of its own, at most \
                   1000. A path is checked for new commits every 2 seconds. This is the short form of `[[repositories]]` in the \
-                  configuration file, which can also set the name, tenant, token, branches and tags.",
+                  configuration file, which can also set the name, tenant, token, branches and tags. Use the same value on every node.",
         has_flag: true,
         set: |config, text| locations(text).map(|locations| *config.options() = locations),
     }]
@@ -76,7 +76,7 @@ pub(crate) fn of_locations(
     tenant: Option<&TenantId>,
 ) -> Result<Vec<RepositoryOptions>, BrokenRule> {
     let entry = |location: &String| {
-        let rule = "works only if all API tokens belong to one tenant: use [[repositories]] with `tenant` in the configuration file";
+        let rule = "works only if all API tokens belong to one tenant: set `default_tenant`, or use [[repositories]] with `tenant` in the configuration file";
         let defaults = RepositorySettings::new(tenant.ok_or(rule)?.clone());
         let poll = if is_path(location) { Some(PATH_POLL) } else { defaults.poll };
         let git = GitOptions { location: location.clone(), token_file: None };
@@ -93,8 +93,9 @@ pub(crate) fn of_tables(list: &Value, tenant: Option<&TenantId>) -> Result<Vec<R
 fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryOptions, BrokenRule> {
     let fields = Fields::new(table, KEYS)?;
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| default_tenant.cloned());
-    let defaults =
-        RepositorySettings::new(tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?);
+    let defaults = RepositorySettings::new(
+        tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant, or default_tenant is set")?,
+    );
     let git = GitOptions {
         location: fields.required_text("git", git_names::location)?,
         token_file: fields.text("git_token_file", path)?,

@@ -35,6 +35,7 @@ pub(super) fn base() -> OpenApi {
         (name = "environments", description = "Which package or commit runs where, and what ran before."),
         (name = "events", description = "The events of the ledger."),
         (name = "cluster", description = "The nodes and their state. These requests need an API token with the scope `admin`."),
+        (name = "tokens", description = "The API tokens that the cluster manages. These requests need an API token with the scope `tokens`."),
         (name = "client", description = "The command line, for CI jobs."),
         (name = "backup", description = "What `plimsoll backup` reads: the data of all tenants. These requests need an API token with the \
             scope `backup`."),

@@ -1,9 +1,11 @@
 //! Opens the data directory and the sockets of the configuration.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 
 use plimsoll_cluster::cluster::ClusterError;
+use plimsoll_cluster::net::cluster_key::ClusterKeys;
 use plimsoll_cluster::net::tls::Tls;
 use plimsoll_cluster::net::{Connector, Listener, Network, Security, Tcp};
 use plimsoll_node_kernel::http::https::{Https, HttpsListener, Protocol};
@@ -41,17 +43,15 @@ impl Platform {
         restore_marks::refuse_unfinished(&config.data_dir)?;
         let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
         let listener = listen(config.listen).await?;
-        let https = match (&config.https_cert, &config.https_key) {
-            (Some(certificate), Some(key)) => Some(Arc::new(Https::open(certificate.clone(), key.clone())?)),
-            _ => None,
-        };
+        let is_drill = restore_marks::is_drill(&config.data_dir);
+        // A drill uses the settings of production, whose certificate does not name a loopback address.
+        let https = if is_drill && config.listen.ip().is_loopback() { None } else { https(config)? };
         let listener: Box<dyn Listener> = match https.clone() {
             Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http1 }),
             None => listener,
         };
         let seed = getrandom::u64().map_err(|_| StartError::Entropy)?;
         let path = directory.path().to_path_buf();
-        let is_drill = restore_marks::is_drill(&config.data_dir);
         if is_drill {
             tracing::warn!(
                 "this is a drill: the node runs alone, and does not push, post webhooks, build or use a bucket"
@@ -82,14 +82,28 @@ impl Platform {
 /// TCP, at the address of the configuration; `None` where it has none.
 async fn network(config: &Config) -> Result<Option<Network>, StartError> {
     let Some(address) = config.peer_listen else { return Ok(None) };
-    let security = match &config.tls {
-        Some(folder) => Security::Tls(Tls::open(folder, Arc::new(system_time))?),
-        None => Security::Plain,
-    };
-    if !security.allows(address) {
-        return Err(ClusterError::Unprotected { address }.into());
-    }
+    let security = security(config, address)?;
     Ok(Some(Network { listener: listen(address).await?, connector: Arc::new(Tcp), security }))
+}
+
+/// The protection of a peer port at this address. Certificates of the setting `tls` take precedence over a cluster key.
+pub(super) fn security(config: &Config, address: SocketAddr) -> Result<Security, StartError> {
+    let security = match (&config.tls, cluster_keys(config.validation.cluster_key_file.as_deref())?) {
+        (Some(folder), _) => Security::Tls(Tls::open(folder, Arc::new(system_time))?),
+        (None, Some(keys)) => Security::Tls(Tls::of_keys(keys, Arc::new(system_time))?),
+        (None, None) => Security::Plain,
+    };
+    security.check_port(address, config.advertise.as_deref())?;
+    Ok(security)
+}
+
+pub(crate) fn cluster_keys(file: Option<&Path>) -> Result<Option<ClusterKeys>, ClusterError> {
+    Ok(file.map(ClusterKeys::read).transpose()?)
+}
+
+pub(super) fn https(config: &Config) -> Result<Option<Arc<Https>>, StartError> {
+    let (Some(certificate), Some(key)) = (&config.https_cert, &config.https_key) else { return Ok(None) };
+    Ok(Some(Arc::new(Https::open(certificate.clone(), key.clone())?)))
 }
 
 pub(super) async fn listen(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {

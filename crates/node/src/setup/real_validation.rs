@@ -42,26 +42,18 @@ impl ValidationSetup {
                 ..Self::real_for_projections(config)
             });
         }
-        for (position, entry) in (1..).zip(&options.repositories) {
-            let name = entry.settings.name.as_ref().map_or_else(|| format!("{position}"), |name| format!("{name:?}"));
-            if let Some(path) = &entry.git.token_file {
-                check_secret_file(format!("repository {name}: git_token_file"), path)?;
-            }
-            if let Some(Token::File(path)) = entry.settings.forge.as_ref().map(|forge| &forge.account.token) {
-                check_secret_file(format!("repository {name}: forge_token_file"), path)?;
-            }
-        }
+        check_secret_files(config)?;
         let grpc = match options.grpc_listen {
             Some(address) => Some(listen(address).await?),
             None => None,
         };
         let followed = repositories(&options.repositories, &options.queues, Some(&mut shared.mirrors)).await;
         Ok(Self {
-            queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
+            queues: options.queues.iter().map(|queue| shared.queue(queue)).collect(),
             environments: options.environments.clone(),
             repositories: followed,
             mirror_room: shared.mirrors.room.clone(),
-            webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
+            webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect(),
             forge_secrets: options.forge_secrets.clone(),
             forge_sessions: shared.sessions,
             grpc,
@@ -69,10 +61,17 @@ impl ValidationSetup {
         })
     }
 
-    /// Only the settings that the projection store needs: `[[issuers]]` and `bootstrap`.
+    /// Only the settings that the projection store needs, such as `[[issuers]]`, `bootstrap` and the cluster key.
     #[must_use]
     pub fn real_for_projections(config: &Config) -> Self {
-        Self { issuers: config.validation.issuers.clone(), bootstrap: config.validation.bootstrap, ..Self::default() }
+        let options = &config.validation;
+        Self {
+            issuers: options.issuers.clone(),
+            bootstrap: options.bootstrap,
+            cluster_key_file: options.cluster_key_file.clone(),
+            compared: options.compared.clone(),
+            ..Self::default()
+        }
     }
 }
 
@@ -84,25 +83,18 @@ struct Shared {
 }
 
 impl Shared {
-    fn queue(&mut self, QueueOptions { settings, git, runner }: &QueueOptions) -> Result<QueueSetup, StartError> {
-        let setting = |key: &str| format!("queue {:?}: {key}", settings.name.as_str());
-        if let Some(path) = &git.token_file {
-            check_secret_file(setting("git_token_file"), path)?;
-        }
+    fn queue(&mut self, QueueOptions { settings, git, runner }: &QueueOptions) -> QueueSetup {
         let runner: Option<Arc<dyn Runner>> = match runner {
             RunnerOptions::Worker | RunnerOptions::External => None,
             RunnerOptions::Fake => Some(Arc::new(FakeRunner::new(Arc::new(system_time)))),
-            RunnerOptions::GithubActions(options) => {
-                check_secret_file(setting("runner: token_file"), &options.token_file)?;
-                Some(Arc::new(GithubActions::new(
-                    options.clone(),
-                    self.sessions.clone(),
-                    self.dialer.clone(),
-                    Arc::new(system_time),
-                )))
-            }
+            RunnerOptions::GithubActions(options) => Some(Arc::new(GithubActions::new(
+                options.clone(),
+                self.sessions.clone(),
+                self.dialer.clone(),
+                Arc::new(system_time),
+            ))),
         };
-        Ok(QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner))
+        QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner)
     }
 
     /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.
@@ -112,10 +104,35 @@ impl Shared {
         QueueSetup::new(settings, source, None)
     }
 
-    fn webhook(&self, options: &WebhookOptions) -> Result<Arc<Webhook>, StartError> {
-        check_secret_file(format!("webhook {:?}: secret_file", options.name.as_str()), &options.secret_file)?;
-        Ok(Arc::new(Webhook::new(options.clone(), self.dialer.clone())))
+    fn webhook(&self, options: &WebhookOptions) -> Arc<Webhook> {
+        Arc::new(Webhook::new(options.clone(), self.dialer.clone()))
     }
+}
+
+pub(super) fn check_secret_files(config: &Config) -> Result<(), StartError> {
+    let options = &config.validation;
+    for (position, entry) in (1..).zip(&options.repositories) {
+        let name = entry.settings.name.as_ref().map_or_else(|| format!("{position}"), |name| format!("{name:?}"));
+        if let Some(path) = &entry.git.token_file {
+            check_secret_file(format!("repository {name}: git_token_file"), path)?;
+        }
+        if let Some(Token::File(path)) = entry.settings.forge.as_ref().map(|forge| &forge.account.token) {
+            check_secret_file(format!("repository {name}: forge_token_file"), path)?;
+        }
+    }
+    for QueueOptions { settings, git, runner } in &options.queues {
+        let setting = |key: &str| format!("queue {:?}: {key}", settings.name.as_str());
+        if let Some(path) = &git.token_file {
+            check_secret_file(setting("git_token_file"), path)?;
+        }
+        if let RunnerOptions::GithubActions(runner) = runner {
+            check_secret_file(setting("runner: token_file"), &runner.token_file)?;
+        }
+    }
+    for webhook in &options.webhooks {
+        check_secret_file(format!("webhook {:?}: secret_file", webhook.name.as_str()), &webhook.secret_file)?;
+    }
+    Ok(())
 }
 
 /// The file is read again at each use. Without this check, a mistake would show only when this node becomes the leader.

@@ -1,17 +1,20 @@
 //! Everything that a node needs for validation, and what else the released `NodeOptions` has no field for.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::net::Listener;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
+use crate::config::compared::ComparedSettings;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forge_api::account::Sessions;
 use crate::forges::options::WebhookSecrets;
 use crate::repositories::RepositorySetup;
 use crate::repositories::real_setup::MirrorRoom;
+use crate::tokens::entropy::Entropy;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
 
@@ -33,6 +36,10 @@ pub struct ValidationSetup {
     pub(crate) grpc: Option<Box<dyn Listener>>,
     pub(crate) issuers: Vec<IssuerOptions>,
     pub(crate) bootstrap: Bootstrap,
+    pub(crate) cluster_key_file: Option<PathBuf>,
+    pub(crate) compared: ComparedSettings,
+    /// Where the secrets of managed API tokens come from. The default is the operating system.
+    pub entropy: Entropy,
     /// The commit that the program was built from, if it is known. The list of members shows it.
     pub commit: Option<&'static str>,
 }

@@ -71,7 +71,8 @@ pub(crate) fn parse(
 fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, BrokenRule> {
     let fields = Fields::new(table, QUEUE_KEYS)?;
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| inherited.tenant.cloned());
-    let tenant = tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?;
+    let tenant =
+        tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant, or default_tenant is set")?;
     let defaults = QueueSettings::new(tenant, fields.required_text("name", QueueName::parse)?);
     let git = GitOptions {
         location: fields.required_text("git", git_names::location)?,

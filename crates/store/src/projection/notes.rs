@@ -2,7 +2,7 @@
 //!
 //! Notes are opaque to the store: their owners define content and version.
 
-use crate::engine::Table;
+use crate::engine::{Direction, KeyRange, Table};
 use crate::error::{ReadError, WriteError};
 use crate::projection::commit::request::Work;
 use crate::projection::layout;
@@ -14,6 +14,12 @@ pub const NOTE_BYTES_MAX: usize = 192 << 10;
 impl Projections {
     pub fn note(&self, name: &str) -> Result<Option<Vec<u8>>, ReadError> {
         Ok(self.engine.get(Table::Meta, &layout::note(name))?)
+    }
+
+    /// The notes whose names begin with a prefix.
+    pub fn notes_with_prefix(&self, prefix: &str) -> impl Iterator<Item = Result<Vec<u8>, ReadError>> {
+        let rows = self.engine.scan(Table::Meta, KeyRange::prefix(&layout::note(prefix)), Direction::Forward);
+        rows.map(|row| Ok(row?.1))
     }
 
     /// Replaces the notes with these names atomically. Returns once they are durable.

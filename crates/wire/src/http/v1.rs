@@ -19,6 +19,7 @@ mod reports;
 mod repositories;
 mod rollout;
 mod states;
+mod tokens;
 mod transitions;
 mod validation;
 mod whereabouts;
@@ -30,7 +31,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
-pub use cluster::{ClusterMember, ClusterStatus, IssuerStatus, RefusedTokens};
+pub use cluster::{
+    ClusterFormed, ClusterMember, ClusterStatus, IssuerStatus, MemberName, RefusedTokens, UnreachableSeed,
+};
 pub use comparison::{ComparedChange, Comparison, ComparisonSide};
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
@@ -63,8 +66,9 @@ pub use states::{
     ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,
     FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState,
     RefReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy,
-    WaitKind,
+    TokenSource, TokenState, WaitKind,
 };
+pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, TokenPage};
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, LOG_PRODUCER, NearestGreen, PostIngest, PutQueue, RenewLease,

@@ -31,7 +31,7 @@ pub struct Certificate {
 
 impl Certificate {
     /// Parses DER; `None` if it is not a certificate.
-    pub(super) fn parse(der: &[u8]) -> Option<Self> {
+    pub fn parse(der: &[u8]) -> Option<Self> {
         let (_, parsed) = X509Certificate::from_der(der).ok()?;
         let alternatives = parsed.subject_alternative_name().ok()?;
         Some(Self {

@@ -35,7 +35,7 @@ pub(super) fn write_new(directory: &Path, files: &[NewFile<'_>]) -> Result<(), F
         detail: format!("cannot create the folder {}: {error}", directory.display()),
     })?;
     for (index, file) in files.iter().enumerate() {
-        if let Err(failure) = create(directory, file) {
+        if let Err(failure) = create(&directory.join(file.name), file.text, file.mode) {
             for written in &files[..index] {
                 // What failed first is what has to be told.
                 let _ = fs::remove_file(directory.join(written.name));
@@ -46,21 +46,25 @@ pub(super) fn write_new(directory: &Path, files: &[NewFile<'_>]) -> Result<(), F
     Ok(())
 }
 
-fn create(directory: &Path, file: &NewFile<'_>) -> Result<(), Failure> {
-    let path = directory.join(file.name);
+/// Writes one new file that only its owner may read.
+pub(crate) fn create_secret(path: &Path, text: &str) -> Result<(), Failure> {
+    create(path, text, 0o600)
+}
+
+fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
     let shown = path.display();
-    let opened = OpenOptions::new().write(true).create_new(true).mode(file.mode).open(&path);
+    let opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
     let mut opened = opened.map_err(|error| Failure::Config {
         detail: match error.kind() {
             io::ErrorKind::AlreadyExists => {
-                format!("{shown} exists already, and is not overwritten: choose another folder with --out")
+                format!("{shown} exists already, and is not overwritten: choose another path with --out")
             }
             _ => format!("cannot write {shown}: {error}"),
         },
     })?;
-    let written = opened.write_all(file.text.as_bytes()).and_then(|()| opened.sync_all());
+    let written = opened.write_all(text.as_bytes()).and_then(|()| opened.sync_all());
     if written.is_err() {
-        let _ = fs::remove_file(&path);
+        let _ = fs::remove_file(path);
     }
     written.with_context(|| format!("cannot write {shown}")).map_err(Failure::Other)
 }

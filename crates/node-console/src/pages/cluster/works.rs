@@ -138,7 +138,7 @@ pub(super) fn section(context: &Context, regions: &[Region<'_>], ledger: Option<
                 }
             }
             @if ledger.is_none() && !context.has_only_projections() {
-                p.soft { "This cluster has no ledger. To form one, run " code { "plimsoll cluster ledger init" } "." }
+                p.soft { "This cluster has no ledger. To form one, run " code { "plimsoll cluster init" } "." }
             }
         }
     }

@@ -48,13 +48,24 @@ impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for TenantReader {
     }
 }
 
-/// A caller with the scope `admin`, and its tenant.
-pub struct Operator(pub TenantId);
+/// A caller with the scope `admin`, or with the operator token.
+pub struct Operator {
+    /// `None` for the operator token, which sees the state of all tenants.
+    pub tenant: Option<TenantId>,
+}
+
+impl Operator {
+    pub fn may_see(&self, tenant: &str) -> bool {
+        self.tenant.as_ref().is_none_or(|own| own.as_str() == tenant)
+    }
+}
 
 impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for Operator {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        app.authorize(&head.headers, Scope::Admin).map(|caller| Self(caller.tenant))
+        let caller = app.authorize(&head.headers, Need::MANAGE_CLUSTER)?;
+        let tenant = if app.access.is_operator(&head.headers) { None } else { Some(caller.tenant) };
+        Ok(Self { tenant })
     }
 }

@@ -1,13 +1,22 @@
-//! Why a token that is no API token is refused. No message has the token, or its signature.
+//! Why a token is refused. No message has the token, or its signature.
 
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::tokens::TokenId;
 use thiserror::Error;
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Refusal {
-    /// It is no JWT either.
+    /// It is neither an API token nor a JWT.
     #[error("this node does not know the token")]
     Unknown,
+    #[error("the token {0} was revoked")]
+    Revoked(TokenId),
+    #[error("the token {0} is being revoked")]
+    BeingRevoked(TokenId),
+    #[error("this node does not know the token, but it has not fetched the tokens of its cluster yet")]
+    TokensPending,
+    #[error("this node has another cluster key, or none")]
+    OtherClusterKey,
     #[error("the token is longer than {0} bytes")]
     TooLong(usize),
     #[error("the token is no valid JWT, or needs an extension that this node does not know")]
@@ -52,7 +61,8 @@ impl Refusal {
     /// The label in the metrics.
     pub(super) const fn reason(&self) -> &'static str {
         match self {
-            Self::Unknown => "unknown_token",
+            Self::Unknown | Self::TokensPending | Self::OtherClusterKey => "unknown_token",
+            Self::Revoked(_) | Self::BeingRevoked(_) => "revoked",
             Self::TooLong(_) | Self::Malformed | Self::Claim(_) | Self::Algorithm => "malformed",
             Self::Issuer(_) => "unknown_issuer",
             Self::OtherKind(_) | Self::Bound => "other_kind",

@@ -19,7 +19,9 @@ use plimsoll_node_kernel::http::extract::{NoQuery, Operator, Query, any_text};
 use plimsoll_node_kernel::http::probes::trouble;
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::{parameters, problems};
-use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState};
+use plimsoll_wire::http::v1::{
+    self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, UnreachableSeed,
+};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
@@ -79,18 +81,19 @@ problems! {
 pub(super) async fn get_cluster(
     app: App,
     State(overview): State<Arc<Overview>>,
-    Operator(tenant): Operator,
+    operator: Operator,
     Query(probe): Query<ProbeQuery>,
 ) -> Result<Response, ApiError> {
     probe.carry_out(&app).await;
     let mut sources = overview.reports.sources.status(app.ledger.as_ref());
-    sources.retain(|source| source.tenant == tenant.as_str());
+    sources.retain(|source| operator.may_see(&source.tenant));
     let facts = unless_damaged(&app, app.projections.fingerprint())?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
     let members: Vec<_> = app.cluster.iter().flat_map(|cluster| cluster.members()).collect();
     let ledger = app.ledger.as_ref().map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants));
     let ledger = unless_damaged(&app, ledger.transpose())?;
+    let unmet_seeds = app.cluster.iter().flat_map(Cluster::unmet_seeds);
     let status = ClusterStatus {
         node_id: identity.node.to_string(),
         region: app.region.to_string(),
@@ -106,9 +109,10 @@ pub(super) async fn get_cluster(
         ledger,
         members: members.into_iter().map(member).collect(),
         sources,
-        backlog: overview.reports.backlog.status(Some(&tenant)),
-        issuers: app.access.issuers().status(&tenant),
-        refused_tokens: app.access.issuers().recent_refusals(&tenant),
+        backlog: overview.reports.backlog.status(operator.tenant.as_ref()),
+        issuers: app.access.issuers().status(|tenant| operator.may_see(tenant)),
+        refused_tokens: app.access.issuers().recent_refusals(|tenant| operator.may_see(tenant)),
+        unreachable_seeds: unmet_seeds.map(|(address, reason)| UnreachableSeed { address, reason }).collect(),
     };
     Ok(json(&status))
 }
@@ -198,6 +202,8 @@ pub(super) fn member(status: MemberStatus) -> ClusterMember {
         facts: status.facts.map(|facts| facts.count),
         digest: status.facts.map(|facts| facts.to_string()),
         trouble: status.trouble,
+        different_settings: status.different_settings.into_iter().map(str::to_owned).collect(),
+        failed_reloads: status.failed_reloads,
     }
 }
 
@@ -226,7 +232,7 @@ pub(super) async fn post_leave(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
-    if overview.settings.has_closed_ledger {
+    if app.has_closed_ledger {
         let detail = "its ledger and its files are closed, and cannot be handed over: start it without `--only projections`. \
                       This node has not left";
         return Err(ApiError::new(Kind::UnderReplicated, detail));
@@ -291,7 +297,7 @@ pub(super) async fn delete_member(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-fn alone() -> ApiError {
+pub(super) fn alone() -> ApiError {
     ApiError::new(Kind::NoSuchRoute, "this node runs alone: it was started without peer_listen")
 }
 

@@ -15,10 +15,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         default: "",
         meaning: "The API tokens of clients, at most 256. Each is `tenant:secret`, `tenant:secret:scopes` or \
                   `tenant:secret:scopes:name`, separated by commas. Scopes are `read`, `write`, `admin`, `backup`, `metrics`, \
-                  `projections:read` and `projections:write`, joined by `+`; the default \
+                  `tokens`, `projections:read` and `projections:write`, joined by `+`; the default \
                   is `read+write`. The ledger records the name as the author of a change; the default is the name of the tenant. A \
                   secret has 1 to 256 of the characters A-Z a-z 0-9 - . _ ~ + / and can end in `=` characters. Two tokens cannot have \
-                  the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same.",
+                  the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same. Use the same \
+                  value on every node, or `plimsoll tokens create` instead.",
         has_flag: false,
         set: |config, text| {
             let tokens = (1..).zip(entries(text)).map(|(place, token)| {
@@ -27,6 +28,19 @@ pub(super) const SETTINGS: &[Setting] = &[
                     .map_err(|rule: plimsoll_node_kernel::http::access::TokenRule| format!("token {place}: {rule}"))
             });
             config.set_tokens(tokens.collect::<Result<_, _>>()?)
+        },
+    },
+    Setting {
+        key: "default_tenant",
+        value: "TENANT",
+        default: "",
+        meaning: "The tenant of repositories, queues and environments that name none, and of `anon_read = true`. The default is the \
+                  tenant of `tokens`, if they all have the same one. Tokens from `plimsoll tokens create` never decide it. Use the same \
+                  value on every node.",
+        has_flag: true,
+        set: |config, text| {
+            config.validation.default_tenant = Some(TenantId::parse(text).map_err(BrokenRule::new)?);
+            Ok(())
         },
     },
     Setting {

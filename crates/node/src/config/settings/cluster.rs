@@ -4,18 +4,32 @@ use std::time::Duration;
 
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_domain::id::{ClusterName, Region};
+use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::{entries, host_and_port, number, path, socket_address};
 
 use crate::config::Setting;
-use crate::settings::{BOOTSTRAP, SEED, SEEDS_MAX};
+use crate::settings::{BOOTSTRAP, CLUSTER_KEY_FILE, SEED, SEEDS_MAX};
+
+const PEER_PORT: u16 = 7172;
 
 pub(crate) const SETTINGS: &[Setting] = &[
+    Setting {
+        key: CLUSTER_KEY_FILE,
+        value: "FILE",
+        default: "",
+        meaning: "The file with the cluster key, which `plimsoll cluster key` creates. Nodes authenticate each other with it (mutual \
+                  TLS), unless `tls` is set. Anyone who has the key is a member and an operator. The file may have up to 8 keys, one on \
+                  each line: the first signs, and all are trusted. A change takes effect within 5 seconds.",
+        has_flag: true,
+        set: |config, text| path(text).map(|path| config.validation.cluster_key_file = Some(path)),
+    },
     Setting {
         key: "peer_listen",
         value: "IP:PORT",
         default: "",
-        meaning: "The address for other nodes. Port 0 picks any free port. Without this setting the node runs alone. Without `tls` it \
-                  must be a loopback address.",
+        meaning: "The address for other nodes. Port 0 picks any free port. With a cluster key, the default is the port of `advertise` \
+                  on all IPv4 addresses, or on all IPv6 addresses if `advertise` is one. Otherwise a node without this setting runs \
+                  alone. Without a cluster key or `tls`, it must be a loopback address.",
         has_flag: true,
         set: |config, text| socket_address(text).map(|address| config.peer_listen = Some(address)),
     },
@@ -23,10 +37,10 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "advertise",
         value: "HOST:PORT",
         default: "",
-        meaning: "The address at which other nodes reach this one, with the host that its certificate names. The default is the \
-                  address of `peer_listen`.",
+        meaning: "The address at which other nodes reach this one. A host without a port means port 7172. With `tls`, the \
+                  certificate must name the host. The default is the address of `peer_listen`.",
         has_flag: true,
-        set: |config, text| host_and_port(text).map(|address| config.advertise = Some(address)),
+        set: |config, text| peer_address(text).map(|address| config.advertise = Some(address)),
     },
     Setting {
         key: "advertise_http",
@@ -42,24 +56,27 @@ pub(crate) const SETTINGS: &[Setting] = &[
         value: "HOST:PORT",
         default: "",
         meaning: "Nodes to contact first, at most 64. They are separated by commas, or each has a flag of its own. Any seed that \
-                  answers sends the addresses of all other members. The list may include this node itself.",
+                  answers sends the addresses of all other members. The list may include this node itself. A host without a port \
+                  means port 7172. The flag can also be written as `--join`.",
         has_flag: true,
         set: |config, text| {
-            config.seed = entries(text).map(host_and_port).collect::<Result<Vec<_>, _>>()?;
+            config.seed = entries(text).map(peer_address).collect::<Result<Vec<_>, _>>()?;
             if config.seed.len() > SEEDS_MAX { Err(format!("must be at most {SEEDS_MAX}").into()) } else { Ok(()) }
         },
     },
     Setting {
         key: BOOTSTRAP,
         value: "BOOL",
-        default: "true",
+        default: "",
         meaning: "Whether an empty node that finds no cluster at its seeds may begin one. With `false` it waits until it has the data of a \
-                  member that is ready, and answers 503 meanwhile. A node that has been in a cluster starts either way. Use `false` \
-                  everywhere but for the first start of the first nodes. It needs `seed` and `peer_listen`.",
+                  member that is ready, or until `plimsoll cluster init`, and answers 503 meanwhile. A node that has been in a cluster \
+                  starts either way. The default is `false` with a cluster key, and `true` without one. `false` needs `seed` and a peer \
+                  port.",
         has_flag: true,
         set: |config, text| {
             let is_allowed = text.parse().map_err(|_| "must be true or false")?;
             config.validation.bootstrap = if is_allowed { Bootstrap::Allowed } else { Bootstrap::Never };
+            config.validation.is_bootstrap_set = true;
             Ok(())
         },
     },
@@ -130,8 +147,18 @@ pub(crate) const SETTINGS: &[Setting] = &[
         default: "500",
         meaning: "The largest accepted difference between the clocks of nodes, from 1 to 60000 ms. A node does not accept a \
                   `committed_version`, or data of another node, that is further ahead of its own clock. It accepts no writes while its \
-                  clock is further off the clocks of the others. Raise it, on all nodes alike, if the clocks cannot be kept closer.",
+                  clock is further off the clocks of the others. Raise it if the clocks cannot be kept closer. Use the same value on \
+                  every node.",
         has_flag: true,
         set: |config, text| number(text, 1, 60_000).map(|millis| config.drift_max = Duration::from_millis(millis)),
     },
 ];
+
+/// A host, with the usual port unless it has one.
+fn peer_address(text: &str) -> Result<String, BrokenRule> {
+    // Digits alone are a port without a host.
+    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return host_and_port(text);
+    }
+    host_and_port(&format!("{text}:{PEER_PORT}")).or_else(|_| host_and_port(text))
+}

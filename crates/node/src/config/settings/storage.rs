@@ -59,4 +59,21 @@ pub(super) const SETTINGS: &[Setting] = &[
         has_flag: true,
         set: |config, text| number(text, 1, 315_360_000).map(|seconds| config.retention = Duration::from_secs(seconds)),
     },
+    Setting {
+        key: "only",
+        value: "PART",
+        default: "",
+        meaning: "With `projections`, the node runs only the projection store. That includes membership, API tokens, backups, probes \
+                  and metrics. The ledger, the files of packages and the repositories stay closed and untouched, and their routes answer \
+                  503. A node that has a seat in the ledger keeps it, and catches up when it is started without this setting.",
+        has_flag: true,
+        set: |config, text| {
+            config.validation.runs_only_projections = match text {
+                "projections" => true,
+                "" => false,
+                _ => return Err("must be projections".into()),
+            };
+            Ok(())
+        },
+    },
 ];

@@ -3,6 +3,7 @@
 mod checks;
 mod every_route;
 mod kinds;
+mod managed_tokens;
 mod operators;
 mod rotation;
 mod rules;
@@ -171,6 +172,7 @@ impl Node {
         let clock = Arc::new(move || UnixNanos::new(NOW * 1_000_000_000).after(started.elapsed() + *of_clock.lock()));
         let issuers = Issuers::new(parse(&format!("url = '{ISSUER}'\naudience = 'plimsoll'\n{rules}")).unwrap(), clock);
         let access = Access::new(api_tokens.iter().map(|text| text.parse().unwrap()).collect(), None);
+        let access = access.with_managed_tokens(app.managed_tokens.watch());
         let app = App::new(Inner { access: access.with_issuers(Arc::new(issuers)), ..app.into_inner() });
         let mut supervisor = Supervisor::default();
         let dialer = Dialer::new(Arc::new(server.clone()));

@@ -20,11 +20,14 @@ pub struct BackupPoint {
     pub facts: u64,
     /// A hash of them.
     pub facts_digest: String,
-    /// The id of its ledger.
+    /// The id of its ledger. It is empty if the node runs only projections.
     pub ledger: String,
     /// The tenants that have events.
     pub tenants: Vec<BackupTenant>,
-    /// Why the node may lack changes of other nodes, if it may.
+    /// The number of managed API tokens, including revoked ones. Earlier releases omit it.
+    #[serde(default)]
+    pub tokens: u64,
+    /// Why the backup may lack some data of the cluster, if it may.
     #[schema(required = true)]
     pub warning: Option<String>,
 }

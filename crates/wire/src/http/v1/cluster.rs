@@ -55,6 +55,55 @@ pub struct ClusterStatus {
     /// The reasons for which this node has refused a token within the last hour.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_tokens: Vec<RefusedTokens>,
+    /// The seeds that this node has not reached since its start, and that are not the address of a member.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreachable_seeds: Vec<UnreachableSeed>,
+}
+
+impl ClusterStatus {
+    /// This node, and then the other members.
+    pub fn names(&self) -> impl Iterator<Item = MemberName> {
+        let here = MemberName { node_id: self.node_id.clone(), region: self.region.clone() };
+        std::iter::once(here).chain(self.members.iter().map(ClusterMember::name))
+    }
+}
+
+/// A seed that a node has not reached.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UnreachableSeed {
+    /// Its host and port.
+    pub address: String,
+    /// Why the last attempt has failed.
+    pub reason: String,
+}
+
+/// Identifies a member. People see it as `tokyo (d2aaf198)`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MemberName {
+    /// The id of the member.
+    pub node_id: String,
+    /// Its region.
+    pub region: String,
+}
+
+impl std::fmt::Display for MemberName {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{} ({:.8})", self.region, self.node_id)
+    }
+}
+
+/// A cluster that is formed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterFormed {
+    /// The id of the cluster.
+    pub cluster_id: String,
+    /// The id of its ledger; `null` if the members run only projections.
+    #[schema(required = true)]
+    pub ledger_id: Option<String>,
+    /// Whether an earlier request had formed it.
+    pub was_formed: bool,
+    /// All members, including this node.
+    pub members: Vec<MemberName>,
 }
 
 /// An issuer of short-lived tokens, as a node sees it.
@@ -126,6 +175,34 @@ pub struct ClusterMember {
     /// A problem with this member, if there is one.
     #[schema(required = true)]
     pub trouble: Option<String>,
+    /// The settings that must be equal on all members, and in which it differs from this node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub different_settings: Vec<String>,
+    /// The settings that it could not reload, so that it still uses their previous values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_reloads: Vec<String>,
+}
+
+impl ClusterMember {
+    /// Its name for people.
+    #[must_use]
+    pub fn name(&self) -> MemberName {
+        MemberName { node_id: self.node_id.clone(), region: self.region.clone() }
+    }
+
+    /// What is wrong with its settings. Each text follows its name in a sentence.
+    #[must_use]
+    pub fn problems_of_settings(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        if !self.different_settings.is_empty() {
+            problems.push(format!("differs from this node in these settings: {}", self.different_settings.join(", ")));
+        }
+        if !self.failed_reloads.is_empty() {
+            let settings = self.failed_reloads.join(", ");
+            problems.push(format!("has failed to reload {settings}, and still uses the previous value: see its log"));
+        }
+        problems
+    }
 }
 
 typed_fields! {

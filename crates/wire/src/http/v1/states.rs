@@ -174,6 +174,14 @@ open_enums! {
     MemberState {
         Alive = "alive", Suspect = "suspect", Down = "down", Gone = "gone",
     }
+    /// Where an API token is kept.
+    TokenSource {
+        Managed = "managed", Settings = "settings", Local = "local",
+    }
+    /// Whether an API token is accepted.
+    TokenState {
+        Valid = "valid", Expired = "expired", Revoked = "revoked",
+    }
     /// The state of a node's part in the ledger. `apart` is a replica that has diverged.
     LedgerState {
         None = "none", Forming = "forming", Ready = "ready", NoMajority = "no_majority",

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::{FrameError, decode, encode};
 use super::{FIRST, Versions};
+use crate::http::v1::MemberName;
 
 pub const ROSTER_MAX: usize = 256;
 
@@ -30,6 +31,19 @@ pub struct Member {
     pub software: String,
     /// The versions of the protocol it speaks.
     pub versions: Versions,
+}
+
+impl Member {
+    /// Its name for people: `tokyo (d2aaf198)`.
+    pub fn name(&self) -> String {
+        MemberName::from(self).to_string()
+    }
+}
+
+impl From<&Member> for MemberName {
+    fn from(member: &Member) -> Self {
+        Self { node_id: member.node.to_string(), region: member.region.to_string() }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,11 +1,13 @@
-//! Each route of the OpenAPI description, with each scope, as an API token and as a JWT.
+//! Each route of the OpenAPI description, with each scope, as an API token, a managed token and a JWT, and with the operator token.
 
 use tokio::time::timeout;
 
 use super::*;
+use crate::cluster_key::{ClusterKey, ClusterKeys};
 use crate::routes::openapi_json;
 
-const SCOPES: [&str; 7] = ["read", "write", "admin", "backup", "metrics", "projections:read", "projections:write"];
+const SCOPES: [&str; 8] =
+    ["read", "write", "admin", "backup", "metrics", "projections:read", "projections:write", "tokens"];
 
 /// The scopes that open a route, as the manual has them.
 fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
@@ -18,6 +20,7 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
         (_, "client") => &SCOPES[..5],
         (_, "metrics") => &["metrics"],
         (_, "backup") => &["backup"],
+        (_, "tokens") => &["tokens"],
         (_, "cluster") => &["admin"],
         ("DELETE", _) if path == "/packages/{id}" => &["admin"],
         ("PUT", _) if path == "/validation/queues/{queue}" => &["admin"],
@@ -43,12 +46,20 @@ fn example_of(path: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_route_is_open_to_its_scopes_only_with_both_kinds_of_token() {
+async fn each_route_is_open_to_its_scopes_only_with_each_kind_of_token() {
     let key = Key::new("one");
     let secret = |scope: &str| format!("secret-{}", scope.replace(':', "-"));
     let rule = |scope| format!("[[rules]]\nclaims = {{ sub = '{scope}' }}\ntenant = 'acme'\nscopes = ['{scope}']\n");
     let api_tokens = SCOPES.map(|scope| format!("acme:{}:{scope}", secret(scope)));
     let node = Node::with(&Server::with(&[key.jwk()]), &SCOPES.map(rule).concat(), &api_tokens);
+    let cluster_key = ClusterKey::new([1; 32]);
+    node.app.access.set_cluster_keys(&ClusterKeys::parse(&cluster_key.reveal()).unwrap());
+    let mut managed = Vec::new();
+    for scope in SCOPES {
+        let request = json!({"name": "managed", "tenant": "acme", "scopes": [scope]});
+        let (_, created) = managed_tokens::call(&node, "POST", "/tokens", &request).await;
+        managed.push(created["secret"].as_str().unwrap().to_owned());
+    }
     let status = async |method: &str, path: &str, token: &str| {
         let request = node.begin(Request::builder().method(method).uri(example_of(path)), token, Body::empty());
         timeout(Duration::from_secs(5), request).await.unwrap().status().as_u16()
@@ -57,13 +68,18 @@ async fn each_route_is_open_to_its_scopes_only_with_both_kinds_of_token() {
     assert!(routes.len() > 90, "{routes:?}");
     let mut wrong = Vec::new();
     for (method, path) in routes {
+        let is_for_operators = matches!(path.split('/').nth(1), Some("cluster" | "tokens" | "backup" | "client"));
         let mut tokens = vec![
+            ("the operator token", cluster_key.operator_token(), (!is_for_operators).then_some(403)),
+            ("the operator token of another key", ClusterKey::new([2; 32]).operator_token(), Some(401)),
+            ("the cluster key", cluster_key.reveal(), Some(401)),
             ("an unknown secret", "unknown".to_owned(), Some(401)),
             ("an expired JWT", key.token(&json!({"sub": opened_by(&method, &path)[0], "exp": NOW})), Some(401)),
             ("a JWT without a rule", key.token(&json!({"sub": "nobody"})), Some(403)),
         ];
-        for scope in SCOPES {
+        for (scope, managed) in SCOPES.into_iter().zip(&managed) {
             let refusal = (!opened_by(&method, &path).contains(&scope)).then_some(403);
+            tokens.push((scope, managed.clone(), refusal));
             tokens.extend([(scope, secret(scope), refusal), (scope, key.token(&json!({"sub": scope})), refusal)]);
         }
         for (name, token, refusal) in tokens {

@@ -1,0 +1,260 @@
+//! `plimsoll tokens`.
+
+use clap::{Args, Subcommand};
+use plimsoll_client::Client;
+use plimsoll_client::wire::http::v1::{ApiToken, MemberName, NewToken, TokenState};
+use plimsoll_domain::tokens::TokenId;
+
+use crate::failure::Failure;
+use crate::printer::pagination::all_items;
+use crate::printer::table::{NOTHING, table, to_the_second};
+use crate::printer::{Format, Lines, Printer};
+
+/// A shorter text is never taken for the beginning of an id: a mistyped name, such as `db`, must not revoke another token.
+const ID_PREFIX_MIN: usize = 4;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TokensCommand {
+    /// Create an API token, and print its secret
+    ///
+    /// The secret is printed once, alone on standard output. The cluster stores only its hash.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll tokens create smugglr --tenant acme --scope projections:write
+  $ plimsoll tokens create ci --tenant acme --scope read,write --expires 90d > ci.token")]
+    Create(CreateArguments),
+    /// List the API tokens, without their secrets
+    ///
+    /// The list also has the tokens in the settings of the node. JSON output has one token a line.
+    #[command(after_help = "\
+Example:
+  $ plimsoll tokens list")]
+    List {
+        /// Include revoked tokens.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Revoke an API token for good
+    ///
+    /// If some members do not confirm it, the command names them and exits with 3. They may accept the token until they are in contact
+    /// again, or until you repeat the command at one of them.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll tokens revoke smugglr
+  $ plimsoll tokens revoke 5be1c07a")]
+    Revoke {
+        /// The name of the token, its id, or at least the first four digits of its id.
+        #[arg(value_name = "NAME|ID")]
+        name_or_id: String,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CreateArguments {
+    /// The name, which histories show as the author. Several tokens may have the same name.
+    name: String,
+    /// The tenant whose data it opens. A new name begins a new tenant.
+    #[arg(long)]
+    tenant: String,
+    /// What it may do: read, write, admin, backup, metrics, projections:read, projections:write or tokens. Separate several by commas.
+    #[arg(long, alias = "scopes", required = true, value_delimiter = ',')]
+    scope: Vec<String>,
+    /// Its lifetime, such as 90d, 12h, 30m or 45s. Without it, the token does not expire.
+    #[arg(long, value_name = "TIME", value_parser = lifetime_in_seconds)]
+    expires: Option<u64>,
+}
+
+pub(crate) async fn run(client: &Client, command: &TokensCommand, printer: &mut Printer) -> Result<(), Failure> {
+    match command {
+        TokensCommand::Create(arguments) => create(client, arguments, printer).await,
+        TokensCommand::List { all } => {
+            let mut tokens = all_tokens(client).await?;
+            tokens.retain(|token| *all || token.state() != TokenState::Revoked);
+            print_list(&tokens, printer)
+        }
+        TokensCommand::Revoke { name_or_id } => revoke(client, name_or_id, printer).await,
+    }
+}
+
+async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let mut request = NewToken::new(&arguments.name, &arguments.tenant, arguments.scope.clone());
+    request.expires_in_s = arguments.expires;
+    let created = client.create_token(&request).await.map_err(Failure::request("create the token"))?;
+    printer.answer(&created, || created.secret.clone())?;
+    printer.flush()?;
+    printer.remark(format!("Created the token {}. Its secret cannot be shown again.", describe(&created.token)));
+    if !created.unconfirmed.is_empty() {
+        let members = list_of(&created.unconfirmed);
+        printer.remark(format!(
+            "These members have not confirmed it, and accept it once they are in contact again: {members}."
+        ));
+    }
+    Ok(())
+}
+
+fn print_list(tokens: &[ApiToken], printer: &mut Printer) -> Result<(), Failure> {
+    if printer.format() == Format::Json {
+        return tokens.iter().try_for_each(|token| printer.answer(token, String::new));
+    }
+    let time = |time: Option<&str>| time.map_or_else(|| NOTHING.to_owned(), to_the_second);
+    let row = |token: &ApiToken| {
+        [
+            token.id.as_deref().unwrap_or(NOTHING).to_owned(),
+            token.name.clone(),
+            token.tenant.clone(),
+            token.scopes.join(","),
+            token.source.clone(),
+            token.state.clone(),
+            time(token.created_at.as_deref()),
+            time(token.expires_at.as_deref()),
+        ]
+    };
+    let header = ["id", "name", "tenant", "scopes", "source", "state", "created", "expires"].map(str::to_owned);
+    printer.answer(&(), || Lines::of(&table([header].into_iter().chain(tokens.iter().map(row)))))
+}
+
+async fn revoke(client: &Client, name_or_id: &str, printer: &mut Printer) -> Result<(), Failure> {
+    let id = match id_in_secret(name_or_id) {
+        Some(id) => id.to_string(),
+        None => {
+            let tokens = all_tokens(client).await?;
+            let mut named = tokens.iter().filter(|token| token.name == name_or_id).peekable();
+            if named.peek().is_some() && named.all(|token| token.state() != TokenState::Valid) {
+                printer.remark(
+                    "This node knows no valid token with that name. A member that is cut off may have a newer one.",
+                );
+            }
+            choose(&tokens, name_or_id)?
+        }
+    };
+    let revoked = client.revoke_token(&id).await.map_err(Failure::request(format!("revoke the token {id}")))?;
+    printer.answer(&revoked, || match &revoked.token {
+        Some(token) => format!("Revoked the token {}.", describe(token)),
+        None => format!("Revoked the id {id} in advance: no member that answers has a token with this id."),
+    })?;
+    if revoked.unconfirmed.is_empty() {
+        return Ok(());
+    }
+    printer.flush()?;
+    Err(Failure::Passing {
+        detail: format!(
+            "these members have not confirmed the revocation, and may still accept the token: {}. They get it once they are in \
+             contact again. If they are cut off, run `plimsoll tokens revoke {id}` there",
+            list_of(&revoked.unconfirmed)
+        ),
+    })
+}
+
+/// A leaked secret can be revoked as it is.
+fn id_in_secret(text: &str) -> Option<TokenId> {
+    text.strip_prefix("plimsoll_")?.split_once('_')?.0.parse().ok()
+}
+
+/// The id of the one token that the operator can mean. The tokens of one name are ordered from the oldest to the newest.
+fn choose(tokens: &[ApiToken], wanted: &str) -> Result<String, Failure> {
+    let prefix = wanted.to_ascii_lowercase();
+    let has_id =
+        |token: &ApiToken| prefix.len() >= ID_PREFIX_MIN && token.id.as_ref().is_some_and(|id| id.starts_with(&prefix));
+    let named = Vec::from_iter(tokens.iter().filter(|token| token.name == wanted));
+    let mut matching = Vec::from_iter(named.iter().copied().filter(|token| token.state() == TokenState::Valid));
+    if matching.is_empty() {
+        // The command is being repeated, or the token has expired.
+        matching.extend(named.last());
+    }
+    matching.extend(tokens.iter().filter(|token| token.name != wanted && has_id(token)));
+    match matching[..] {
+        [ApiToken { id: Some(id), .. }] => Ok(id.clone()),
+        // A member that is cut off may have created it.
+        [] if prefix.parse::<TokenId>().is_ok() => Ok(prefix),
+        [] => Err(Failure::Missing {
+            detail: "this node has no token with that name or id: see `plimsoll tokens list`".to_owned(),
+        }),
+        _ if matching.iter().all(|token| token.id.is_none()) => Err(Failure::Refused {
+            detail: format!(
+                "the token {wanted:?} is in the settings: remove it from `tokens` on each node, and reload the nodes"
+            ),
+        }),
+        _ => {
+            let candidates = Vec::from_iter(matching.into_iter().map(describe)).join(", ");
+            Err(Failure::Ambiguous {
+                detail: format!("several tokens match, so give the id of one. Oldest first: {candidates}"),
+            })
+        }
+    }
+}
+
+/// All tokens, by name and then by age.
+async fn all_tokens(client: &Client) -> Result<Vec<ApiToken>, Failure> {
+    let pages = all_items(Some(1_000), async |query| client.tokens(query).await.map(|page| (page.items, page.next)));
+    let mut tokens = pages.await.map_err(Failure::request("list the tokens"))?;
+    tokens.sort_by_cached_key(|token| (token.name.clone(), token.created_at.clone()));
+    Ok(tokens)
+}
+
+fn describe(token: &ApiToken) -> String {
+    format!("{} ({})", token.name, token.id.as_deref().unwrap_or("in the settings"))
+}
+
+fn list_of(members: &[MemberName]) -> String {
+    Vec::from_iter(members.iter().map(ToString::to_string)).join(", ")
+}
+
+fn lifetime_in_seconds(text: &str) -> Result<u64, &'static str> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
+    let seconds = units
+        .into_iter()
+        .find_map(|(unit, seconds)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(seconds));
+    seconds
+        .filter(|seconds| *seconds > 0)
+        .ok_or("must be a whole number above 0 with a unit, such as 90d, 12h, 30m or 45s")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn chosen(wanted: &str) -> Result<String, String> {
+        let tokens = [
+            (Some("db00000000000001"), "ci", "revoked"),
+            (Some("db00000000000002"), "ci", "valid"),
+            (Some("1111000000000000"), "gone", "revoked"),
+            (None, "old", "valid"),
+            (Some("2222000000000000"), "twice", "valid"),
+            (Some("3333000000000000"), "twice", "valid"),
+        ];
+        let tokens = tokens.map(|(id, name, state)| {
+            let token =
+                json!({"id": id, "name": name, "state": state, "tenant": "acme", "scopes": [], "source": "managed"});
+            serde_json::from_value(token).unwrap()
+        });
+        choose(&tokens, wanted).map_err(|failure| failure.summary())
+    }
+
+    #[test]
+    fn a_token_is_found_by_its_name_or_the_beginning_of_its_id() {
+        assert_eq!(chosen("ci").unwrap(), "db00000000000002");
+        assert_eq!(chosen("gone").unwrap(), "1111000000000000");
+        assert_eq!(chosen("2222").unwrap(), "2222000000000000");
+        assert_eq!(chosen("DB00000000000001").unwrap(), "db00000000000001");
+        assert_eq!(chosen("9999000000000000").unwrap(), "9999000000000000");
+    }
+
+    #[test]
+    fn nothing_is_revoked_on_a_guess() {
+        assert!(chosen("twice").unwrap_err().ends_with("twice (2222000000000000), twice (3333000000000000)"));
+        assert!(chosen("db00").unwrap_err().starts_with("several tokens match"));
+        assert!(chosen("22").unwrap_err().contains("no token"));
+        assert!(chosen("").unwrap_err().contains("no token"));
+        assert!(chosen("old").unwrap_err().contains("is in the settings"));
+    }
+
+    #[test]
+    fn a_lifetime_needs_a_unit() {
+        assert_eq!(lifetime_in_seconds("90d"), Ok(7_776_000));
+        for wrong in ["90", "0d", "1.5h", "-1d", "d", "999999999999999999d"] {
+            assert!(lifetime_in_seconds(wrong).is_err(), "{wrong}");
+        }
+    }
+}

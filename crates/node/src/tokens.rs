@@ -1,0 +1,9 @@
+//! The management of API tokens. The kernel checks them, and `plimsoll_cluster` stores and replicates them.
+//!
+//! - [`routes`] creates, lists and revokes them.
+//! - `view` describes them for clients.
+//! - [`entropy`] is the source of their secrets.
+
+pub(crate) mod entropy;
+pub(crate) mod routes;
+mod view;

@@ -1,0 +1,107 @@
+//! The JSON of the routes below `/tokens`.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::cluster::MemberName;
+use super::states::{TokenSource, TokenState, typed_fields};
+
+/// An API token to create.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct NewToken {
+    /// The author of the changes that are made with it: 1 to 64 bytes. Several tokens may have the same name.
+    #[schema(example = "smugglr")]
+    pub name: String,
+    /// The tenant whose data it opens.
+    #[schema(example = "acme")]
+    pub tenant: String,
+    /// At least one of `read`, `write`, `admin`, `backup`, `metrics`, `projections:read`, `projections:write` and `tokens`.
+    #[schema(example = json!(["projections:write"]))]
+    pub scopes: Vec<String>,
+    /// Its lifetime in seconds, from 1 second to 100 years. Without it, the token does not expire.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_in_s: Option<u64>,
+}
+
+impl NewToken {
+    /// A token that does not expire.
+    #[must_use]
+    pub fn new(name: impl Into<String>, tenant: impl Into<String>, scopes: Vec<String>) -> Self {
+        Self { name: name.into(), tenant: tenant.into(), scopes, expires_in_s: None }
+    }
+}
+
+/// An API token, without its secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ApiToken {
+    /// 16 hex digits; `null` unless the token is managed.
+    #[schema(required = true)]
+    pub id: Option<String>,
+    /// The author of the changes that are made with it.
+    pub name: String,
+    /// The tenant whose data it opens.
+    pub tenant: String,
+    /// What it may do.
+    pub scopes: Vec<String>,
+    /// `managed` if the cluster stores it, `settings` if it is in the settings of this node, or `local` if the Debian package has
+    /// generated it for this node alone.
+    #[schema(value_type = TokenSource)]
+    pub source: String,
+    /// `valid`, `expired` or `revoked`.
+    #[schema(value_type = TokenState)]
+    pub state: String,
+    /// The name of the token that has created it; `null` unless it is managed.
+    #[schema(required = true)]
+    pub created_by: Option<String>,
+    /// When it was created, RFC 3339; `null` unless it is managed.
+    #[schema(required = true)]
+    pub created_at: Option<String>,
+    /// When it expires, RFC 3339; `null` if it never does.
+    #[schema(required = true)]
+    pub expires_at: Option<String>,
+}
+
+/// A new API token.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CreatedToken {
+    /// What clients send as their bearer token. No node keeps it, so it cannot be shown again.
+    pub secret: String,
+    /// The token.
+    pub token: ApiToken,
+    /// The members that have not confirmed it. They accept it once they are in contact again.
+    pub unconfirmed: Vec<MemberName>,
+}
+
+impl std::fmt::Debug for CreatedToken {
+    /// Without the secret.
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("CreatedToken").field("token", &self.token).finish_non_exhaustive()
+    }
+}
+
+/// The result of a revocation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RevokedToken {
+    /// `null` if no member that answers knows the token. The revocation applies if the token arrives later.
+    #[schema(required = true)]
+    pub token: Option<ApiToken>,
+    /// The members that have not confirmed the revocation. They may still accept the token.
+    pub unconfirmed: Vec<MemberName>,
+}
+
+/// A page of API tokens.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct TokenPage {
+    /// The tokens in the settings of this node, and then the managed tokens by id.
+    pub items: Vec<ApiToken>,
+    /// The `page` of the next request; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}
+
+typed_fields! {
+    ApiToken.source: TokenSource;
+    ApiToken.state: TokenState;
+}
