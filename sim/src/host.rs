@@ -63,8 +63,8 @@ struct State {
     disk: Mutex<Disk>,
     /// The first disk of the ledger.
     ledger: Disk,
-    /// The disk that has taken its place in the latest rollback.
-    rolled_back_ledger: Mutex<Option<Disk>>,
+    /// The disk that has taken its place in the latest rollback or wipe.
+    replaced_ledger: Mutex<Option<Disk>>,
     /// Where the bytes of packages are, if there are some.
     files: Option<Files>,
     backup: Mutex<Option<Backup>>,
@@ -130,7 +130,7 @@ impl Host {
             state: Arc::new(State {
                 disk: Mutex::new(Disk::new(scenario.settings.disk)),
                 ledger: Disk::new(scenario.settings.disk),
-                rolled_back_ledger: Mutex::default(),
+                replaced_ledger: Mutex::default(),
                 files: scenario.needs_files().then(Files::new).transpose()?,
                 backup: Mutex::default(),
                 clock: Mutex::default(),
@@ -169,14 +169,14 @@ impl Host {
         lock(&self.state.disk).clone()
     }
 
-    /// The disk of its ledger, until a rollback replaces it.
+    /// The disk of its ledger, until a rollback or a wipe replaces it.
     #[must_use]
     pub fn ledger_disk(&self) -> &Disk {
         &self.state.ledger
     }
 
     pub(crate) fn current_ledger_disk(&self) -> Disk {
-        lock(&self.state.rolled_back_ledger).clone().unwrap_or_else(|| self.state.ledger.clone())
+        lock(&self.state.replaced_ledger).clone().unwrap_or_else(|| self.state.ledger.clone())
     }
 
     /// The disk with the bytes of packages.
@@ -199,6 +199,10 @@ impl Host {
     /// Replaces the disk with an empty one, which belongs to no node yet.
     pub fn wipe(&self) {
         lock(&self.state.node).clear();
+        // A node that kept its ledger could not form a second one.
+        if self.scenario.needs_init() {
+            *lock(&self.state.replaced_ledger) = Some(Disk::new(self.scenario.settings.disk));
+        }
         self.replace_disk(Disk::new(self.scenario.settings.disk));
     }
 
@@ -231,7 +235,7 @@ impl Host {
     /// Like [`Host::restore`], and puts the ledger back too.
     pub(crate) fn roll_back(&self) {
         if let Some(Backup { ledger, .. }) = self.usable_backup() {
-            *lock(&self.state.rolled_back_ledger) = Some(ledger);
+            *lock(&self.state.replaced_ledger) = Some(ledger);
         }
         self.restore();
     }

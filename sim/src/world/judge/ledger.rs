@@ -109,13 +109,16 @@ impl Judge {
 
     /// Does what an operator does where the disks of most voters are lost: once, and only then.
     async fn recover_ledger(&self) -> bool {
-        if self.lost_votes() < 2 || self.found().is_recovered {
-            return false;
-        }
+        let is_recovered = self.lost_votes() >= 2 && !self.found().is_recovered && self.ask_for_recovery().await;
+        self.find(|found| found.is_recovered |= is_recovered);
+        is_recovered
+    }
+
+    /// Returns whether a node has recovered the ledger.
+    pub(super) async fn ask_for_recovery(&self) -> bool {
         for node in self.nodes() {
             let asking = Asking { patience: PATIENCE, ..Asking::of(node, Method::POST, "/cluster/ledger/recovery") };
             if ask(&self.weather, asking).await.is_ok_and(|answer| answer.status == 201) {
-                self.find(|found| found.is_recovered = true);
                 return true;
             }
         }

@@ -26,10 +26,24 @@ impl Judge {
                 }
                 return;
             }
+            if self.has_lost_founder().await {
+                self.ask_for_recovery().await;
+            }
             // A member whose disk was wiped can give no promise.
             self.forget_lost_members().await;
             sleep(PAUSE).await;
         }
+    }
+
+    /// A new ledger has one voter, and takes no writes yet. If that disk is lost, so is the quorum.
+    async fn has_lost_founder(&self) -> bool {
+        let has_served = self.history.forming().sightings.iter().any(|sighting| sighting.ledger.is_some());
+        if has_served || self.lost_votes() == 0 {
+            return false;
+        }
+        let statuses = self.of_each(async |node| self.got(node, "/cluster").await).await.unwrap_or_default();
+        let mut ledgers = statuses.iter().map(|status| &status["ledger"]);
+        ledgers.clone().any(|ledger| ledger["id"].is_string()) && ledgers.all(|ledger| ledger["leader"].is_null())
     }
 
     /// Call this before a recovery gives the ledger another id.
