@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use plimsoll_client::{Ack, Client, Consistency, EndpointOrder, RetryPolicy};
+use plimsoll_node::cluster_key::ClusterKey;
 
 use crate::failure::Failure;
 use crate::printer::{Format, Notices};
@@ -103,12 +104,16 @@ impl Global {
         builder = builder.on_switch(move |switch| notices.switched(switch)).on_retry(move |retry| waits.retries(retry));
         // A connection is given less, so that "cannot connect" is told from "does not answer".
         builder = builder.connect_timeout(self.timeout.div_f64(2.0).min(Duration::from_secs(3)));
+        if self.token().current()?.is_some_and(|secret| ClusterKey::may_be_in(&secret)) {
+            let detail = "the cluster key is not an API token, and is never sent. Give its file with --cluster-key-file, or create a \
+                          token with `plimsoll tokens create`";
+            return Err(Failure::Config { detail: detail.to_owned() });
+        }
         match self.token() {
             Token::None => {}
             Token::Fixed(secret) => builder = builder.token(secret),
             Token::File(path) => {
-                // A defect at the start is a mistake. A later one is retried, as the file may be half written.
-                token::read_file(&path)?;
+                // A defect at the start has failed above. A later one is retried, as the file may be half written.
                 builder = builder.token_source(move || ready(token::read_file(&path)));
             }
         }

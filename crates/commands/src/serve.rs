@@ -461,7 +461,7 @@ mod tests {
             tokens_file: None,
             flags: Vec::new(),
             is_restored: false,
-            runs_only_projections: false,
+            only_checks: false,
         };
         let failure = load(&arguments, &[]).unwrap_err();
         assert!(matches!(&failure, Failure::Config { detail } if detail.contains("none.toml")), "{failure:?}");

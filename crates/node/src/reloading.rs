@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use plimsoll_cluster::net::cluster_key::ClusterKeys;
+use plimsoll_cluster::net::cluster_key::{ClusterKey, ClusterKeys};
 use plimsoll_node_kernel::http::access::BearerToken;
 use plimsoll_node_kernel::http::app::App;
 
@@ -48,6 +48,9 @@ impl Reloader {
         if let Some(cluster) = &self.app.cluster {
             cluster.use_keys(&keys).map_err(|error| error.to_string())?;
         }
+        // The order counts, so that `status` shows a member that has missed any step of a rotation.
+        let derived: String = keys.all().map(ClusterKey::operator_token).collect();
+        self.app.own_settings.set(CLUSTER_KEY_FILE, derived.as_bytes());
         if self.app.access.set_cluster_keys(&keys) {
             tracing::info!(keys = keys.all().count(), "the changed cluster key file is in use");
         }

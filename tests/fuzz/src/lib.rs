@@ -9,10 +9,11 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::canonical::Value;
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_wire::peer::ledger as about_ledger;
+use plimsoll_wire::peer::management::{self, Frame};
 use plimsoll_wire::peer::v1::{self as peer, Downstream, Page, Recent};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
 use plimsoll_wire::record::ledger::{self, RecordedEvent};
-use plimsoll_wire::record::{RecordError, v1, v2};
+use plimsoll_wire::record::{RecordError, token, v1, v2};
 
 /// The JSON body of a post: what is accepted is stored, read back, and told in the form it was posted in.
 pub fn json(data: &[u8]) {
@@ -98,6 +99,9 @@ pub fn record(data: &[u8]) {
     {
         assert_eq!(RecordedEvent::from(&said).event().ok(), Some(said));
     }
+    if let Ok(entry) = token::decode_token_entry(data) {
+        assert_eq!(token::decode_token_entry(&token::encode_token_entry(&entry)).ok(), Some(entry));
+    }
     if let Ok(number) = v1::decode_number(data) {
         assert_eq!(v1::decode_number(&v1::encode_number(number)).ok(), Some(number));
     }
@@ -170,6 +174,12 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, peer::decode_tip, |tip| peer::encode_tip(*tip));
     reads_back(frame, peer::decode_time, |time| peer::encode_time(*time));
     reads_back(frame, peer::decode_condition, |condition| peer::encode_condition(*condition));
+    reads_back(frame, management::AskReport::decode, Frame::encode);
+    reads_back(frame, management::Report::decode, Frame::encode);
+    reads_back(frame, management::AskTokens::decode, Frame::encode);
+    reads_back(frame, management::Tokens::decode, Frame::encode);
+    reads_back(frame, management::InitRequest::decode, Frame::encode);
+    reads_back(frame, management::InitPromise::decode, Frame::encode);
     reads_back(frame, peer::decode_standing, |standing| peer::encode_standing(*standing));
     reads_back(frame, peer::decode_ask_held, |keys| peer::encode_ask_held(keys));
     reads_back(frame, peer::decode_ask_covered, |facts| peer::encode_ask_covered(facts));

@@ -79,3 +79,19 @@ fn golden_backup_of_format_3_is_restored() {
     assert_eq!(tokyo.browse(&tokyo.sign_in(valid), "/console").status, 200);
     assert_line(&tokyo.succeeds("tokens list"), &["ci", "acme", " read,write ", "managed"]);
 }
+
+#[test]
+fn a_backup_leaves_out_a_closed_ledger_only_if_that_is_empty() {
+    let mut tokyo = single();
+    tokyo.start();
+    tokyo.post("spec");
+    tokyo.set("only", "projections").restart();
+    tokyo.succeeds("backup backups");
+
+    tokyo.unset("only").restart();
+    tokyo.write_ledger("login");
+    tokyo.set("only", "projections").restart();
+    let refusal = tokyo.get_with(&operator_token(&tokyo.read("cluster.key")), "/backup");
+    assert_eq!(refusal.problem(), "product-unavailable");
+    assert!(refusal.text.contains("would lack the ledger"), "{}", refusal.text);
+}

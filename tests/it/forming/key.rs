@@ -124,3 +124,22 @@ fn only_the_commands_of_operators_send_the_operator_token() {
         assert!(!sends_it(line), "{line}");
     }
 }
+
+#[test]
+fn status_names_a_member_that_has_missed_a_step_of_a_rotation() {
+    let [tokyo, paris] = form(only_projections(machines()));
+    let both_keys = format!("{}\n{}", tokyo.read("cluster.key"), new_key());
+    tokyo.write("cluster.key", &both_keys);
+    tokyo.reload();
+    tokyo.until_status_has(&[&paris.name(), "differs", "cluster_key_file"]);
+    paris.write("cluster.key", &both_keys);
+    paris.reload();
+    tokyo.until_status_has(&["all equal"]);
+}
+
+#[test]
+fn the_key_is_not_sent_even_when_it_is_given_as_a_token() {
+    let mut tokyo = single();
+    tokyo.start();
+    assert_line(&tokyo.fails("list --token-file cluster.key"), &["is not an API token"]);
+}

@@ -86,8 +86,8 @@ fn a_cluster_with_only_projections_needs_no_ledger() {
             cluster.get(number, "/readyz") == json!({"ready": true, "reason": null})
         });
         let metrics = ask(&cluster, number, ("GET", "/metrics"), &[], &Value::Null).text;
-        // The alerts about the ledger and its backups need these.
-        assert!(!metrics.contains("plimsoll_ledger_") && !metrics.contains("plimsoll_backup_"), "{metrics}");
+        // The alerts about the ledger need its metrics. Backups are watched as at any node.
+        assert!(!metrics.contains("plimsoll_ledger_") && metrics.contains("plimsoll_backup_"), "{metrics}");
         assert!(!cluster.data(number).join("ledger").exists() && !cluster.data(number).join("blobs").exists());
     }
     until("a node leaves", || ask(&cluster, 3, ("POST", "/cluster/leave"), &[], &Value::Null).status == 204);

@@ -4,7 +4,7 @@
 
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fmt, iter};
 
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -31,12 +31,12 @@ pub struct ClusterKeys {
     others: Vec<ClusterKey>,
 }
 
-/// A key file cannot be used. The text has neither its content nor its path, because a key may have been given in place of the path.
+/// A key file cannot be used. The text never has a key.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum KeyError {
-    #[error("the cluster key file cannot be read: {0}")]
-    Unreadable(#[from] io::Error),
+    #[error("the cluster key file {} cannot be read: {cause}", path.display())]
+    Unreadable { path: PathBuf, cause: io::Error },
     #[error("the cluster key was given in place of a path: put it into a file, and give the path of that file")]
     KeyAsPath,
     #[error("the cluster key file is not a short text in UTF-8: copy it again, or save it as UTF-8")]
@@ -59,6 +59,12 @@ impl ClusterKey {
     /// The bytes must come from the operating system's source of random numbers.
     pub const fn new(random: [u8; 32]) -> Self {
         Self(random)
+    }
+
+    /// Whether a text seems to have a key or a part of one, so that it must not be shown or sent.
+    pub fn may_be_in(text: &str) -> bool {
+        let has_digits = |rest: &str| rest.bytes().take_while(u8::is_ascii_hexdigit).count() >= CHECKSUM_DIGITS;
+        text.split(PREFIX).skip(1).any(has_digits)
     }
 
     /// The line for a key file.
@@ -107,12 +113,15 @@ impl fmt::Debug for ClusterKey {
 
 impl ClusterKeys {
     pub fn read(path: &Path) -> Result<Self, KeyError> {
-        if path.to_str().is_some_and(|path| Self::parse(path).is_ok()) {
-            return Err(KeyError::KeyAsPath);
-        }
+        let unreadable = |cause| {
+            if ClusterKey::may_be_in(&path.to_string_lossy()) {
+                return KeyError::KeyAsPath;
+            }
+            KeyError::Unreadable { path: path.to_path_buf(), cause }
+        };
         let mut bytes = Vec::new();
-        let mut file = File::open(path)?.take(FILE_BYTES_MAX);
-        file.read_to_end(&mut bytes)?;
+        let mut file = File::open(path).map_err(unreadable)?.take(FILE_BYTES_MAX);
+        file.read_to_end(&mut bytes).map_err(unreadable)?;
         match str::from_utf8(&bytes) {
             Ok(text) if file.limit() > 0 && !text.contains('\0') => Self::parse(text),
             _ => Err(KeyError::NotText),

@@ -312,3 +312,28 @@ fn a_word_for_no_is_not_taken_for_the_tenant_of_anonymous_reads() {
         assert!(load(&format!("{setting} = 'off'\ntokens = 'off:secret'"), &[], &[]).is_ok());
     }
 }
+
+#[test]
+fn a_cluster_key_gives_defaults_for_the_peer_port() {
+    let peer_port = |advertise| {
+        let config = load("cluster_key_file = 'key'", &[], &[("advertise", advertise)]).unwrap();
+        config.peer_listen.unwrap().to_string()
+    };
+    assert_eq!(peer_port("tokyo.example"), "0.0.0.0:7172");
+    assert_eq!(peer_port("192.0.2.1:9000"), "0.0.0.0:9000");
+    assert_eq!(peer_port("[2001:db8::1]"), "[::]:7172");
+    assert_eq!(peer_port("127.0.0.2"), "127.0.0.2:7172");
+    assert_eq!(load("cluster_key_file = 'key'", &[], &[]).unwrap().peer_listen, None);
+    assert!(
+        load("cluster_key_file = 'key'\nseed = 'paris.example'", &[], &[]).unwrap_err().contains("needs `advertise`")
+    );
+}
+
+#[test]
+fn a_node_without_tokens_takes_the_tenant_of_a_repository_from_default_tenant() {
+    let file = "cluster_key_file = 'key'\nrepository = 'https://git.example/acme/web'";
+    assert!(load(file, &[], &[]).unwrap_err().contains("default_tenant"));
+    let config = load(file, &[], &[("default_tenant", "acme")]).unwrap();
+    assert_eq!(config.validation.repositories[0].settings.tenant.as_str(), "acme");
+    assert_eq!(config.warnings(), Vec::<String>::new());
+}

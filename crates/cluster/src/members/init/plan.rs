@@ -161,7 +161,7 @@ mod tests {
     use plimsoll_domain::id::ClusterId;
 
     use super::*;
-    use crate::members::roster::tests::member;
+    use crate::members::roster::fixture::member;
 
     const LEDGER: Option<LedgerId> = Some(LedgerId::new(7));
     const NO_LEDGER_YET: InitLedger = InitLedger { id: None, has_events: false, accepts_writes: false };

@@ -9,7 +9,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, date_time_ymd,
 };
-use rustls::{AlertDescription, CertificateError};
+use rustls::{AlertDescription, CertificateError, InvalidMessage};
 use thiserror::Error;
 
 use super::files::Files;
@@ -29,6 +29,8 @@ pub(crate) enum KeyMismatch {
     OtherKey,
     #[error("it uses certificates from the setting `tls`, and this node uses a cluster key")]
     OwnCa,
+    #[error("it does not speak TLS: it has no cluster key, or the port for clients was confused with that for peers")]
+    NoTls,
 }
 
 impl KeyMismatch {
@@ -49,6 +51,7 @@ pub(super) fn explain(error: io::Error) -> io::Error {
             rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)
             | rustls::Error::AlertReceived(AlertDescription::UnknownCA),
         ) => KeyMismatch::OwnCa,
+        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => KeyMismatch::NoTls,
         _ => return error,
     };
     io::Error::new(io::ErrorKind::InvalidData, mismatch)

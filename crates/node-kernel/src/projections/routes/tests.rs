@@ -18,6 +18,7 @@ use http::{HeaderMap, Method, Request, StatusCode};
 use http_body::Body as _;
 use http_body_util::BodyExt;
 use plimsoll_cluster::clock::NodeClock;
+use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::StoredIdentity;
@@ -77,6 +78,10 @@ impl Node {
         let app = App::new(Inner {
             requests: RequestState::default(),
             ledger: None,
+            has_closed_ledger: false,
+            https: None,
+            managed_tokens: TokenStore::open(projections.clone()).unwrap(),
+            own_settings: Arc::default(),
             clock: NodeClock::start(Arc::clone(&options.wall_clock)),
             cluster: None,
             lacks_peer_port: false,

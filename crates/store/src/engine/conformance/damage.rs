@@ -126,7 +126,7 @@ pub(super) fn missing_files_are_never_a_panic(place: &EngineFolder) {
 fn redb_finds_a_flipped_value_while_it_runs_and_when_it_opens() {
     let place = EngineFolder::new(REDB);
     fill_for_damage(&place);
-    let engine = crate::engine::redb::Redb::open(&place.path(), EngineOptions { cache_bytes: 0 }).unwrap();
+    let engine = Redb::open(&place.path(), EngineOptions { cache_bytes: 0 }).unwrap();
     let file = place.path().join("store.redb");
     let bytes = fs::read(&file).unwrap();
     let needle = damage_value(123);

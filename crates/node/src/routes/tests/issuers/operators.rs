@@ -1,7 +1,5 @@
 //! What an operator learns when tokens are refused.
 
-use plimsoll_domain::id::TenantId;
-
 use super::*;
 
 async fn cluster_status(node: &Node) -> Value {
@@ -42,7 +40,7 @@ async fn the_operator_of_one_tenant_sees_no_claims_that_may_be_of_another() {
     for (other_rule, is_shown) in [(String::new(), true), (CI_RULE.replace("acme", "other"), false)] {
         let node = Node::with(&Server::with(&[key.jwk()]), &format!("{CI_RULE}{other_rule}"), &[]);
         assert_eq!(node.status(&token).await, 403);
-        let refused = node.app.access.issuers().recent_refusals(&TenantId::parse("acme").unwrap());
+        let refused = node.app.access.issuers().recent_refusals(|tenant| tenant == "acme");
         assert_eq!(refused[0].last_cause.contains("their-project"), is_shown, "{refused:?}");
     }
 }
