@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_help_lists_22_commands_or_fewer_and_each_is_in_one_group() {
+    fn the_help_lists_23_commands_or_fewer_and_each_is_in_one_group() {
         let command = command();
         let shown = command.get_subcommands().filter(|command| !command.is_hide_set());
         let mut shown: Vec<&str> = shown.map(clap::Command::get_name).collect();
@@ -174,7 +174,7 @@ mod tests {
         shown.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, shown);
-        assert!(listed.len() <= 22);
+        assert!(listed.len() <= 23);
     }
 
     #[test]

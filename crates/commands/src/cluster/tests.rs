@@ -106,8 +106,10 @@ async fn forget_removes_a_member_unless_it_is_connected_or_unknown() {
     assert_eq!(run.exit, Exit::Refused);
     assert!(run.remarks.contains("plimsoll cluster members"), "{}", run.remarks);
     let asked = node.requests.lock().unwrap().len();
-    assert_eq!(node.run(&["forget", "b"]).await.exit, Exit::Refused);
+    assert_eq!(node.run(&["forget", "lima"]).await.exit, Exit::Refused);
     assert_eq!(node.requests.lock().unwrap().len(), asked, "an invalid node id is not sent");
+    assert!(node.run(&["forget", "b"]).await.remarks.contains("no member has an id that begins with b"));
+    assert!(node.run(&["forget", "0000"]).await.remarks.contains("several members match"));
 }
 
 #[tokio::test(start_paused = true)]

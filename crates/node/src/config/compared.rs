@@ -12,10 +12,11 @@ use toml::Value;
 const OF_ALL_NODES: [&str; 4] = ["retention_s", "max_drift_ms", "default_tenant", "issuers"];
 
 /// A node that runs only projections does not use these.
-const OF_THE_LEDGER: [&str; 12] = [
+const OF_THE_LEDGER: [&str; 13] = [
     "retention_classes",
     "expired_files_s",
     "blob_copies",
+    "bucket",
     "github_tokens",
     "github_repositories",
     "github_secrets",
@@ -114,9 +115,9 @@ mod tests {
             compared("gitea_secrets = 'c:overridden'", &[("PLIMSOLL_GITEA_SECRETS", "b:two, a:one")])
         );
         assert_eq!(
-            compared("[[repositories]]\nurl = 'https://git.example/a/b'\ntenant = 'a'\ngit_token_file = 'here'", &[]),
+            compared("[[repositories]]\ngit = 'https://git.example/a/b'\ntenant = 'a'\ngit_token_file = 'here'", &[]),
             compared(
-                "repositories = [{ git_token_file = 'there', tenant = 'a', url = 'https://git.example/a/b' }]",
+                "repositories = [{ git_token_file = 'there', tenant = 'a', git = 'https://git.example/a/b' }]",
                 &[]
             )
         );
