@@ -7,6 +7,7 @@ pub mod ledger;
 pub mod packages;
 pub(crate) mod projects;
 pub(crate) mod readiness;
+mod store;
 pub(crate) mod tokens;
 pub(crate) mod validation;
 
@@ -24,6 +25,7 @@ use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
 use self::packages::PackagesSeen;
 use self::readiness::Readiness;
+pub use self::store::Store;
 use self::tokens::Token;
 use crate::client::Answer;
 use crate::scenario::Measure;
@@ -64,9 +66,6 @@ impl Outcome {
         }
     }
 }
-
-/// A store of a node: a host has another one once its disk was replaced.
-pub type Store = (u8, u64);
 
 /// One try, at one node.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Store;
+use super::store::Store;
 
 #[derive(Debug, Default)]
 pub(crate) struct Forming {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::Store;
+use super::store::Store;
 
 /// A token whose creation was acknowledged.
 #[derive(Debug, Clone, Default)]

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use axum::http::Uri;
+use http::Uri;
 use plimsoll_node::cluster_key::ClusterKeys;
 
 use crate::failure::Failure;

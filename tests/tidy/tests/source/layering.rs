@@ -36,7 +36,7 @@ const MAP: &[(&str, &[&str])] = &[
         ],
     ),
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-commands", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
+    ("plimsoll-commands", &["plimsoll-client", "plimsoll-dial", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
     ("plimsoll-cli", &["plimsoll-commands"]),
     ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
     (
@@ -51,7 +51,7 @@ const MAP: &[(&str, &[&str])] = &[
 /// What may be named below one place only: a word, and the path its uses must begin with.
 const ONLY_HERE: &[(&str, &[&str])] = &[
     ("sled::", &["crates/store/src/engine/sled"]),
-    ("redb::", &["crates/store/src/engine/redb.rs"]),
+    ("redb::", &["crates/store/src/engine/redb"]),
     ("fjall::", &["crates/store/src/engine/fjall"]),
     ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),
     (
