@@ -29,7 +29,7 @@ REGISTRY, TAG = "lab.invalid", "test"
 
 TOOLS = ["containerd", "runc", "tini", "etcd", "coredns", "kube-apiserver", "kubelet", "kubectl", "helm"]
 # What the chart's scripts and the manual run in a container, besides plimsoll.
-IMAGE_TOOLS = ["tini", "sh", "cat", "date", "grep", "sleep", "timeout"]
+IMAGE_TOOLS = ["tini", "sh", "cat", "grep", "sleep", "timeout"]
 
 # The settings of kubeadm, without a forwarder. So answers are stale for as long as in a usual cluster.
 COREFILE = f""".:53 {{

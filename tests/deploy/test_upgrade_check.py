@@ -19,7 +19,7 @@ answer=$(head -n 1 "$pod")
 eval "$answer"
 """
 # The time is a number in a file, and only `sleep` advances it.
-PROGRAMS = {"plimsoll": PLIMSOLL, "date": "cat clock", "sleep": "echo $(($(cat clock) + $1)) >clock"}
+PROGRAMS = {"plimsoll": PLIMSOLL, "sleep": "echo $(($(cat clock) + $1)) >clock"}
 
 
 def answer(ordinal, state="ready", voters=IDS[:3], absent=(), disconnected=()):
@@ -35,13 +35,13 @@ def answers(count=3, **options):
 
 
 def while_dns_is_stale(stale, fresh):
-    return f'if [ "$(date)" -lt 35 ]; then {stale}; else {fresh}; fi'
+    return f'if [ "$(cat clock)" -lt 35 ]; then {stale}; else {fresh}; fi'
 
 
 def check(folder, by_pod, found=FOUND):
     """Returns the reason of the refusal, or `None` if the check passes."""
     (container,) = pod_templates(render({}, found))["Check"]["spec"]["containers"]
-    (folder / "clock").write_text("0")
+    (folder / "clock").write_text("0\n")
     for name, text in PROGRAMS.items():
         (folder / name).write_text(f"#!/bin/sh\n{text}")
         (folder / name).chmod(0o755)
@@ -49,7 +49,8 @@ def check(folder, by_pod, found=FOUND):
         (folder / f"{NAME}-{ordinal}").write_text(lines + "\n")
     variables = {variable["name"]: variable.get("value", "") for variable in container["env"]}
     variables["PATH"] = f"{folder}:{os.environ['PATH']}"
-    command = ["sh", "-c", *container["args"]]
+    (script,) = container["args"]
+    command = ["sh", "-c", script.replace("/proc/uptime", "clock")]
     ran = subprocess.run(command, check=False, cwd=folder, env=variables, capture_output=True, text=True)
     assert not ran.stderr
     return ran.stdout.splitlines()[-1].split(", so ")[0] if ran.returncode else None

@@ -99,9 +99,15 @@ spec:
                   [ $# = 0 ] || trouble="The voter $1 takes no part in the ledger"
               }
 
-              deadline=$(($(date +%s) + GRACE_S))
+              # Unlike `date`, this needs no program in the image, and ignores steps of the clock.
+              uptime_s() {
+                  read -r seconds _ < /proc/uptime
+                  echo "${seconds%.*}"
+              }
+
+              deadline=$(($(uptime_s) + GRACE_S))
               while true; do
-                  asked_at=$(date +%s)
+                  asked_at=$(uptime_s)
                   ask_pods
                   judge
                   [ -n "$trouble" ] || exit 0
