@@ -90,6 +90,8 @@ class WatchedCluster:
     def start_prometheus(self):
         rules = (SHIPPED / "alerts.yml").read_text()
         shortened = re.sub(r"for: (\d+)m", lambda minutes: f"for: {min(int(minutes[1]), 5) * MINUTE_S}s", rules)
+        # An election is no faster in this test, so a missing quorum gets the time for one.
+        shortened = re.sub(r"(alert: PlimsollLedgerNoMajority\n.*?for: )\w+", r"\g<1>30s", shortened, flags=re.DOTALL)
         (self.folder / "alerts.yml").write_text(shortened)
         settings = {
             "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},

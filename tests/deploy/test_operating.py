@@ -285,4 +285,4 @@ def test_the_page_lists_the_settings_that_members_compare():
     compared = re.findall(r'"(\w+)"', "".join(re.findall(r"const OF_\w+: .*? = \[(.*?)]", source, re.DOTALL)))
     section = (ROOT / "docs/operate/cluster.md").read_text().split("## Members that differ\n")[1]
     table = section.split("\n\n")[1]
-    assert set(re.findall(r"`(\w+)`", table)) == {"tokens", *compared}
+    assert set(re.findall(r"`(\w+)`", table)) == {"tokens", "cluster_key_file", *compared}

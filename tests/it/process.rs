@@ -104,9 +104,12 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
     for (path, item) in description["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {
             let first = path.split('/').nth(1).unwrap();
-            let is_served = SERVED_WITH_ONLY_PROJECTIONS.contains(&first) && !path.starts_with("/cluster/ledger");
+            let of_ledger = ["/cluster/ledger", "/backup/events", "/backup/files", "/backup/piece"];
+            let is_served =
+                SERVED_WITH_ONLY_PROJECTIONS.contains(&first) && !of_ledger.iter().any(|start| path.starts_with(start));
             let is_described = operation["responses"]["503"].to_string().contains("product-unavailable");
-            assert_eq!(is_described, !is_served, "{method} {path}");
+            // A backup is refused if it would leave a ledger out.
+            assert_eq!(is_described, !is_served || first == "backup", "{method} {path}");
             if !is_served {
                 let answer = node.send(&method.to_uppercase(), &path.replace(['{', '}', '*'], ""), &[], b"");
                 assert_eq!(answer.status, 503, "{method} {path}: {answer:?}");
@@ -118,7 +121,9 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
     assert_eq!(node.get("/projections").status, 200);
 }
 
-const SERVED_WITH_ONLY_PROJECTIONS: [&str; 14] = [
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 16] = [
+    "tokens",
+    "backup",
     "projections",
     "projection",
     "statuses",

@@ -132,6 +132,9 @@ async fn start(
     let keys = cluster_keys(validation.cluster_key_file.as_deref())?;
 
     let (projections, writer) = open_store(&options, &platform, &clock, &random, is_restored)?;
+    if !runs_only_projections {
+        empty_ledger::remove_note(&projections).await;
+    }
     let joining = join(&options, &validation, platform.peers.take(), &projections, &clock, local_addr, &random);
     let (cluster, cluster_tasks) = joining.await?.unzip();
     begin_run_if_alone(&projections, cluster.as_ref(), random.draw()).await;
@@ -176,7 +179,7 @@ async fn start(
         supervisor,
         blobs: products.packages.blobs.clone(),
         writer,
-        _directory: platform.directory,
+        directory: platform.directory,
     })
 }
 
@@ -326,13 +329,10 @@ async fn begin_run_if_alone(projections: &Projections, cluster: Option<&Cluster>
     }
 }
 
-/// Starts the tasks that fetch the keys of issuers, note an empty ledger, watch the disk, and follow the clock of a node alone.
+/// Starts the tasks that fetch the keys of issuers, watch the disk, and follow the clock of a node alone.
 fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platform) {
     let dialer = platform.github.clone().map(Dialer::new);
     issuers::fetching::start(app.access.issuers(), supervisor, &app.projections, dialer.as_ref());
-    if platform.directory.is_some() && app.ledger.is_some() {
-        supervisor.spawn("housekeeping", app.clone(), empty_ledger::keep_note);
-    }
     if matches!(platform.writing, Writing::Threads) {
         supervisor.spawn_essential(app.projections.clone().watch_disk());
     }

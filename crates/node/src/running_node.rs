@@ -20,6 +20,7 @@ use plimsoll_store::directory::Directory;
 use plimsoll_store::format::Format;
 use tokio::sync::watch;
 
+use crate::backup::empty_ledger;
 use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
 use crate::reloading::Reloader;
@@ -43,7 +44,7 @@ pub struct RunningNode {
     pub(crate) blobs: Option<BlobStore>,
     pub(crate) writer: WriterTask,
     /// Declared last: unlocked when nothing uses the engine any more.
-    pub(crate) _directory: Option<Directory>,
+    pub(crate) directory: Option<Directory>,
 }
 
 impl fmt::Debug for RunningNode {
@@ -172,6 +173,9 @@ impl RunningNode {
             Some(tasks) => Some(tasks.stop().await),
             None => None,
         };
+        if self.directory.is_some() {
+            empty_ledger::note_if_empty(&self.app).await;
+        }
         drop(self.reloader);
         drop(self.app);
         let clustered = match self.cluster_tasks {

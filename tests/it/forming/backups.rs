@@ -85,7 +85,8 @@ fn a_backup_leaves_out_a_closed_ledger_only_if_that_is_empty() {
     let mut tokyo = single();
     tokyo.start();
     tokyo.post("spec");
-    tokyo.set("only", "projections").restart();
+    tokyo.stop();
+    tokyo.set("only", "projections").start();
     tokyo.succeeds("backup backups");
 
     tokyo.unset("only").restart();

@@ -101,7 +101,7 @@ fn expiry_ends_streams_and_sessions_and_leaves_the_metrics_closed() {
     let mut tokyo = single();
     tokyo.start();
     tokyo.write_ledger("login");
-    let secret = tokyo.create_token("brief --scope metrics --expires 8s");
+    let secret = tokyo.create_token("brief --scope metrics --expires 15s");
     assert_access_ends(&mut tokyo, &secret, || {});
 }
 

@@ -23,7 +23,7 @@ fn until_started(cluster: &Cluster, number: u8) {
 fn later_regions_say_for_whom_they_wait_and_serve_nothing_until_the_first_is_there() {
     let Some(cluster) = cluster("regions that wait", &["eu", "us", "ap"], &[]) else { return };
     [2, 3].into_iter().for_each(|number| cluster.start_with_arguments(number, &["--bootstrap", "false"]));
-    let wait = format!("it waits for a ready member of its cluster at {}", cluster.peer_address(1));
+    let wait = format!("waits for a ready member of its cluster at {}", cluster.peer_address(1));
     until("the log says for whom it waits", || cluster.log(2).contains(&wait));
     let answers = [
         get(&cluster, 2, "/readyz"),

@@ -1,6 +1,6 @@
 //! `plimsoll cluster init`: turns waiting nodes into one cluster with one ledger.
 //!
-//! It works in rounds. Each round asks all seeds and members for a fresh [`promise`], and then takes the one step that [`plan`] finds to
+//! It works in rounds. Each round asks all seeds and members for a fresh `promise`, and then takes the one step that `plan` finds to
 //! be missing. The caller keeps no state between rounds, so a call can be repeated after a crash, and two calls can run at once.
 //!
 //! A member promises by storing its roster, which has the caller. Two calls that share a member therefore learn of each other, and nodes

@@ -2,28 +2,36 @@
 //!
 //! A node that runs only projections does not open its ledger, and refuses a backup that would leave data out. But many such nodes have
 //! a ledger that was never used, for example from the first start of the Debian package.
+//!
+//! The note exists only while the ledger is closed. So no crash can leave it beside a ledger that has events.
 
 use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::STORE_RETRY;
-use tokio::time::sleep;
+use plimsoll_store::projection::Projections;
 
 const NOTE: &str = "ledger-is-empty";
 
-pub(super) fn is_noted(app: &App) -> bool {
-    matches!(app.projections.note(NOTE), Ok(Some(_)))
+pub(super) fn is_noted(projections: &Projections) -> bool {
+    matches!(projections.note(NOTE), Ok(Some(_)))
 }
 
-/// Writes the note if the ledger is empty, and removes it at the first event.
-pub(crate) async fn keep_note(app: App) {
+/// Call this before the ledger starts.
+pub(crate) async fn remove_note(projections: &Projections) {
+    if is_noted(projections)
+        && let Err(error) = projections.change_notes(vec![(NOTE, None)]).await
+    {
+        tracing::warn!(%error, "cannot note that the ledger is open: a later backup with `--only projections` may take it for empty");
+    }
+}
+
+/// Call this after the ledger has stopped.
+pub(crate) async fn note_if_empty(app: &App) {
     let Some(consensus) = &app.ledger else { return };
-    let mut progress = consensus.watch_progress();
-    loop {
-        let is_empty = consensus.ledger().applied().is_ok_and(|applied| applied.events == 0);
-        let note = is_empty.then(|| vec![1]);
-        if is_empty != is_noted(&app) && app.projections.change_notes(vec![(NOTE, note)]).await.is_err() {
-            sleep(STORE_RETRY).await;
-        } else if !is_empty || progress.changed().await.is_err() {
-            return;
-        }
+    let has_no_events = consensus.ledger().applied().is_ok_and(|applied| applied.events == 0);
+    // After a crash, the log may have events that are not applied again yet.
+    if has_no_events
+        && !consensus.reads_may_go_back()
+        && let Err(error) = app.projections.set_notes(vec![(NOTE, vec![1])]).await
+    {
+        tracing::debug!(%error, "cannot note that the ledger is empty");
     }
 }

@@ -175,7 +175,7 @@ fn without_ledger(app: &App) -> Result<LedgerPoint, ApiError> {
             format!("this node was started with `--only projections`, so its backup would lack the ledger: {advice}");
         ApiError::new(Kind::ProductUnavailable, detail).retry_after(Duration::from_secs(2))
     };
-    let was_empty = empty_ledger::is_noted(app);
+    let was_empty = empty_ledger::is_noted(&app.projections);
     let mut warning = None;
     if let Some(cluster) = &app.cluster {
         for other in cluster.members().iter().filter(|other| !other.is_gone) {
@@ -191,7 +191,9 @@ fn without_ledger(app: &App) -> Result<LedgerPoint, ApiError> {
         }
     }
     if app.has_closed_ledger && !was_empty {
-        return Err(refusal("start it without that setting. If the ledger is empty, one such start is enough"));
+        return Err(refusal(
+            "start it without that setting. If the ledger is empty, it is enough to start and stop it once in that way",
+        ));
     }
     Ok(LedgerPoint { ledger: String::new(), tenants: Vec::new(), warning })
 }
