@@ -250,6 +250,11 @@ fn check_write(result: io::Result<()>) -> Result<(), Failure> {
     })
 }
 
+/// `1 node`, `2 nodes`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

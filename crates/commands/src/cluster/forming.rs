@@ -9,10 +9,9 @@ use plimsoll_client::wire::http::v1::ClusterFormed;
 use plimsoll_node::cluster_key::ClusterKey;
 use serde_json::json;
 
-use super::members::counted;
 use super::tls::new_files::create_secret;
 use crate::failure::Failure;
-use crate::printer::Printer;
+use crate::printer::{Printer, counted};
 
 pub(crate) fn key(out: Option<&Path>, printer: &mut Printer) -> Result<(), Failure> {
     let mut random = [0; 32];

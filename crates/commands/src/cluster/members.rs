@@ -15,7 +15,7 @@ use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::printer::age::age;
 use crate::printer::table::{NOTHING, table, to_the_second};
-use crate::printer::{Format, Lines, Printer};
+use crate::printer::{Format, Lines, Printer, counted};
 
 const ID_DIGITS: usize = 16;
 
@@ -260,11 +260,6 @@ fn is_gone(member: &ClusterMember) -> bool {
 /// `tokyo (d2aaf198)`, or the id if the node is no known member.
 pub(super) fn name_of(status: &ClusterStatus, node_id: &str) -> String {
     status.names().find(|name| name.node_id == node_id).map_or_else(|| node_id.to_owned(), |name| name.to_string())
-}
-
-/// `1 node`, `2 nodes`.
-pub(super) fn counted(count: u64, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 fn seed_lines(status: &ClusterStatus) -> String {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::nodes::{SECRET, Site, USUAL_ADDRESS};
 use crate::failure::Failure;
-use crate::printer::{Lines, Printer, shell_word};
+use crate::printer::{Lines, Printer, counted, shell_word};
 
 /// How often the node is asked whether it has read the repository.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
@@ -77,10 +77,6 @@ fn command_to_try(url: &str) -> String {
     let is_usual = url == format!("http://{USUAL_ADDRESS}");
     let flag = if is_usual { String::new() } else { format!(" --url {}", shell_word(url)) };
     format!("plimsoll where '#123'{flag}")
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::arguments::TrackArguments;
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
-use crate::printer::{Lines, Printer, shell_word};
+use crate::printer::{Lines, Printer, counted, shell_word};
 
 pub(super) struct Report<'a> {
     arguments: &'a TrackArguments,
@@ -120,7 +120,7 @@ impl<'a> Report<'a> {
             self.printer.remark_or(&json!({"kind": "without_status", "path": path}), || format!("{path}: no status"));
         }
         if !without_status.is_empty() && !self.arguments.verbose {
-            let files = counted(without_status.len(), "file");
+            let files = counted(without_status.len() as u64, "file");
             self.printer.remark(format!("{files} without a status; --verbose names each"));
         }
         for Skipped { path, reason } in skipped {
@@ -178,13 +178,13 @@ impl<'a> Report<'a> {
         let mut value = json!(totals);
         value["dry_run"] = self.arguments.dry_run.into();
         let Totals { artifacts, transitions, new, titles, .. } = *totals;
-        let titles = if titles == 0 { String::new() } else { format!(", {}", counted(titles, "new title")) };
+        let titles = if titles == 0 { String::new() } else { format!(", {}", counted(titles as u64, "new title")) };
         let end = if self.arguments.dry_run { " (dry run: nothing was posted)" } else { "" };
         self.printer.answer(&value, || {
             format!(
                 "{}, {}, {new} new{titles}{end}",
-                counted(artifacts, "artifact"),
-                counted(transitions, "transition")
+                counted(artifacts as u64, "artifact"),
+                counted(transitions as u64, "transition")
             )
         })
     }
@@ -202,8 +202,4 @@ impl Progress {
     pub(super) fn advance(&self, steps: usize) {
         self.0.inc(steps as u64);
     }
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
