@@ -3,6 +3,7 @@
 mod cluster;
 mod dev;
 mod dev_repository;
+mod dev_run;
 mod import;
 mod mirror;
 mod operator_slips;

@@ -81,6 +81,7 @@ pub(crate) enum Command {
     #[command(after_help = "\
 Examples:
   $ plimsoll dev
+  $ plimsoll dev run -- npm test
   $ plimsoll dev --repository .
   $ plimsoll dev --full-tour
   $ plimsoll dev --nodes 1

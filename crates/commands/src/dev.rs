@@ -3,8 +3,10 @@
 mod follow;
 mod node_control;
 mod nodes;
+mod order;
 mod partition;
 mod repository;
+mod run;
 mod show;
 
 use std::net::SocketAddr;
@@ -27,7 +29,9 @@ use crate::runtime::block_on;
 use crate::serve::{Signals, failed, stop, telemetry};
 
 use node_control::{NodeControl, Orders};
+use order::{Done, Order};
 use repository::Repository;
+use run::{RunArguments, control};
 use show::{LEDGER_NODES_MIN, Stage, Tour};
 
 /// That a node is cut off is part of the show, and so is a conflict: neither is worth a warning.
@@ -70,24 +74,21 @@ pub(crate) struct DevArguments {
 
 #[derive(Debug, Subcommand)]
 enum DevCommand {
-    /// Cut a region of the running demo off from the others
+    /// Run your own tests against three empty regions
     ///
-    /// Its node still answers clients. One region is cut off at a time, so any other is reconnected.
+    /// It starts the nodes on free ports, and runs the command with PLIMSOLL_URL, PLIMSOLL_TOKEN, PLIMSOLL_URL_EU, PLIMSOLL_URL_US and
+    /// PLIMSOLL_URL_AP set. The command can call `plimsoll dev cut`, `heal`, `stop`, `hang` and `start`, which then act on these nodes,
+    /// whatever --url says. At the end, the nodes and their data are removed.
+    ///
+    /// The exit code is that of the command. As in a shell, it is 127 if the command is not found, 126 if it cannot be started, and 128
+    /// plus the number of the signal that ended it.
     #[command(after_help = "\
-Example:
-  $ plimsoll dev cut ap")]
-    Cut {
-        /// The region: eu, us or ap.
-        region: String,
-    },
-    /// Reconnect all regions of the running demo
-    #[command(
-        alias = "reconnect",
-        after_help = "\
-Example:
-  $ plimsoll dev heal"
-    )]
-    Heal,
+Examples:
+  $ plimsoll dev run -- npm test
+  $ plimsoll dev run --cors-origins http://localhost:5173 -- npx playwright test")]
+    Run(RunArguments),
+    #[command(flatten)]
+    Order(Order),
 }
 
 impl DevArguments {
@@ -99,8 +100,23 @@ impl DevArguments {
 pub(crate) fn run(arguments: &DevArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
     match &arguments.command {
         None => dev(arguments, printer),
-        Some(DevCommand::Cut { region }) => block_on(partition::cut(global, region, printer)),
-        Some(DevCommand::Heal) => block_on(partition::heal(global, printer)),
+        Some(DevCommand::Run(arguments)) => std::process::exit(block_on(run::run(arguments, printer))?),
+        Some(DevCommand::Order(order)) => block_on(carry_out(order, global))?.print(printer),
+    }
+}
+
+async fn carry_out(order: &Order, global: &Global) -> Result<Done, Failure> {
+    if let Some(run) = control::enclosing_run() {
+        return control::send(run, order.clone()).await;
+    }
+    match order {
+        Order::Cut { region } => partition::cut(global, region).await,
+        Order::Heal => partition::heal(global).await,
+        Order::Stop { .. } | Order::Hang { .. } | Order::Start { .. } => Err(Failure::Config {
+            detail: "`dev stop`, `hang` and `start` work only inside `plimsoll dev run -- COMMAND`, which sets PLIMSOLL_DEV_RUN. \
+                     To try them, run: plimsoll dev run -- bash"
+                .to_owned(),
+        }),
     }
 }
 

@@ -26,6 +26,7 @@ mod options;
 mod own_files;
 mod packages;
 mod printer;
+mod processes;
 mod projections;
 mod repositories;
 mod runtime;

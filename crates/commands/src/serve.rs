@@ -3,7 +3,7 @@
 //! This module has the concerns of the process: reading the environment and the file of settings, the log, the runtime, signals. The flags
 //! are made from the table of settings, so that each setting has its flag.
 
-mod descriptors;
+pub(crate) mod descriptors;
 pub(crate) mod telemetry;
 mod watchdog;
 

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
@@ -35,6 +36,7 @@ use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
 use crate::backup::{empty_ledger, restore_marks};
 use crate::cluster::ledger_tasks::{self, Peers};
@@ -171,6 +173,7 @@ async fn start(
         format: app.projections.format(),
         app,
         program: Arc::clone(&products.overview.program),
+        is_in_tour: Arc::clone(&products.overview.is_in_tour),
         reloader,
         stop,
         server: ServerTask::spawn(join_pair(http, grpc).map(drop)),
@@ -368,7 +371,26 @@ async fn join(
     if told.http.is_empty() {
         told.http = http_address(local_addr, told.advertise.as_deref());
     }
-    Ok(Some(Cluster::start(told, setup.bootstrap, projections.clone(), network, clock.clone(), random.draw()).await?))
+    let has_seeds = !told.seeds.is_empty();
+    let starting = Cluster::start(told, setup.bootstrap, projections.clone(), network, clock.clone(), random.draw());
+    let (cluster, tasks) = starting.await?;
+    if options.has_test_controls && has_seeds && cluster.size() == 1 {
+        meet_local_seeds(&cluster).await;
+    }
+    Ok(Some((cluster, tasks)))
+}
+
+/// A new node looks for the ledger when it starts, and then once a second. The seeds of a test answer within milliseconds, so waiting for
+/// them saves that second.
+async fn meet_local_seeds(cluster: &Cluster) {
+    const TIME_MAX: Duration = Duration::from_millis(500);
+    const POLL_INTERVAL: Duration = Duration::from_millis(5);
+    let meeting = async {
+        while !cluster.members().iter().any(|member| member.is_connected) {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    let _ = timeout(TIME_MAX, meeting).await;
 }
 
 /// A version with its commit as the build metadata of semantic versioning: `0.1.5+8ca6af44`.

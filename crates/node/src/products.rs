@@ -112,6 +112,7 @@ impl Products {
         announcements::start(supervisor, &forges, &environments, &settings.webhooks);
 
         let overview = Arc::new(Overview {
+            is_in_tour: Arc::default(),
             settings: settings.overview,
             index: Arc::clone(&projections.index),
             blobs: packages.blobs.clone(),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::BlobStore;
@@ -23,6 +23,7 @@ use tokio::sync::watch;
 use crate::backup::empty_ledger;
 use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
+use crate::observer::Observer;
 use crate::reloading::Reloader;
 use crate::settings::TOKENS;
 
@@ -34,6 +35,7 @@ pub struct RunningNode {
     pub(crate) format: Format,
     pub(crate) app: App,
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+    pub(crate) is_in_tour: Arc<AtomicBool>,
     pub(crate) reloader: Reloader,
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) server: ServerTask,
@@ -88,8 +90,22 @@ impl RunningNode {
         self.app.requests.is_loopback_only.store(true, Ordering::Relaxed);
     }
 
+    /// Cuts the node off from its peers, or reconnects it, for a test. It has no effect on a single node.
+    pub fn set_cut(&self, is_cut: bool) {
+        if let Some(cluster) = &self.app.cluster {
+            cluster.set_cut(is_cut);
+        }
+    }
+
+    /// Refuses `/cluster/cut` until [`RunningNode::offer_trial`], because the tour of the demo makes cuts of its own.
+    #[doc(hidden)]
+    pub fn begin_tour(&self) {
+        self.is_in_tour.store(true, Ordering::Relaxed);
+    }
+
     /// Lets every visitor of the console try a partition. That is only for a demo on one machine.
     pub fn offer_trial(&self, trial: Arc<dyn Trial>) {
+        self.is_in_tour.store(false, Ordering::Relaxed);
         let _offered_before = self.app.requests.trial.set(trial);
     }
 
@@ -97,6 +113,13 @@ impl RunningNode {
     #[must_use]
     pub const fn node_id(&self) -> NodeId {
         self.identity.node
+    }
+
+    /// For the simulator; not part of the API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn observer(&self) -> Observer {
+        Observer { app: self.app.clone() }
     }
 
     /// Where peers reach it, if it is no node alone.

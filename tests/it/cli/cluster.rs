@@ -1,10 +1,11 @@
 //! `plimsoll status`, `members`, `leave` and `forget`.
 
 use plimsoll_tests::cli::{command, finish, run};
+use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::READ_TOKEN;
 use serde_json::{Value, json};
 
-use super::dev::Dev;
+use super::dev_run::Regions;
 use super::node;
 
 #[test]
@@ -31,8 +32,8 @@ fn cluster_commands_need_the_admin_scope() {
 
 #[test]
 fn a_node_leaves_its_cluster_and_the_others_know() {
-    let dev = Dev::start(&["--output", "json"]);
-    let urls = dev.urls();
+    let dev = Regions::start();
+    let urls = &dev.urls;
     let status = dev.status(&urls[0]);
     let members = status["members"].as_array().unwrap();
     assert_eq!(members.len(), 2);
@@ -44,6 +45,5 @@ fn a_node_leaves_its_cluster_and_the_others_know() {
     let members = || dev.status(&urls[0])["members"].as_array().unwrap().clone();
     let is_gone = |member: &Value| member["node_id"] == leaving && member["state"] == "gone";
     // The node notifies its peers before it responds; a peer that misses this learns it by gossip.
-    dev.until("it is gone", || members().iter().any(is_gone));
-    dev.ends_with("INT");
+    until("it is gone", || members().iter().any(is_gone));
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use plimsoll_tests::cli::{Background, Run, run, text};
+use plimsoll_tests::cli::{Background, Run, command, run, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::binary;
 use serde_json::{Value, json};
@@ -176,6 +176,19 @@ fn a_terminal_cuts_one_region_off_at_a_time_and_heals_it() {
     assert_eq!(are_cut(), [false; 3]);
     until("ap has the write", || dev.run(&urls[2], &["get", "spec"]).code == 0);
     dev.ends_with("INT");
+}
+
+#[test]
+fn a_cut_during_the_tour_is_refused_and_the_demo_goes_on() {
+    let mut demo = Background::start(command(NOWHERE, &["dev", "--listen", "127.0.0.1:0"]));
+    let introduction: Value = serde_json::from_str(&demo.line().unwrap()).unwrap();
+    let url = introduction["url"].as_str().unwrap();
+    let refused = run(url, &["dev", "cut", "eu"]);
+    assert!(refused.code == 3 && refused.remarks.contains("tour"), "{refused:?}");
+    while !demo.line().expect("the tour goes on").contains("/projections/changes") {}
+    assert_eq!(run(url, &["dev", "cut", "eu"]).code, 0);
+    demo.signal("INT");
+    assert_eq!(demo.wait().code(), Some(0));
 }
 
 #[test]

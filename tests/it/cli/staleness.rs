@@ -11,7 +11,7 @@ use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::TOKEN;
 use serde_json::Value;
 
-use super::dev::Dev;
+use super::dev_run::{DEV_TOKEN, Regions};
 
 /// A long-running command whose output goes to a file.
 struct Follower {
@@ -55,15 +55,15 @@ fn states(remarks: &str) -> Vec<String> {
 
 #[test]
 fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
-    let dev = Dev::start(&["--output", "json"]);
-    let [eu, _, ap] = &dev.urls()[..] else { panic!("three regions") };
+    let dev = Regions::start();
+    let [eu, _, ap] = &dev.urls;
     let folder = tempfile::tempdir().unwrap();
     assert_eq!(dev.run(ap, &["set", "spec", "draft"]).code, 0);
     until("ap is current", || dev.run(ap, &["list"]).remarks.is_empty());
     assert_eq!(dev.run(ap, &["set", "spec", "draft"]).json()["posted"], 0);
-    let followers = Follower::both(ap, "dev-token", folder.path());
+    let followers = Follower::both(ap, DEV_TOKEN, folder.path());
 
-    assert_eq!(dev.run(eu, &["dev", "cut", "ap"]).code, 0);
+    dev.order("cut ap");
     assert_eq!(dev.run(eu, &["set", "spec", "approved"]).code, 0);
     followers.iter().for_each(|follower| follower.wait_for("cut_off"));
     let file = folder.path().join("once.db");
@@ -81,13 +81,12 @@ fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
         assert_eq!(states(&result.remarks), ["cut_off"], "{arguments:?}");
     }
 
-    assert_eq!(dev.run(eu, &["dev", "heal"]).code, 0);
+    dev.order("heal");
     until("the last writer wins", || dev.run(eu, &["get", "spec"]).json()["status"] == "draft");
     for follower in &followers {
         follower.wait_for("current");
         assert_eq!(follower.states().iter().filter(|state| *state == "cut_off").count(), 1);
     }
-    dev.ends_with("INT");
 }
 
 #[test]

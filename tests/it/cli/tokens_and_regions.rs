@@ -13,7 +13,7 @@ use plimsoll_tests::trace::transition;
 use rusqlite::Connection;
 use serde_json::json;
 
-use super::dev::Dev;
+use super::dev_run::Regions;
 use super::{node, post};
 
 /// Replaces the token as Kubernetes does, by swapping a symbolic link. Returns the path of the link.
@@ -102,15 +102,14 @@ fn each_write_says_that_a_single_node_has_too_few_regions() {
 
 #[test]
 fn a_post_and_a_retirement_are_acknowledged_by_two_regions() {
-    let dev = Dev::start(&["--output", "json"]);
-    let url = &dev.urls()[0];
+    let dev = Regions::start();
+    let url = &dev.urls[0];
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, transition("in-two-regions", "t-in-two-regions", "s", &[]).to_string()).unwrap();
     for line in [["post", text(file.path())], ["delete", "in-two-regions"]] {
         let line = [&line[..], &["--ack", "regions=2"]].concat();
-        dev.until("two regions have it", || dev.run(url, &line).code == 0);
+        assert_eq!(dev.run(url, &line).code, 0, "{line:?}");
     }
-    dev.ends_with("INT");
 }
 
 #[test]

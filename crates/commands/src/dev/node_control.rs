@@ -1,4 +1,4 @@
-//! Lets the show act on the running nodes: kill one, start it again, and offer the trial of a partition.
+//! Lets the show act on the running nodes: cut one off, kill one, start it again, and offer the trial of a partition.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +32,8 @@ pub(super) struct Order {
 }
 
 enum Task {
+    CutLast,
+    Heal,
     Kill { place: usize },
     Start { place: usize, settings: Sources },
     OfferTrial(Arc<dyn Trial>),
@@ -41,6 +43,14 @@ impl NodeControl {
     pub(super) fn new() -> (Self, Orders) {
         let (orders, taken) = mpsc::channel(1);
         (Self(orders), taken)
+    }
+
+    pub(super) async fn cut_last(&self) -> Result<(), Failure> {
+        self.order(Task::CutLast).await
+    }
+
+    pub(super) async fn heal(&self) -> Result<(), Failure> {
+        self.order(Task::Heal).await
     }
 
     /// Kills the node at this index without a graceful shutdown, as a power cut does.
@@ -69,6 +79,18 @@ impl Order {
     pub(super) async fn carry_out(self, running: &mut Vec<RunningNode>) {
         let Self { task, done } = self;
         let outcome = match task {
+            Task::CutLast => {
+                if let Some(last) = running.last() {
+                    last.set_cut(true);
+                }
+                Ok(())
+            }
+            Task::Heal => {
+                for node in running {
+                    node.set_cut(false);
+                }
+                Ok(())
+            }
             Task::Kill { place } => {
                 drop(running.remove(place));
                 Ok(())

@@ -20,6 +20,8 @@ use crate::serve::failure;
 /// The token of every node.
 pub(super) const SECRET: &str = "dev-token";
 
+pub(super) const REGIONS: [&str; 3] = ["eu", "us", "ap"];
+
 const TENANT: &str = "dev";
 
 /// The data of this cluster is no other's.
@@ -70,23 +72,12 @@ pub(super) async fn start(
         let region = region(place);
         let folder = folder(data, place);
         let engine = engine_in(&folder).or(arguments.engine).unwrap_or_else(|| default_engine(place));
-        let mut flags = vec![
-            ("data_dir", folder.display().to_string()),
-            ("engine", engine.to_string()),
-            ("listen", listen(arguments.listen, place).to_string()),
-            ("tokens", format!("{TENANT}:{SECRET}:read+write+admin+backup")),
-            ("shutdown_grace_s", SHUTDOWN_GRACE_S.to_owned()),
-        ];
+        let address = listen(arguments.listen, place).to_string();
+        let mut flags = flags_of_node(&folder, &address, arguments.cors_origins.as_deref());
+        flags.push(("engine", engine.to_string()));
         if count > 1 {
-            flags.extend([
-                ("peer_listen", PEER_ADDRESS.to_owned()),
-                ("seed", seeds.join(",")),
-                ("region", region.clone()),
-                ("cluster", CLUSTER.to_owned()),
-                ("pulse_ms", PULSE_MS.to_owned()),
-            ]);
+            flags.extend(flags_of_member(&region, &seeds.join(",")));
         }
-        flags.extend(arguments.cors_origins.clone().map(|origins| ("cors_origins", origins)));
         if let Some(location) = &arguments.repository {
             flags.extend([("repository", location.clone()), ("anon_read", TENANT.to_owned())]);
         }
@@ -108,15 +99,47 @@ pub(super) async fn start(
     Ok(sites)
 }
 
+pub(super) fn flags_of_node(folder: &Path, listen: &str, cors_origins: Option<&str>) -> Vec<(&'static str, String)> {
+    let mut flags = vec![
+        ("data_dir", folder.display().to_string()),
+        ("listen", listen.to_owned()),
+        ("tokens", format!("{TENANT}:{SECRET}:read+write+admin+backup")),
+        ("shutdown_grace_s", SHUTDOWN_GRACE_S.to_owned()),
+    ];
+    flags.extend(cors_origins.map(|origins| ("cors_origins", origins.to_owned())));
+    flags
+}
+
+pub(super) fn flags_of_member(region: &str, seeds: &str) -> [(&'static str, String); 5] {
+    [
+        ("peer_listen", PEER_ADDRESS.to_owned()),
+        ("seed", seeds.to_owned()),
+        ("region", region.to_owned()),
+        ("cluster", CLUSTER.to_owned()),
+        ("pulse_ms", PULSE_MS.to_owned()),
+    ]
+}
+
+pub(super) fn load(settings: &Sources) -> Result<Config, Failure> {
+    Config::load(settings).map_err(|error| Failure::Config { detail: error.to_string() })
+}
+
+/// Starts a node of the demo. Until the tour has ended, only the tour can cut it off.
 pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure> {
-    let config = Config::load(settings).map_err(|error| Failure::Config { detail: error.to_string() })?;
+    let config = load(settings)?;
     own_files::keep(&config.data_dir);
+    let platform = Platform::real(&config).await.map_err(|error| failure(&error))?;
+    let node = start_on(&config, platform).await?;
+    node.begin_tour();
+    Ok(node)
+}
+
+pub(super) async fn start_on(config: &Config, platform: Platform) -> Result<RunningNode, Failure> {
     let options = config.node_options();
     let tokens = options.tokens.into_iter().map(BearerToken::for_console_guests).collect();
     let options = NodeOptions { has_test_controls: true, tokens, ..options };
     let started = async {
-        let platform = Platform::real(&config).await?;
-        let mut setup = ValidationSetup::real(&config).await?;
+        let mut setup = ValidationSetup::real(config).await?;
         setup.commit = crate::version::COMMIT;
         Node::start_with(options, platform, setup).await
     };
@@ -127,7 +150,7 @@ pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure
 }
 
 fn region(place: usize) -> String {
-    ["eu", "us", "ap"].get(place).map_or_else(|| format!("r{}", place + 1), |name| (*name).to_owned())
+    REGIONS.get(place).map_or_else(|| format!("r{}", place + 1), |name| (*name).to_owned())
 }
 
 /// The folder of a node's data. A folder that holds a store itself is of a version that started one node only: that

@@ -10,13 +10,12 @@ use plimsoll_client::wire::http::v1::{ClusterStatus, HistoryEntry, MemberState, 
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, PostOptions, RetryPolicy};
 use plimsoll_node::trial::{Action, SAMPLE_ID, Side, Trial, TrialFailed};
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::nodes::{CLUSTER, SECRET};
+use super::order::{Condition, Done};
 use crate::failure::Failure;
 use crate::options::Global;
-use crate::printer::{Lines, Printer};
 
 /// How long a change may take to reach all nodes. It takes some milliseconds, and up to three seconds after a long cut.
 const SETTLING_TIME_MAX: Duration = Duration::from_secs(10);
@@ -26,22 +25,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Enough for the panel to find the last write of each side.
 const HISTORY_ITEMS: u32 = 50;
 
-pub(super) async fn cut(global: &Global, name: &str, printer: &mut Printer) -> Result<(), Failure> {
+pub(super) async fn cut(global: &Global, name: &str) -> Result<Done, Failure> {
     let regions = Regions::discover(global).await?;
     let Region { name, url, .. } = regions.cut(name).await?;
-    printer.answer(&json!({"region": name, "url": url, "cut": true}), || {
-        Lines::of(&format!(
-            "{name} is cut off. Its node still answers at {url}\nTo reconnect it, run: plimsoll dev heal"
-        ))
-    })
+    Ok(Done::Cut { region: name.clone(), url: url.clone(), condition: Condition::Running })
 }
 
-pub(super) async fn heal(global: &Global, printer: &mut Printer) -> Result<(), Failure> {
-    let is_equal = Regions::discover(global).await?.heal().await?;
-    printer.answer(&json!({"cut": false, "equal": is_equal}), || match is_equal {
-        true => "All regions are connected, and have the same data.",
-        false => "No region is cut off. For what is still on its way, see: plimsoll status",
-    })
+pub(super) async fn heal(global: &Global) -> Result<Done, Failure> {
+    Ok(Done::Healed { is_equal: Regions::discover(global).await?.heal().await? })
 }
 
 /// The nodes of the demo, each in a region of its own.
@@ -72,7 +63,8 @@ impl Regions {
         let url = global.url.first().context("there is no URL")?;
         let no_demo = |why: String| Failure::Config {
             detail: format!(
-                "no demo with several nodes runs at {url}: {why}\n  Start one with `plimsoll dev`, or give its --url."
+                "no demo with several nodes runs at {url}: {why}. Start one with `plimsoll dev`, give its --url, or use \
+                 `plimsoll dev run -- COMMAND`"
             ),
         };
         let status = match client_of(url)?.cluster().await {
@@ -157,7 +149,7 @@ fn are_linked_as_ordered(nodes: &[ClusterStatus]) -> bool {
 }
 
 /// Whether the nodes that are not cut off have the same data.
-fn are_equal(nodes: &[ClusterStatus]) -> bool {
+pub(super) fn are_equal(nodes: &[ClusterStatus]) -> bool {
     let digests: Vec<&str> = nodes.iter().filter(|node| !node.cut).map(|node| node.digest.as_str()).collect();
     digests.windows(2).all(|pair| pair[0] == pair[1])
 }
@@ -204,6 +196,6 @@ impl Trial for Regions {
 }
 
 /// With the demo's public token, so that the user's own token cannot cut anything else off.
-fn client_of(url: &str) -> Result<Client, Failure> {
+pub(super) fn client_of(url: &str) -> Result<Client, Failure> {
     Ok(Client::builder(url).token(SECRET).retry(RetryPolicy::never()).build()?)
 }

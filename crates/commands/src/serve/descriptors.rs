@@ -15,14 +15,7 @@ const LIMIT_MIN: u64 = 128;
 
 /// Raises the limit of the process as far as it may, and has the node serve no more connections than that allows.
 pub(crate) fn provide(config: &mut Config) -> Result<(), Failure> {
-    let mut limit = getrlimit(Resource::Nofile);
-    let wanted = if cfg!(target_os = "macos") { limit_on_macos(&limit) } else { limit.maximum };
-    if limit.current != wanted {
-        limit.current = wanted;
-        if let Err(error) = setrlimit(Resource::Nofile, limit) {
-            tracing::warn!(%error, "cannot raise the limit of open files");
-        }
-    }
+    raise_limit();
     let Some(limit) = getrlimit(Resource::Nofile).current else { return Ok(()) };
     if limit < LIMIT_MIN {
         let detail = format!("the limit of open files is {limit}, and a node needs {LIMIT_MIN}: {WAY_OUT}");
@@ -39,6 +32,17 @@ pub(crate) fn provide(config: &mut Config) -> Result<(), Failure> {
         config.connections_max = connections;
     }
     Ok(())
+}
+
+pub(crate) fn raise_limit() {
+    let mut limit = getrlimit(Resource::Nofile);
+    let wanted = if cfg!(target_os = "macos") { limit_on_macos(&limit) } else { limit.maximum };
+    if limit.current != wanted {
+        limit.current = wanted;
+        if let Err(error) = setrlimit(Resource::Nofile, limit) {
+            tracing::warn!(%error, "cannot raise the limit of open files");
+        }
+    }
 }
 
 /// The hard limit of macOS is infinite, but it refuses a soft limit above `OPEN_MAX`. A higher limit that is set already stays.

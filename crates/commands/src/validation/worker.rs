@@ -7,7 +7,6 @@
 
 mod attempt;
 mod build_command;
-mod descendants;
 mod heartbeat;
 mod outage;
 mod output;

@@ -1,5 +1,6 @@
 //! The state of the routes that show a node as a whole, and so read several products.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::BlobStore;
@@ -26,4 +27,6 @@ pub(crate) struct Overview {
     pub(crate) reports: Arc<Reports>,
     /// Set by the owner of the node, if its program is the command line.
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+    /// Set by the owner of the node while the tour of the demo makes cuts of its own.
+    pub(crate) is_in_tour: Arc<AtomicBool>,
 }

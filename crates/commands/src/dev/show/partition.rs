@@ -10,8 +10,8 @@ use crate::failure::Failure;
 impl Stage<'_> {
     /// Cuts the last node off and heals the cut. `show` begins the names of the transitions.
     pub(super) async fn show_partition(&mut self, show: &str) -> Result<(), Failure> {
-        let (region, cut) = (self.last().region.clone(), self.last().client.clone());
-        cut.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
+        let region = self.last().region.clone();
+        self.control.cut_last().await?;
         together::parted(&self.sites).await?;
         self.heading(&format!("3. Cut {region} off, and post on each side. Both sides accept the write."))?;
         let sides = [(format!("{show}-here"), "approved"), (format!("{show}-there"), "changes_requested")];
@@ -19,7 +19,7 @@ impl Stage<'_> {
         post(self.last(), &sides[1]).await?;
         let rows = self.rows(|is_last| &sides[usize::from(is_last)].0).await?;
         self.say_rows("two versions during a partition", &rows, None)?;
-        cut.set_cut(false).await.map_err(Failure::request("reconnect a node"))?;
+        self.control.heal().await?;
         let equal = together::equal(&self.sites).await?;
         let after = equal.after.as_millis();
         self.heading(&format!(

@@ -43,7 +43,7 @@ impl Stage<'_> {
             format!("{title} The spec's fix, {name}, is merged and deployed while {last} is cut off again.")
         })?;
 
-        self.last().client.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
+        self.control.cut_last().await?;
         together::parted(&self.sites).await?;
         for (site, number) in [(self.first(), 51), (self.last(), 52)] {
             samples::open_pull_request(&site.client, number)
@@ -58,7 +58,7 @@ impl Stage<'_> {
             format!("   {last} warns that it may be out of date, and answers: waiting for {message}")
         })?;
 
-        self.last().client.set_cut(false).await.map_err(Failure::request("reconnect a node"))?;
+        self.control.heal().await?;
         together::joined(&self.sites).await?;
         let current = self.ask_last_until(&name, Consistency::Latest, |answer| !answer.cut_off).await?;
         self.repository = Some(repository);

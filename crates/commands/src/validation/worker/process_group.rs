@@ -10,11 +10,10 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::{Child, Command};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use super::descendants::Descendants;
+use crate::processes::{Descendants, KILL_BY_VARIABLE, id_of, watchdog};
 
 /// The time between SIGTERM and SIGKILL. It leaves half of Docker's 10 seconds for the report.
 const TERMINATION_GRACE: Duration = Duration::from_secs(5);
@@ -28,17 +27,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// The variable by which a watchdog knows the processes of its build.
 const BUILD_VARIABLE: &str = "PLIMSOLL_BUILD";
 
-/// A watchdog is a shell that waits until its standard input closes. The kernel closes it however the worker ends.
-const AWAIT_END_OF_WORKER: &str = "trap '' HUP INT TERM; read -r line";
-
 /// Kills the watchdog's own process group.
 const KILL_GROUP: &str = "kill -s KILL 0";
-
-/// Kills the processes that have the variable `$1`. It looks three times, because a process shows no variables during an `exec`.
-const KILL_BY_VARIABLE: &str = r#"for pause in 0 1 1; do
-  sleep $pause
-  for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do id=${file#/proc/}; kill -s KILL "${id%/*}"; done
-done"#;
 
 /// A running command and its children. Dropping it kills them.
 pub(super) struct ProcessGroup {
@@ -78,16 +68,7 @@ impl ProcessGroup {
 
     /// Waits for the command itself. Its children may still run.
     pub(super) async fn wait(&mut self) -> io::Result<ExitStatus> {
-        let mut exits = signal(SignalKind::child())?;
-        loop {
-            self.descendants.reap(self.id);
-            tokio::select! {
-                biased;
-                // The exit of the command is a signal too.
-                status = self.leader.wait() => return status,
-                _ = exits.recv() => {}
-            }
-        }
+        self.descendants.wait_for(&mut self.leader, self.id).await
     }
 
     /// Ends all processes that are left, and waits for their last output.
@@ -117,15 +98,4 @@ impl ProcessGroup {
             let _ = watchdog.kill().await;
         }
     }
-}
-
-fn id_of(child: &Child) -> Pid {
-    child.id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("a child has an id until it is awaited")
-}
-
-fn watchdog(script: &str) -> Command {
-    let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", &format!("{AWAIT_END_OF_WORKER}\n{script}"), "watchdog"]).env_clear();
-    shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-    shell
 }

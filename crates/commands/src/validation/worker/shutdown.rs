@@ -1,12 +1,14 @@
 //! The signals that stop a worker: SIGINT, SIGTERM and SIGHUP.
 
+use std::io;
 use std::time::Duration;
-use std::{fs, io};
 
 use futures_util::FutureExt as _;
 use futures_util::future::select_all;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{sleep, timeout};
+
+use crate::processes::is_hangup_ignored;
 
 /// How long a worker that stops tries to report its attempt: enough for a failover, and within the 30 seconds of Kubernetes.
 const REPORT_GRACE: Duration = Duration::from_secs(20);
@@ -53,11 +55,4 @@ impl Shutdown {
     async fn next_signal(&mut self) {
         select_all(self.signals.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
     }
-}
-
-/// Whether the worker runs under `nohup`, which a handler would undo. Only Linux tells this without unsafe code.
-fn is_hangup_ignored() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    mask.is_some_and(|mask| mask & 1 == 1)
 }

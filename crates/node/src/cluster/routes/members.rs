@@ -1,6 +1,7 @@
 //! The routes under `/cluster`: status, leaving, and removal of members.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -352,6 +353,11 @@ fn set_cut(app: &App, overview: &Overview, is_cut: bool) -> Result<Response, Api
     if overview.settings.has_test_controls
         && let Some(cluster) = &app.cluster
     {
+        if overview.is_in_tour.load(Ordering::Relaxed) {
+            return Err(ApiError::not_ready(
+                "the tour of the demo is still running: wait for its end, or use `plimsoll dev run`, which has no tour",
+            ));
+        }
         cluster.set_cut(is_cut);
         return Ok(StatusCode::NO_CONTENT.into_response());
     }

@@ -1,0 +1,108 @@
+//! The commands that inject a fault or repair it, and what they print.
+
+use clap::Subcommand;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::failure::Failure;
+use crate::printer::{Lines, Printer};
+
+#[derive(Debug, Clone, Subcommand, Serialize, Deserialize)]
+pub(super) enum Order {
+    /// Cut a region off from the others, in `dev run` or in the running demo
+    ///
+    /// Its node still answers clients. One region is cut off at a time, so any other is reconnected. The demo refuses it during its tour.
+    #[command(after_help = "\
+Example:
+  $ plimsoll dev cut ap")]
+    Cut {
+        /// The region: eu, us or ap.
+        region: String,
+    },
+    /// Reconnect all regions, in `dev run` or in the running demo
+    ///
+    /// A stopped or hung node stays so until `dev start`.
+    #[command(
+        alias = "reconnect",
+        after_help = "\
+Example:
+  $ plimsoll dev heal"
+    )]
+    Heal,
+    /// Stop the node of a region, in `dev run`
+    ///
+    /// As in a crash, its open connections break, and new ones are refused. It keeps its data and its URL.
+    #[command(after_help = "\
+Example:
+  $ plimsoll dev stop eu")]
+    Stop {
+        /// The region: eu, us or ap.
+        region: String,
+    },
+    /// Make the node of a region hang, in `dev run`
+    ///
+    /// It accepts connections, and answers neither clients nor other nodes.
+    #[command(after_help = "\
+Example:
+  $ plimsoll dev hang eu")]
+    Hang {
+        /// The region: eu, us or ap.
+        region: String,
+    },
+    /// Bring a stopped or hung node back, in `dev run`
+    ///
+    /// A region that is cut off stays so until `dev heal`.
+    #[command(after_help = "\
+Example:
+  $ plimsoll dev start eu")]
+    Start {
+        /// The region: eu, us or ap.
+        region: String,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Condition {
+    Running,
+    Hung,
+    Stopped,
+}
+
+impl Condition {
+    const fn description(self) -> &'static str {
+        match self {
+            Self::Running => "answers",
+            Self::Hung => "hangs",
+            Self::Stopped => "refuses connections",
+        }
+    }
+}
+
+/// The result of an order.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Done {
+    Cut { region: String, url: String, condition: Condition },
+    Healed { is_equal: bool },
+    Changed { region: String, url: String, condition: Condition },
+}
+
+impl Done {
+    pub(super) fn print(&self, printer: &mut Printer) -> Result<(), Failure> {
+        match self {
+            Self::Cut { region, url, condition } => {
+                let node = format!("Its node still {} at {url}", condition.description());
+                let text = format!("{region} is cut off. {node}\nTo reconnect it, run: plimsoll dev heal");
+                printer.answer(&json!({"region": region, "url": url, "cut": true}), || Lines::of(&text))
+            }
+            Self::Healed { is_equal } => printer.answer(&json!({"cut": false, "equal": is_equal}), || match is_equal {
+                true => "All regions are connected, and have the same data.",
+                false => "No region is cut off. For what is still on its way, see: plimsoll status",
+            }),
+            Self::Changed { region, url, condition } => {
+                let text = format!("The node of {region} now {} at {url}", condition.description());
+                printer.answer(&json!({"region": region, "url": url, "state": condition}), || text)
+            }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The three regions of a run, and the faults that are in force.
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use futures_util::future::{join_all, try_join_all};
+use plimsoll_client::wire::http::v1::ClusterStatus;
+use plimsoll_node::EngineKind;
+use plimsoll_node::config::Sources;
+
+use super::node_thread::{Link, NodeThread, Port, Setup};
+use super::settling;
+use crate::dev::nodes;
+use crate::dev::order::{Condition, Done, Order};
+use crate::dev::partition::are_equal;
+use crate::failure::Failure;
+
+/// The addresses in the settings are not used: a node gets the listeners of its reserved ports.
+const ANY_PORT: &str = "127.0.0.1:0";
+
+/// It starts fastest: fjall takes over 200 syncs to create the files of a node.
+const ENGINE: EngineKind = EngineKind::Redb;
+
+pub(super) struct Cluster {
+    regions: Vec<Region>,
+}
+
+pub(super) struct Region {
+    pub(super) name: &'static str,
+    pub(super) url: String,
+    condition: Condition,
+    node: NodeThread,
+}
+
+impl Cluster {
+    /// All nodes are stopped at first.
+    pub(super) fn prepare(folder: &Path, cors_origins: Option<&str>) -> Result<Self, Failure> {
+        let mut regions = Vec::new();
+        let mut seed: Option<String> = None;
+        for name in nodes::REGIONS {
+            let client_port = Port::reserve().context("cannot find a free port")?;
+            let peer_port = Port::reserve().context("cannot find a free port")?;
+            let mut flags = nodes::flags_of_node(&folder.join(name), ANY_PORT, cors_origins);
+            flags.extend(nodes::flags_of_member(name, seed.as_deref().unwrap_or_default()));
+            flags.push(("engine", ENGINE.to_string()));
+            let config = nodes::load(&Sources { flags, ..Sources::default() })?;
+            seed.get_or_insert_with(|| peer_port.address.to_string());
+            let url = format!("http://{}", client_port.address);
+            let node = NodeThread::spawn(name, Setup { config, client_port, peer_port });
+            regions.push(Region {
+                name,
+                url,
+                condition: Condition::Stopped,
+                node: node.context("cannot start a thread")?,
+            });
+        }
+        Ok(Self { regions })
+    }
+
+    pub(super) fn regions(&self) -> &[Region] {
+        &self.regions
+    }
+
+    /// Starts all nodes, and waits until they accept writes.
+    pub(super) async fn form(&mut self) -> Result<(), Failure> {
+        // The first node forms the ledger only if it starts alone.
+        self.regions[0].set_condition(Condition::Running).await?;
+        try_join_all(self.regions.iter_mut().map(|region| region.set_condition(Condition::Running))).await?;
+        self.settle().await.map(drop)
+    }
+
+    /// Returns when the nodes have closed their files.
+    pub(super) async fn end(mut self) {
+        // The data is deleted next, so a failure does not matter.
+        join_all(self.regions.iter_mut().map(|region| region.set_condition(Condition::Stopped))).await;
+    }
+
+    pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Done, Failure> {
+        match order {
+            Order::Cut { region } => self.cut(region).await,
+            Order::Heal => self.heal().await,
+            Order::Stop { region } => self.change(region, Condition::Stopped).await,
+            Order::Hang { region } => self.change(region, Condition::Hung).await,
+            Order::Start { region } => self.change(region, Condition::Running).await,
+        }
+    }
+
+    async fn cut(&self, name: &str) -> Result<Done, Failure> {
+        let cut = &self.regions[self.index_of(name)?];
+        cut.node.set_link(Link::Cut).await?;
+        for other in self.regions.iter().filter(|other| other.name != cut.name) {
+            other.node.set_link(Link::Connected).await?;
+        }
+        self.settle().await?;
+        Ok(Done::Cut { region: cut.name.to_owned(), url: cut.url.clone(), condition: cut.condition })
+    }
+
+    async fn heal(&self) -> Result<Done, Failure> {
+        for region in &self.regions {
+            region.node.set_link(Link::Connected).await?;
+        }
+        let running = self.settle().await?;
+        Ok(Done::Healed { is_equal: running.len() == self.regions.len() && are_equal(&running) })
+    }
+
+    async fn change(&mut self, name: &str, condition: Condition) -> Result<Done, Failure> {
+        let index = self.index_of(name)?;
+        self.regions[index].set_condition(condition).await?;
+        self.settle().await?;
+        let Region { name, url, .. } = &self.regions[index];
+        Ok(Done::Changed { region: (*name).to_owned(), url: url.clone(), condition })
+    }
+
+    fn index_of(&self, name: &str) -> Result<usize, Failure> {
+        self.regions.iter().position(|region| region.name.eq_ignore_ascii_case(name)).ok_or_else(|| Failure::Missing {
+            detail: format!("there is no region {name:?}: choose one of {}", nodes::REGIONS.join(", ")),
+        })
+    }
+
+    async fn settle(&self) -> Result<Vec<ClusterStatus>, Failure> {
+        let running = self.regions.iter().filter(|region| region.condition == Condition::Running);
+        settling::wait(running.map(|region| region.url.as_str())).await
+    }
+}
+
+impl Region {
+    async fn set_condition(&mut self, condition: Condition) -> Result<(), Failure> {
+        self.node.set_condition(condition).await?;
+        self.condition = condition;
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! The user's command as a process: its signals, its exit code, and the processes that it leaves behind.
+//!
+//! It stays in this process group, so that it can read the terminal, and job control works as without `dev run`.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::select_all;
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{self, SignalKind};
+use tokio::time::{sleep, timeout};
+
+use super::control;
+use crate::processes::{Descendants, KILL_BY_VARIABLE, id_of, is_hangup_ignored, watchdog};
+
+/// How long the command has for its own cleanup after a signal. With the next one, it stays below Docker's 10 seconds.
+const INTERRUPT_GRACE: Duration = Duration::from_secs(5);
+
+/// The time between SIGTERM and SIGKILL for the processes that are left, and the longest wait after SIGKILL.
+const TERMINATION_GRACE: Duration = Duration::from_secs(2);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+pub(super) struct UserCommand {
+    id: Pid,
+    process: Child,
+    descendants: Descendants,
+}
+
+impl UserCommand {
+    pub(super) async fn spawn(mut command: Command, watchdog: &mut Watchdog) -> io::Result<Self> {
+        let descendants = Descendants::from_now();
+        let process = command.spawn()?;
+        let id = id_of(&process);
+        watchdog.watch(id).await;
+        Ok(Self { id, process, descendants })
+    }
+
+    /// Waits for the command, ends all processes that it has left, and returns its exit code.
+    ///
+    /// Only the first signal counts: npm and terminals often send several, and these must not cut the cleanup short.
+    pub(super) async fn finish(mut self, interrupts: &mut Interrupts) -> io::Result<i32> {
+        tokio::select! {
+            biased;
+            // A command that has ended needs no signal.
+            status = self.descendants.wait_for(&mut self.process, self.id) => drop(status?),
+            signal = interrupts.next() => {
+                if !is_from_terminal(signal) {
+                    self.signal(signal);
+                }
+                let _ = timeout(INTERRUPT_GRACE, self.process.wait()).await;
+            }
+        }
+        self.terminate().await;
+        let status = self.process.wait().await?;
+        Ok(status.code().or(status.signal().map(code_of_signal)).expect("a process ends by an exit or a signal"))
+    }
+
+    async fn terminate(&mut self) {
+        self.signal(Signal::TERM);
+        self.descendants.signal_except(self.id, Signal::TERM);
+        let ended = async {
+            let _ = self.process.wait().await;
+            while self.descendants.are_running() {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        let _ = timeout(TERMINATION_GRACE, ended).await;
+        self.signal(Signal::KILL);
+        let killed = async {
+            // A process may start another one before the signal reaches it.
+            while self.descendants.signal_except(self.id, Signal::KILL) {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        let _ = timeout(TERMINATION_GRACE, killed).await;
+        self.descendants.reap(self.id);
+    }
+
+    fn signal(&self, signal: Signal) {
+        // After the wait for the command, its id may belong to another process.
+        if self.process.id().is_some() {
+            let _ = kill_process(self.id, signal);
+        }
+    }
+}
+
+/// A terminal sends Ctrl-C to the command too. Test runners skip their cleanup if they get it twice.
+fn is_from_terminal(signal: Signal) -> bool {
+    signal == Signal::INT && File::open("/dev/tty").is_ok()
+}
+
+/// The exit code that a shell reports for a process that a signal has ended.
+pub(super) const fn code_of_signal(number: i32) -> i32 {
+    128 + number
+}
+
+/// The signals that end a run.
+pub(super) struct Interrupts(Vec<(Signal, unix::Signal)>);
+
+impl Interrupts {
+    pub(super) fn listen() -> io::Result<Self> {
+        let hangup = (!is_hangup_ignored()).then_some(Signal::HUP);
+        let mut streams = Vec::new();
+        for signal in [Signal::INT, Signal::TERM].into_iter().chain(hangup) {
+            streams.push((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
+        }
+        Ok(Self(streams))
+    }
+
+    pub(super) async fn next(&mut self) -> Signal {
+        let (_, index, _) = select_all(self.0.iter_mut().map(|(_, stream)| Box::pin(stream.recv()))).await;
+        self.0[index].0
+    }
+}
+
+/// Cleans up if this process is killed. A run also works without it, as in an image that has no shell.
+pub(super) struct Watchdog(Option<Child>);
+
+impl Watchdog {
+    pub(super) fn start(run_name: &str, folder: &Path) -> Self {
+        let script = format!("[ -z \"$line\" ] || kill -s KILL \"$line\"\nrm -rf -- \"$2\"\n{KILL_BY_VARIABLE}");
+        let variable = format!("{}={run_name}", control::VARIABLE);
+        Self(watchdog(&script).arg(variable).arg(folder).process_group(0).spawn().ok())
+    }
+
+    async fn watch(&mut self, command: Pid) {
+        if let Some(input) = self.0.as_mut().and_then(|shell| shell.stdin.as_mut()) {
+            // Without a line break, so that the shell keeps waiting.
+            let _ = input.write_all(command.as_raw_pid().to_string().as_bytes()).await;
+        }
+    }
+
+    pub(super) async fn dismiss(self) {
+        if let Some(mut shell) = self.0 {
+            let _ = shell.kill().await;
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Waits until the running nodes have adapted to a fault or a repair, so that the user's test needs no sleeps.
+//!
+//! The test may keep writing meanwhile. So nodes need not become equal: they only need the data that existed when the wait began.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use plimsoll_client::Client;
+use plimsoll_client::wire::http::v1::{ClusterStatus, LedgerState, NodeState};
+use tokio::time::{Instant, sleep};
+
+use crate::dev::nodes::REGIONS;
+use crate::dev::partition::client_of;
+use crate::failure::Failure;
+
+/// The slowest case is a node that restarts without peers: it is ready after ten seconds.
+const TIME_MAX: Duration = Duration::from_mins(1);
+
+/// Nodes that still differ after this time are taken to be under writes. Before, one may be relaying the facts of an absent node.
+const RELAY_TIME_MAX: Duration = Duration::from_secs(2);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// Returns the last status of each node.
+pub(super) async fn wait(urls: impl Iterator<Item = &str>) -> Result<Vec<ClusterStatus>, Failure> {
+    let clients = urls.map(client_of).collect::<Result<Vec<_>, _>>()?;
+    let read = async || {
+        try_join_all(clients.iter().map(Client::cluster)).await.map_err(Failure::request("read the state of a node"))
+    };
+    let begun = Instant::now();
+    let first = read().await?;
+    loop {
+        let waited = begun.elapsed();
+        let nodes = read().await?;
+        let Some(obstacle) = nodes.iter().find_map(|node| obstacle(node, &nodes, &first, waited)) else {
+            return Ok(nodes);
+        };
+        if waited > TIME_MAX {
+            return Err(Failure::Passing { detail: format!("after {} s, {obstacle}", TIME_MAX.as_secs()) });
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Why a node has not settled yet. `now` and `first` have the running nodes, now and at the start of the wait.
+fn obstacle(node: &ClusterStatus, now: &[ClusterStatus], first: &[ClusterStatus], waited: Duration) -> Option<String> {
+    let name = &node.region;
+    if node.state() != NodeState::Ready {
+        return Some(format!("{name} is not ready, but {}", node.state));
+    }
+    if node.members.len() + 1 < REGIONS.len() {
+        return Some(format!("{name} does not know all other nodes"));
+    }
+    for member in &node.members {
+        let is_reachable = |other: &&ClusterStatus| other.node_id == member.node_id && !other.cut && !node.cut;
+        let Some((other, other_at_first)) = now.iter().zip(first).find(|(other, _)| is_reachable(other)) else {
+            if member.connected {
+                return Some(format!("{name} is still connected to {}", member.region));
+            }
+            continue;
+        };
+        if !member.connected {
+            return Some(format!("{name} is not connected to {}", member.region));
+        }
+        let is_current = member.lag_ms.is_some_and(|lag| Duration::from_millis(lag) <= waited);
+        let has_facts = node.digest == other.digest || (node.facts >= other_at_first.facts && waited > RELAY_TIME_MAX);
+        if !is_current || !has_facts || events(node) < events(other_at_first) {
+            return Some(format!("{name} has not caught up with {}", member.region));
+        }
+        // Any two of the three nodes are a quorum.
+        if !has_leader(node, now) {
+            return Some(format!("the ledger has no leader in {name}"));
+        }
+    }
+    None
+}
+
+fn events(node: &ClusterStatus) -> u64 {
+    node.ledger.as_ref().map_or(0, |ledger| ledger.applied)
+}
+
+/// Whether all nodes vote, and this one follows a leader that it can reach.
+fn has_leader(node: &ClusterStatus, running: &[ClusterStatus]) -> bool {
+    let Some(ledger) = &node.ledger else { return false };
+    let leads = |other: &ClusterStatus| {
+        ledger.leader.as_ref() == Some(&other.node_id)
+            && other.ledger.as_ref().is_some_and(|own| own.leader == ledger.leader)
+    };
+    ledger.state() == LedgerState::Ready
+        && ledger.voters.len() == REGIONS.len()
+        && running.iter().any(|other| !other.cut && leads(other))
+}
