@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 
 import { isOlder, isProblem, Plimsoll } from "@plimsoll/client";
-import { Node, TOKEN, transition, Way } from "./node.js";
+import { devRun, Node, TOKEN, transition } from "./node.js";
 
 let node;
 let plimsoll;
@@ -88,19 +88,18 @@ test("a position that is gone is a gap, after which all is told", async () => {
   await other.end();
 });
 
-test("a connection that has died silently is given up", async () => {
-  const way = await Way.to(node.url);
-  const behind = new Plimsoll({ endpoints: way.url, token: TOKEN });
+test("a connection that has died silently is given up", async (t) => {
+  const { eu, token, dev } = await devRun(t);
+  const behind = new Plimsoll({ endpoints: eu, token });
   const following = behind.followChanges({ listed: false, silenceMs: 500 });
   await upTo("ready", following);
-  way.isSilent = true;
+  await dev("hang", "eu");
   const [broken] = await upTo("broken", following);
   assert.match(broken.error.message, /nothing has come/);
-  way.isSilent = false;
-  await post("after-silence");
+  await dev("start", "eu");
+  await behind.post("/projections/transitions", transition("after-silence"));
   assert.equal((await upTo("change", following)).at(-1).artifact_id, "after-silence");
   await following.return();
-  await way.cut();
 });
 
 test("a refused feed ends, and so does one that nobody needs any more", async () => {
@@ -144,18 +143,17 @@ test("a node that refuses the feed alone is not asked again and again", async ()
 });
 
 test("a page goes back to the nearest node once it is back", async () => {
-  const way = await Way.to(node.url);
   const other = await Node.start();
-  const two = new Plimsoll({ endpoints: [way.url, other.url], token: TOKEN, patienceMs: 500, keepOrder: true });
+  const two = new Plimsoll({ endpoints: [node.url, other.url], token: TOKEN, patienceMs: 500, keepOrder: true });
   const following = two.followChanges({ listed: false });
   await upTo("ready", following);
-  await way.cut();
+  await node.kill();
   const elsewhere = await upTo("ready", following);
   assert.deepEqual(
     elsewhere.map(({ type }) => type),
     ["gap", "ready"],
   );
-  await way.open();
+  await node.start();
   const direct = new Plimsoll({ endpoints: other.url, token: TOKEN });
   const posting = setInterval(() => direct.post("/projections/transitions", transition("there")), 200);
   await upTo("gap", following);
@@ -164,7 +162,6 @@ test("a page goes back to the nearest node once it is back", async () => {
   await post("here-again");
   assert.equal((await upTo("change", following)).at(-1).artifact_id, "here-again");
   await following.return();
-  await way.cut();
   await other.end();
 });
 

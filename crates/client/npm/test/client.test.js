@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 
 import { isProblem, Plimsoll, ProblemError, UnansweredError } from "@plimsoll/client";
-import { Node, TOKEN, transition, until, Way } from "./node.js";
+import { devRun, Node, TOKEN, transition, until } from "./node.js";
 
 let node;
 let plimsoll;
@@ -209,24 +209,23 @@ test("directives and files go both ways", async () => {
   assert.equal(sent.offset, 3);
 });
 
-test("the next node is asked where the nearest is away, and the nearest again once it is back", async () => {
-  const nearest = await Way.to(node.url);
+test("the next node is asked where the nearest is away, and the nearest again once it is back", async (t) => {
+  const { eu, us, token, dev } = await devRun(t);
   const asked = [];
   const fetcher = (url, given) => {
     if (!url.endsWith("/readyz")) asked.push(new URL(url).origin);
     return fetch(url, given);
   };
-  const two = new Plimsoll({ endpoints: [nearest.url, node.url], token: TOKEN, fetch: fetcher, keepOrder: true });
-  await nearest.cut();
+  const two = new Plimsoll({ endpoints: [eu, us], token, fetch: fetcher, keepOrder: true });
+  await dev("stop", "eu");
   await two.cursor("none");
   await two.cursor("none");
-  assert.deepEqual(asked, [nearest.url, node.url, node.url]);
-  await nearest.open();
+  assert.deepEqual(asked, [eu, us, us]);
+  await dev("start", "eu");
   await until("the nearest is asked", async () => {
     await two.cursor("none");
-    return asked.at(-1) === nearest.url;
+    return asked.at(-1) === eu;
   });
-  await nearest.cut();
   const proxy = await serve((response) => response.writeHead(502, { "content-type": "text/html" }).end("<p>bad"));
   const behind = new Plimsoll({ endpoints: [proxy.url, node.url], token: TOKEN, keepOrder: true });
   await behind.post("/projections/transitions", transition("behind"));

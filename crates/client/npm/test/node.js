@@ -1,8 +1,9 @@
 // Real nodes for the tests.
 
 import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
-import { connect, createServer } from "node:net";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -55,64 +56,27 @@ export class Node {
   }
 }
 
-/** The nodes of a cluster that the command line starts, each of which can be cut off from the others. */
-export class Cluster {
-  static async start(settings = []) {
-    const cluster = new Cluster();
-    const given = ["--output", "json", "dev", "--listen", "127.0.0.1:0", ...settings];
-    cluster.process = spawn(BINARY, given, { stdio: ["ignore", "pipe", "ignore"] });
-    for await (const line of createInterface({ input: cluster.process.stdout })) {
-      const { urls } = JSON.parse(line);
-      if (urls) cluster.urls = urls;
-      if (urls) break;
-    }
-    return cluster;
+/** The three regions of a `plimsoll dev run`, which lasts as long as the test. `dev("cut", "ap")` injects a fault. */
+export async function devRun(t, options = []) {
+  const script = "console.log(JSON.stringify(process.env)); process.stdin.resume()";
+  const given = ["dev", "run", ...options, "--", process.execPath, "--eval", script];
+  const run = spawn(BINARY, given, { stdio: ["pipe", "pipe", "inherit"] });
+  const ended = once(run, "exit");
+  t.after(() => {
+    run.stdin.end();
+    return ended;
+  });
+  for await (const line of createInterface({ input: run.stdout })) {
+    const env = JSON.parse(line);
+    return {
+      eu: env.PLIMSOLL_URL_EU,
+      us: env.PLIMSOLL_URL_US,
+      ap: env.PLIMSOLL_URL_AP,
+      token: env.PLIMSOLL_TOKEN,
+      dev: (...order) => promisify(execFile)("plimsoll", ["dev", ...order], { env }),
+    };
   }
-
-  /** Runs a command at the first node. */
-  run(...command) {
-    const env = { ...process.env, PLIMSOLL_URL: this.urls[0], PLIMSOLL_TOKEN: "dev-token" };
-    return promisify(execFile)(BINARY, command, { env });
-  }
-
-  end() {
-    this.process.kill("SIGKILL");
-  }
-}
-
-/** A way to a node that can be cut, silently or not. */
-export class Way {
-  static async to(url) {
-    const way = new Way();
-    way.sockets = new Set();
-    way.server = createServer((socket) => {
-      const onward = connect(new URL(url).port, "127.0.0.1");
-      for (const end of [socket, onward]) {
-        way.sockets.add(end);
-        end.on("error", () => {});
-        end.on("close", () => {
-          way.sockets.delete(end);
-          if (!way.isSilent) [socket, onward].map((other) => other.destroy());
-        });
-      }
-      socket.on("data", (bytes) => way.isSilent || onward.write(bytes));
-      onward.on("data", (bytes) => way.isSilent || socket.write(bytes));
-    });
-    way.port = await freePort();
-    way.url = `http://127.0.0.1:${way.port}`;
-    await way.open();
-    return way;
-  }
-
-  async open() {
-    this.isSilent = false;
-    await new Promise((resolve) => this.server.listen(this.port, "127.0.0.1", resolve));
-  }
-
-  cut() {
-    for (const socket of this.sockets) socket.destroy();
-    return new Promise((resolve) => this.server.close(resolve));
-  }
+  throw new Error("plimsoll dev run has not started its command");
 }
 
 export async function freePort() {

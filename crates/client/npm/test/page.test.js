@@ -1,4 +1,4 @@
-// The example in a browser, against the nodes of `cargo demo` and against a single node.
+// The example in a browser, against the nodes of `plimsoll dev run` and against a single node.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 
 import { Plimsoll } from "@plimsoll/client";
 import { serveExample, startBrowser } from "./browser.js";
-import { Cluster, Node, postAll, TOKEN, transition, until } from "./node.js";
+import { devRun, Node, postAll, TOKEN, transition, until } from "./node.js";
 
 let chromium;
 let example;
@@ -61,20 +61,19 @@ test("the README has the store and the components of the example", async () => {
 });
 
 test("a page in a region that is cut off says so, keeps working, and catches up after the heal", async (t) => {
-  const demo = await Cluster.start(["--cors-origins", example.url]);
-  t.after(() => demo.end());
-  const [eu, , ap] = demo.urls.map((endpoints) => new Plimsoll({ endpoints, token: "dev-token" }));
+  const { dev, token, ...urls } = await devRun(t, ["--cors-origins", example.url]);
+  const [eu, ap] = [urls.eu, urls.ap].map((endpoints) => new Plimsoll({ endpoints, token }));
   const { body } = transition("specs/login", "draft");
   await eu.post("/projections/transitions", { body: { ...body, title: "Log in <b>fast</b>" } });
   await post(eu, "specs/obsolete", "draft");
   const page = await (await newProfile(t)).newPage();
-  await page.goto(address({ endpoints: demo.urls[2], token: "dev-token", prefix: "specs/" }));
+  await page.goto(address({ endpoints: urls.ap, token, prefix: "specs/" }));
   await page.getByRole("link", { name: "Log in <b>fast</b>" }).click();
   await shows(page, "aside", "Status: draft");
   await shows(page, "tr", "specs/obsolete");
   await isCurrent(page);
 
-  await demo.run("dev", "cut", "ap");
+  await dev("cut", "ap");
   await post(eu, "specs/login", "approved");
   await eu.delete("/projection", { query: { artifact_id: "specs/obsolete" } });
   await page.getByText(/No contact with eu and us for \d+ s/).waitFor({ timeout: 15_000 });
@@ -82,7 +81,7 @@ test("a page in a region that is cut off says so, keeps working, and catches up 
   await shows(page, "tr", /specs\/search.*in_review/);
   await shows(page, "aside", "Status: draft");
 
-  await demo.run("dev", "heal");
+  await dev("heal");
   await shows(page, "aside", "Status: approved");
   await shows(page, "tr", /Log in.*approved/);
   await shows(page, "caption", "2 of 2 artifacts");

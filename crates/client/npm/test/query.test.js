@@ -4,7 +4,7 @@ import { after, afterEach, before, test } from "node:test";
 import { Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { QueryClient, QueryObserver } from "@tanstack/query-core";
-import { Cluster, Node, postAll, TOKEN, transition, until, Way } from "./node.js";
+import { devRun, Node, postAll, TOKEN, transition, until } from "./node.js";
 
 let node;
 
@@ -136,21 +136,20 @@ test("a list that has followed changes equals one that is read afterwards", asyn
   assert.deepEqual(list().data, await later.client.fetchQuery(later.live.listQuery("list/")));
 });
 
-test("a page knows whether it is live, and catches up after a break", async () => {
-  const way = await Way.to(node.url);
-  const [page, other] = [new Page(way.url), new Page(node.url)];
-  await other.post("broken", "draft");
+test("a page knows whether it is live, and catches up after a break", async (t) => {
+  const { eu, us, token, dev } = await devRun(t);
+  const [page, other] = [new Page(eu, token), new Page(us, token)];
+  await page.post("broken", "draft");
   const shown = page.show(page.live.projectionQuery("broken"));
   const heard = [];
   page.live.subscribe(() => heard.push(page.live.isLive()));
   await until("it is there", () => shown().isSuccess && page.live.isLive());
-  await way.cut();
+  await dev("stop", "eu");
   await until("the page knows", () => !page.live.isLive());
   await other.post("broken", "merged");
-  await way.open();
+  await dev("start", "eu");
   await until("the page shows it", () => shown().data.status === "merged");
   assert.deepEqual(heard, [true, false, true]);
-  await way.cut();
 });
 
 test("a page shows what changes faster than it can be fetched", async () => {
@@ -201,32 +200,31 @@ test("a component that is mounted twice does not have its artifact fetched once 
   assert.deepEqual(page.asked, []);
 });
 
-test("a node that lags takes nothing back", async () => {
-  const cluster = await Cluster.start();
-  const [near, far] = [new Plimsoll({ endpoints: cluster.urls[0], token: "dev-token" }), cluster.urls[1]];
-  const behind = new Plimsoll({ endpoints: far, token: "dev-token" });
-  const way = await Way.to(cluster.urls[0]);
-  const page = new Page([way.url, far], "dev-token");
+test("a node that lags takes nothing back", async (t) => {
+  const { eu, us, ap, token, dev } = await devRun(t);
+  const [near, behind] = [eu, us].map((endpoints) => new Plimsoll({ endpoints, token }));
+  const page = new Page([eu, us], token);
   const post = (artifact, status) => near.post("/projections/transitions", transition(artifact, status));
   await post("old", "draft");
   await until("the other node has it", () => behind.cursor("old"));
-  await behind.put("/cluster/cut");
+  await dev("cut", "us");
   await post("old", "merged");
   await post("new", "draft");
+  const third = new Plimsoll({ endpoints: ap, token });
+  await until("the third node has both", () => third.cursor("new"));
   const [old, young] = ["old", "new"].map((artifact) => page.show(page.live.projectionQuery(artifact)));
   const cursor = page.show(page.live.cursorQuery("new"));
   await until("all are there", () => [old, young, cursor].every((shown) => shown().isSuccess));
   assert.deepEqual([old().data.status, young().data.status], ["merged", "draft"]);
   const { committed_version } = cursor().data;
-  await way.cut();
+  await dev("stop", "eu");
   await until("the other node is followed", () => page.live.freshness().state === "cut_off");
   assert.equal((await behind.projection("old")).status, "draft", "it lags");
   await page.client.refetchQueries();
   const shown = () => [old().data?.status, young().data?.status, cursor().data?.committed_version];
   assert.deepEqual(shown(), ["merged", "draft", committed_version]);
-  await behind.delete("/cluster/cut");
-  await post("new", "merged");
+  await dev("heal");
+  await third.post("/projections/transitions", transition("new", "merged"));
   await until("the page goes on", () => young().data?.status === "merged");
   assert.equal(old().data.status, "merged");
-  cluster.end();
 });
