@@ -2,10 +2,13 @@
 //!
 //! A line is words with spaces between them; a word may stand in quotes. `docs/reference/scenarios.md` has all forms.
 
+pub(crate) mod ledger_outage;
+
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::impact::{INFINITE, shown_or_infinite};
 use crate::scenario::quantity::{self, DURATION, percent, shown};
 use crate::scenario::{Assertion, Measure, Scenario};
 use crate::verdict::{Posts, Verdict};
@@ -17,7 +20,8 @@ pub const MEASURES: [(&str, Measure); 3] = [
     ("read_latency", Measure::ReadLatency),
 ];
 
-const FORMS: &str = "must begin with converges, no_lost_acks, acknowledged, cursor_lag, post_latency or read_latency";
+const FORMS: &str =
+    "must begin with converges, no_lost_acks, acknowledged, cursor_lag, post_latency, read_latency or ledger_outage";
 
 /// A line that is no assertion, or one that cannot be.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,6 +113,13 @@ impl<'a> Words<'a> {
         make(word).ok_or_else(|| Wrong { at, rule: format!("{rule} is expected here") })
     }
 
+    fn end(&mut self) -> Result<(), Wrong> {
+        match self.next()? {
+            ("", _) => Ok(()),
+            (_, at) => Err(Wrong { at, rule: "nothing more is expected here".to_owned() }),
+        }
+    }
+
     /// `in` and a region, or the end.
     fn region(&mut self) -> Result<Option<String>, Wrong> {
         match self.next()? {
@@ -119,7 +130,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// Reads a line.
+/// Reads a line. `ledger_outage` is only read as part of a scenario file.
 ///
 /// # Errors
 /// The first that is wrong with it.
@@ -141,10 +152,8 @@ pub fn parse(line: &str) -> Result<Assertion, Wrong> {
         }
         _ => return Err(Wrong { at, rule: FORMS.to_owned() }),
     };
-    match words.next()? {
-        ("", _) => Ok(assertion),
-        (_, at) => Err(Wrong { at, rule: "nothing more is expected here".to_owned() }),
-    }
+    words.end()?;
+    Ok(assertion)
 }
 
 fn positive(text: &str) -> Option<Duration> {
@@ -167,16 +176,23 @@ fn percentile(words: &mut Words<'_>, measure: Measure) -> Result<Assertion, Wron
 /// What it asks cannot be, or would never be judged.
 pub fn check(line: &str, assertion: &Assertion, regions: &[&str], calm: Duration) -> Result<(), Wrong> {
     match assertion {
-        Assertion::Percentile { region: Some(region), .. } | Assertion::Acknowledged { region: Some(region), .. }
-            if !regions.is_empty() && !regions.contains(&region.as_str()) =>
-        {
-            let begin = line.rfind(region.as_str()).unwrap_or(0);
-            let rule = format!("there is no region `{region}`; there are {}", regions.join(", "));
-            Err(Wrong { at: begin..begin + region.len(), rule })
+        Assertion::Percentile { region, .. } | Assertion::Acknowledged { region, .. } => {
+            check_region(line, region.as_deref(), regions)
         }
         Assertion::Converges { within } if *within > calm => {
             let rule = format!("must be at most `calm`, which is {}: no run is watched for longer", shown(calm));
             Err(Wrong { at: 0..line.len(), rule })
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_region(line: &str, region: Option<&str>, regions: &[&str]) -> Result<(), Wrong> {
+    match region {
+        Some(region) if !regions.is_empty() && !regions.contains(&region) => {
+            let begin = line.rfind(region).unwrap_or(0);
+            let rule = format!("there is no region `{region}`; there are {}", regions.join(", "));
+            Err(Wrong { at: begin..begin + region.len(), rule })
         }
         _ => Ok(()),
     }
@@ -196,6 +212,9 @@ pub fn judge(scenario: &Scenario, verdict: &Verdict) -> Vec<Judged> {
 /// Whether an assertion holds, if there is anything to measure, and what was measured.
 fn measured(assertion: &Assertion, scenario: &Scenario, verdict: &Verdict) -> (Option<bool>, String) {
     match assertion {
+        Assertion::Converges { .. } | Assertion::NoLostAcks if verdict.all_posts().acknowledged == 0 => {
+            (None, "no post was acknowledged, so nothing was measured".to_owned())
+        }
         Assertion::Converges { within } => match verdict.converged {
             Some(took) => (Some(took <= *within), format!("took {}", shown(took))),
             None => (Some(false), format!("did not within the calm of {}", shown(scenario.calm))),
@@ -210,7 +229,7 @@ fn measured(assertion: &Assertion, scenario: &Scenario, verdict: &Verdict) -> (O
             let mut samples: Vec<Duration> = samples.flat_map(|(_, samples)| samples.iter().copied()).collect();
             samples.sort_unstable();
             match ranked(&samples, *percentile) {
-                Some(at) => (Some(at < *below), format!("is {}, of {} measured", shown(at), samples.len())),
+                Some(at) => (Some(at < *below), percentile_of(at, &samples)),
                 None => (None, "nothing was measured".to_owned()),
             }
         }
@@ -221,6 +240,14 @@ fn measured(assertion: &Assertion, scenario: &Scenario, verdict: &Verdict) -> (O
             };
             acknowledged(posts, *at_least)
         }
+    }
+}
+
+fn percentile_of(value: Duration, samples: &[Duration]) -> String {
+    let text = format!("is {}, of {} measured", shown_or_infinite(value), samples.len());
+    match samples.iter().filter(|sample| **sample == INFINITE).count() {
+        0 => text,
+        failed => format!("{text}; {failed} failed or never completed"),
     }
 }
 

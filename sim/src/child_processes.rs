@@ -1,7 +1,7 @@
 //! Performs jobs in parallel, each in a child process, and reports them in order.
 //!
 //! A child is this program again, with [`CHILD`] as its only argument. It reads a [`Job`] from its standard input, makes the
-//! run, and writes an [`Outcome`] to its standard output, each a line of JSON. Its input stays open while the parent needs
+//! run, and writes a [`Table`] and an [`Outcome`] to its standard output, each a line of JSON. Its input stays open while the parent needs
 //! the result: a child whose parent is gone exits. With `--seek` it searches for the smallest run instead.
 
 mod seek;
@@ -20,7 +20,8 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
-use crate::job::{Job, Outcome, perform};
+use crate::impact::Table;
+use crate::job::{Job, Outcome, perform_with_table};
 pub use seek::Sought;
 
 /// The argument that makes a child of this program.
@@ -99,7 +100,19 @@ impl Children {
     pub fn run(
         &self,
         jobs: impl IntoIterator<Item = Job>,
-        tell: impl FnMut(Done) -> anyhow::Result<()>,
+        mut tell: impl FnMut(Done) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Campaign> {
+        self.run_with_tables(jobs, |done, _| tell(done))
+    }
+
+    /// Like [`Children::run`], with the table of each run that was judged.
+    ///
+    /// # Errors
+    /// As [`Children::run`].
+    pub fn run_with_tables(
+        &self,
+        jobs: impl IntoIterator<Item = Job>,
+        tell: impl FnMut(Done, Option<Table>) -> anyhow::Result<()>,
     ) -> anyhow::Result<Campaign> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(self.run_all(jobs.into_iter(), tell))
@@ -108,7 +121,7 @@ impl Children {
     async fn run_all(
         &self,
         mut jobs: impl Iterator<Item = Job>,
-        mut tell: impl FnMut(Done) -> anyhow::Result<()>,
+        mut tell: impl FnMut(Done, Option<Table>) -> anyhow::Result<()>,
     ) -> anyhow::Result<Campaign> {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
@@ -131,24 +144,24 @@ impl Children {
             let Some(ended) = ended else { return Ok(Campaign::Whole) };
             let (place, done) = ended.context("a child was lost sight of")?;
             waiting.insert(place, done?);
-            while let Some(done) = waiting.remove(&told) {
-                tell(done)?;
+            while let Some((done, table)) = waiting.remove(&told) {
+                tell(done, table)?;
                 told += 1;
             }
         }
     }
 
     /// One run, in a child that is killed if the future is dropped.
-    async fn one(&self, job: &Job) -> anyhow::Result<Done> {
+    async fn one(&self, job: &Job) -> anyhow::Result<(Done, Option<Table>)> {
         let begun = Instant::now();
         let (child, input) = self.start(&[], job).await?;
         let patience = self.patience.unwrap_or(Duration::MAX);
-        let ended = match tokio::time::timeout(patience, child.wait_with_output()).await {
-            Ok(output) => ended(&output?),
-            Err(_) => Ended::Died(format!("it was ended after {} s by the wall", patience.as_secs())),
+        let (ended, table) = match tokio::time::timeout(patience, child.wait_with_output()).await {
+            Ok(output) => output.map(|output| (ended(&output), table(&output)))?,
+            Err(_) => (Ended::Died(format!("it was ended after {} s by the wall", patience.as_secs())), None),
         };
         drop(input);
-        Ok(Done { seed: job.seed, ended, took: begun.elapsed() })
+        Ok((Done { seed: job.seed, ended, took: begun.elapsed() }, table))
     }
 
     /// Starts a child with a job. It ends when its input is closed, or its handle is dropped.
@@ -168,6 +181,10 @@ impl Children {
 
 fn cannot(program: &Path) -> String {
     format!("cannot start {}", program.display())
+}
+
+fn table(output: &std::process::Output) -> Option<Table> {
+    output.stdout.split(|byte| *byte == b'\n').find_map(|line| serde_json::from_slice(line).ok())
 }
 
 fn ended(output: &std::process::Output) -> Ended {
@@ -205,11 +222,14 @@ pub fn be_child(runs_max: Option<u32>) -> anyhow::Result<()> {
     if let Some(runs_max) = runs_max {
         return seek::be_seeker(&job, runs_max);
     }
-    let ended = match perform(&job) {
-        Ok(outcome) => Ended::Judged(outcome),
+    let mut out = io::stdout();
+    let ended = match perform_with_table(&job) {
+        Ok((outcome, table)) => {
+            writeln!(out, "{}", serde_json::to_string(&table)?)?;
+            Ended::Judged(outcome)
+        }
         Err(error) => Ended::Failed(format!("{error:#}")),
     };
-    let mut out = io::stdout();
     serde_json::to_writer(&mut out, &ended)?;
     writeln!(out)?;
     Ok(out.flush()?)

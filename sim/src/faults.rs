@@ -1,5 +1,7 @@
 //! Faults, and their repairs.
 
+pub(crate) mod leader;
+pub(crate) mod spans;
 mod swarm;
 
 use std::fmt;
@@ -9,15 +11,17 @@ use crate::scenario::Link;
 
 pub use swarm::{Kind, Swarm, draw};
 
-/// A node's host, by its number, from 1.
+/// A node's host, by its number, from 1. In a fault, each number above 100 stands for the node that leads the ledger when it is first used.
 pub type HostNumber = u8;
 
 /// Something that goes wrong, or is mended.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Fault {
-    /// Nothing passes between two hosts, and what was on the way is lost: connections between them are dead, and do not know it.
+    /// Nothing passes between two hosts. TCP retransmits, so their connections survive a short cut. The clients of a region are cut off
+    /// from each node that none of the region's nodes can reach.
     Cut(HostNumber, HostNumber),
-    /// Nothing passes from the first to the second.
+    /// Nothing passes from the first to the second, and nothing is retransmitted: connections that send are dead, and do not know it.
+    /// In both directions, this is the `sever` of scenario files.
     CutOneWay(HostNumber, HostNumber),
     /// What one host sends the other stands still, both ways, and comes once it is mended.
     Hold(HostNumber, HostNumber),
@@ -132,6 +136,13 @@ pub enum Fault {
         /// Whether it has the flag.
         is_on: bool,
     },
+}
+
+impl Fault {
+    /// Destroys the connections between two hosts, in both directions.
+    pub(crate) const fn sever(one: HostNumber, other: HostNumber) -> [Self; 2] {
+        [Self::CutOneWay(one, other), Self::CutOneWay(other, one)]
+    }
 }
 
 impl fmt::Display for Fault {

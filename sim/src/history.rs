@@ -9,6 +9,7 @@ pub(crate) mod projects;
 pub(crate) mod readiness;
 mod store;
 pub(crate) mod tokens;
+pub(crate) mod users;
 pub(crate) mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,14 +28,12 @@ use self::packages::PackagesSeen;
 use self::readiness::Readiness;
 pub use self::store::Store;
 use self::tokens::Token;
+use self::users::UserRequests;
 use crate::client::Answer;
 use crate::scenario::Measure;
 
 /// The bytes of a token before its digest: the stamp.
 const STAMP_BYTES: usize = Timestamp::TEXT_BYTES;
-
-/// The maximum number of samples for each measure and region.
-const SAMPLES_MAX: usize = 100_000;
 
 /// The outcome of an attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,7 +171,7 @@ pub struct Observations {
     pub gauges: BTreeMap<(u8, String), u64>,
     /// How many cursors were read.
     pub reads: u64,
-    /// See [`crate::verdict::Verdict::samples`].
+    /// Always empty: probes are not measured. [`crate::verdict::Verdict::samples`] has the samples of the users.
     pub samples: BTreeMap<(Measure, String), Vec<Duration>>,
     /// What authors of directives saw.
     pub ledger: LedgerSeen,
@@ -219,6 +218,7 @@ pub struct History {
     refusals: Mutex<Vec<Refused>>,
     forming: Mutex<Forming>,
     tokens: Mutex<Vec<Token>>,
+    user_requests: Mutex<UserRequests>,
     /// Clients that have come to an end: no more is posted.
     ended: AtomicUsize,
 }
@@ -251,6 +251,10 @@ impl History {
 
     pub(crate) fn forming(&self) -> MutexGuard<'_, Forming> {
         self.forming.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn user_requests(&self) -> MutexGuard<'_, UserRequests> {
+        self.user_requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// In order of creation.
@@ -296,14 +300,6 @@ impl History {
         tracing::info!(id, node = one.store.0, outcome = ?one.outcome, "was told");
         if let Some(posted) = self.seen().posted.get_mut(id) {
             posted.tries.push(one);
-        }
-    }
-
-    pub(crate) fn measured(&self, measure: Measure, region: &str, took: Duration) {
-        let mut seen = self.seen();
-        let samples = seen.samples.entry((measure, region.to_owned())).or_default();
-        if samples.len() < SAMPLES_MAX {
-            samples.push(took);
         }
     }
 

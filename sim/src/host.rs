@@ -1,5 +1,6 @@
 //! A host: a node of the product, with a disk that outlives it, a clock that may be wrong, and nothing of its own.
 
+mod observed;
 mod options;
 
 use std::collections::BTreeSet;
@@ -19,6 +20,8 @@ use plimsoll_node::validation::{QueueSetup, ValidationSetup};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use self::observed::Observed;
+pub(crate) use self::observed::USER_PREFIX;
 use self::options::{config, dead_members};
 pub use crate::client::TOKEN;
 use crate::clock::HostClock;
@@ -88,6 +91,7 @@ struct State {
     node: Mutex<String>,
     /// Ids of nodes that were here, and are no members any more.
     gone: Mutex<BTreeSet<String>>,
+    observed: Mutex<Observed>,
 }
 
 /// Copies of the disks of a node.
@@ -149,6 +153,7 @@ impl Host {
                 stop: watch::channel(false).0,
                 node: Mutex::default(),
                 gone: Mutex::default(),
+                observed: Mutex::default(),
             }),
         })
     }
@@ -161,6 +166,10 @@ impl Host {
     /// Its clock.
     pub fn clock(&self) -> MutexGuard<'_, HostClock> {
         lock(&self.state.clock)
+    }
+
+    pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
+        lock(&self.state.observed)
     }
 
     /// Its disk.
@@ -375,8 +384,10 @@ impl Host {
 
     async fn run_until_told(&self, mut node: RunningNode) -> anyhow::Result<()> {
         let mut stopping = self.state.stop.subscribe();
+        let observer = node.observer();
         let is_told = tokio::select! {
             biased;
+            never = observed::watch(observer, self.store(), &self.state.observed) => match never {},
             () = node.ended() => false,
             // The other end is the host's own.
             _told = stopping.wait_for(|is_stopping| *is_stopping) => true,
@@ -452,7 +463,7 @@ impl Host {
             date_header: DateHeader::Absent,
             peers: Some(Network {
                 listener: Box::new(Port::open(self.number, PEER_PORT, &self.weather).await?),
-                connector: Arc::new(Wires::new(self.weather.clone())),
+                connector: Arc::new(Wires::new(self.number, self.weather.clone())),
                 security: Security::Plain,
             }),
             github: None,

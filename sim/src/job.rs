@@ -7,7 +7,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::assertions;
+use crate::assertions::{self, ledger_outage};
+use crate::impact::Table;
 use crate::measured::Measured;
 use crate::plan::Plan;
 use crate::record::recorded;
@@ -16,7 +17,7 @@ use crate::scenario::{Scenario, file, ready};
 use crate::timeline::{self, Caption};
 use crate::trace::traced;
 use crate::verdict::Verdict;
-use crate::world;
+use crate::world::{self, Findings};
 
 /// The promise of the simulation itself: a seed is one run. It is judged where each seed is run twice.
 pub const SAME: &str = "same";
@@ -142,7 +143,7 @@ pub struct Outcome {
     pub reads: u64,
     /// How long the run was, in simulated time.
     pub lasted: Duration,
-    /// How long after the last fault and the last post all nodes were equal; `None` if they were not in time.
+    /// See [`Verdict::converged`].
     pub converged: Option<Duration>,
     /// What was measured, and asked by no assertion.
     pub measured: Box<Measured>,
@@ -156,9 +157,13 @@ impl Outcome {
             assertions::judge(scenario, verdict).into_iter().partition(|judged| judged.holds);
         let told = |judged: Vec<assertions::Judged>| judged.iter().map(ToString::to_string).collect();
         let posts = verdict.all_posts();
+        let (of_ledger, broken): (Vec<_>, Vec<_>) =
+            verdict.broken.iter().partition(|broken| ledger_outage::is_assertion(broken.promise));
+        let mut failed: Vec<String> = told(failed);
+        failed.extend(of_ledger.iter().map(|broken| broken.what.clone()));
         Self {
-            broken: verdict.broken.iter().map(ToString::to_string).collect(),
-            failed: told(failed),
+            broken: broken.iter().map(ToString::to_string).collect(),
+            failed,
             held: told(held),
             posted: posts.posted,
             acknowledged: posts.acknowledged,
@@ -176,14 +181,19 @@ impl Outcome {
 /// # Errors
 /// It could not be made, or not be judged.
 pub fn perform(job: &Job) -> anyhow::Result<Outcome> {
+    Ok(perform_with_table(job)?.0)
+}
+
+pub(crate) fn perform_with_table(job: &Job) -> anyhow::Result<(Outcome, Table)> {
     let plan = job.prepared()?;
     let is_traced = job.is_twice || job.trace.is_some();
     let run = || shown(&plan, job.page.as_ref());
-    let (verdict, lines) = if is_traced { traced(run) } else { (run(), Vec::new()) };
+    let (findings, lines) = if is_traced { traced(run) } else { (run(), Vec::new()) };
     if let Some(file) = &job.trace {
         write(file, &lines)?;
     }
-    let mut outcome = Outcome::of(&plan.scenario, &verdict?);
+    let findings = findings?;
+    let mut outcome = Outcome::of(&plan.scenario, &findings.verdict);
     if job.is_twice {
         let (_, again) = traced(|| world::run(&plan));
         if let Some((line, one, other)) = first_difference(&lines, &again) {
@@ -191,16 +201,17 @@ pub fn perform(job: &Job) -> anyhow::Result<Outcome> {
             outcome.broken.push(format!("{SAME}: two runs differ, first in line {line}:\n  {one}\n  {other}"));
         }
     }
-    Ok(outcome)
+    Ok((outcome, findings.impact.table()))
 }
 
 /// Runs a plan, and writes its page if there is to be one.
-fn shown(plan: &Plan, page: Option<&Page>) -> anyhow::Result<Verdict> {
-    let Some(Page { file, caption }) = page else { return world::run(plan) };
-    let (verdict, recording) = recorded(|| world::run(plan));
-    let verdict = verdict?;
-    write(file, timeline::page(caption, plan, &verdict, &recording).as_bytes())?;
-    Ok(verdict)
+fn shown(plan: &Plan, page: Option<&Page>) -> anyhow::Result<Findings> {
+    let Some(Page { file, caption }) = page else { return world::examine(plan) };
+    let (findings, recording) = recorded(|| world::examine(plan));
+    let findings = findings?;
+    let Findings { verdict, impact, plan } = &findings;
+    write(file, timeline::page_with_impact(caption, plan, verdict, &recording, impact).as_bytes())?;
+    Ok(findings)
 }
 
 fn write(file: &Path, bytes: &[u8]) -> anyhow::Result<()> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::child_processes::{Done, Ended};
+use crate::impact::{Table, WorstCases};
 use crate::report::Runs;
 
 /// The cases of a suite, gathered as runs end.
@@ -13,6 +14,7 @@ pub struct Suite {
     failures: u64,
     errors: u64,
     took: Duration,
+    worst: WorstCases,
 }
 
 /// One case, as XML.
@@ -29,23 +31,32 @@ struct Case {
 impl Suite {
     /// One more run.
     pub fn push(&mut self, runs: &Runs, done: &Done) {
+        self.push_with_table(runs, done, None);
+    }
+
+    /// One more run. Its table becomes the output and the properties of its case.
+    pub fn push_with_table(&mut self, runs: &Runs, done: &Done, table: Option<&Table>) {
+        self.worst.add(done.seed, table);
         self.tests += 1;
         self.took += done.took;
         let name = escaped(&runs.scenario.name);
         let (seed, seconds) = (done.seed, done.took.as_secs_f64());
         let case =
             format!("    <testcase classname=\"plimsoll-sim.{name}\" name=\"seed {seed}\" time=\"{seconds:.3}\"");
+        let properties = table.map(properties).unwrap_or_default();
+        let output = table.map(|table| format!("      {}", system_out(table))).unwrap_or_default();
         let found = Runs::faults_found(done);
         let Some((kind, first)) = found.first() else {
-            self.cases.push(Case { seed, begin: case, account: String::new(), end: "/>\n".to_owned() });
+            let end = format!(">\n{properties}{output}    </testcase>\n");
+            self.cases.push(Case { seed, begin: case, account: String::new(), end });
             return;
         };
         let element = if matches!(done.ended, Ended::Failed(_)) { "error" } else { "failure" };
         *(if element == "error" { &mut self.errors } else { &mut self.failures }) += 1;
         let message = escaped(first.lines().next().unwrap_or_default());
         let account = escaped(&format!("{}\n{}", runs.headline(done), runs.account(done)));
-        let begin = format!("{case}>\n      <{element} type=\"{kind}\" message=\"{message}\">");
-        self.cases.push(Case { seed, begin, account, end: format!("</{element}>\n    </testcase>\n") });
+        let begin = format!("{case}>\n{properties}      <{element} type=\"{kind}\" message=\"{message}\">");
+        self.cases.push(Case { seed, begin, account, end: format!("</{element}>\n{output}    </testcase>\n") });
     }
 
     /// More to tell of a run that is not sound; of one that is nothing is told.
@@ -57,21 +68,40 @@ impl Suite {
         }
     }
 
+    /// The worst values of the runs so far.
+    #[must_use]
+    pub const fn worst_cases(&self) -> &WorstCases {
+        &self.worst
+    }
+
     /// The document.
     #[must_use]
     pub fn document(&self, runs: &Runs) -> String {
         let Self { tests, failures, errors, took, .. } = self;
         let cases: String = self.cases.iter().flat_map(|case| [&*case.begin, &case.account, &case.end]).collect();
         let (name, build, seconds) = (escaped(&runs.scenario.name), escaped(&runs.build), took.as_secs_f64());
+        let output = system_out(&self.worst);
         let counts = format!("tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" time=\"{seconds:.3}\"");
         format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
              <testsuites name=\"plimsoll-sim\" {counts}>\n  \
              <testsuite name=\"{name}\" {counts}>\n    \
              <properties>\n      <property name=\"build\" value=\"{build}\"/>\n    </properties>\n\
-             {cases}  </testsuite>\n</testsuites>\n"
+             {cases}    {output}  </testsuite>\n</testsuites>\n"
         )
     }
+}
+
+fn properties(table: &Table) -> String {
+    let property = |(name, value): (String, String)| {
+        format!("        <property name=\"{}\" value=\"{value}\"/>\n", escaped(&name))
+    };
+    let all: String = table.properties().into_iter().map(property).collect();
+    format!("      <properties>\n{all}      </properties>\n")
+}
+
+fn system_out(text: &impl ToString) -> String {
+    format!("<system-out>{}</system-out>\n", escaped(&text.to_string()))
 }
 
 /// A text as it may stand in an element or an attribute. What XML cannot hold at all is replaced.

@@ -6,6 +6,7 @@
 //! - [`host`], [`net`]: simulated machines and their network.
 //! - [`scenario`], [`plan`], [`faults`]: the setup of a run, and its faults.
 //! - [`invariants`]: properties of every run; [`assertions`]: further ones of a scenario.
+//! - [`impact`]: what the users of each region saw.
 //! - [`job`]: the input and outcome of a run; [`child_processes`] performs jobs in parallel.
 //! - [`measured`], [`scale`]: the cost of a run, and how it grows with nodes and regions.
 //! - [`report`], [`junit`]: results for people and CI systems.
@@ -25,6 +26,7 @@ pub mod disk;
 pub mod faults;
 pub mod history;
 pub mod host;
+pub mod impact;
 pub mod invariants;
 pub mod job;
 pub mod junit;

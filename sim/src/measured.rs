@@ -37,7 +37,7 @@ pub struct Measured {
     /// For each ordered pair of regions, and each region with itself.
     pub traffic: Vec<Crossing>,
     /// The median and the 99th percentile of the time from the acknowledgement of a post until a node elsewhere shows it. `None` if no
-    /// client waited.
+    /// post was acknowledged.
     pub lag: Option<(Duration, Duration)>,
     /// The most memory the process had, in KiB; 0 where the system does not tell.
     pub peak_kib: u64,

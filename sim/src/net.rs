@@ -5,15 +5,18 @@
 
 mod loss_and_bandwidth;
 mod lossy_stream;
+pub(crate) mod outages;
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
 use plimsoll_node::platform::{Connecting, Connector, Listener, Stream};
 use turmoil::net::{TcpListener, TcpStream};
 
 pub use loss_and_bandwidth::{Traffic, Weather};
 pub use lossy_stream::Shaped;
+use outages::Presence;
 
 /// Where clients connect.
 pub const HTTP_PORT: u16 = 7171;
@@ -25,6 +28,11 @@ pub const PEER_PORT: u16 = 7172;
 #[must_use]
 pub fn host_of(node: u8) -> String {
     format!("n{node}")
+}
+
+/// The name of the host of a region's clients.
+pub(crate) fn clients_of(region: &str) -> String {
+    format!("clients-{region}")
 }
 
 /// The address a node tells of itself.
@@ -61,22 +69,47 @@ impl Listener for Port {
     }
 }
 
-/// Connects to a port of a node.
+/// Connects to a port of a node. Across a cut it fails without waiting, so that a probe can go on to another node.
 ///
 /// # Errors
-/// It is refused.
+/// It is refused, or the link is cut.
 pub async fn connect(node: u8, port: u16, weather: &Weather) -> io::Result<Shaped> {
-    Shaped::new(TcpStream::connect((host_of(node), port)).await?, weather)
+    let stream = Shaped::new(TcpStream::connect((host_of(node), port)).await?, weather)?;
+    if stream.is_cut() { Err(io::ErrorKind::HostUnreachable.into()) } else { Ok(stream) }
+}
+
+/// Connects to the HTTP port of a node as a real client would.
+pub(crate) async fn connect_user(from: IpAddr, to: IpAddr, weather: &Weather) -> io::Result<Shaped> {
+    let presence = || weather.outages().presence(to);
+    resend_syn_while(|| weather.is_cut(from, to) || presence() == Presence::Silent).await?;
+    if presence() == Presence::Refusing {
+        return Err(io::ErrorKind::ConnectionRefused.into());
+    }
+    Shaped::new(TcpStream::connect((to, HTTP_PORT)).await?, weather)
+}
+
+/// The seconds that Linux waits for an answer to each SYN, since version 6.5.
+const SYN_TIMEOUTS_S: [u64; 11] = [1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64];
+
+async fn resend_syn_while(is_dropped: impl Fn() -> bool) -> io::Result<()> {
+    for seconds in SYN_TIMEOUTS_S {
+        if !is_dropped() {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+    }
+    Err(io::ErrorKind::TimedOut.into())
 }
 
 /// The way to the other nodes.
 pub(crate) struct Wires {
+    here: IpAddr,
     weather: Weather,
 }
 
 impl Wires {
-    pub(crate) const fn new(weather: Weather) -> Self {
-        Self { weather }
+    pub(crate) fn new(node: u8, weather: Weather) -> Self {
+        Self { here: turmoil::lookup(host_of(node)), weather }
     }
 }
 
@@ -86,7 +119,9 @@ impl Connector for Wires {
             let unknown = || io::Error::new(io::ErrorKind::InvalidInput, "no address of a simulated node");
             let address: SocketAddr = address.parse().map_err(|_| unknown())?;
             let SocketAddr::V4(address) = address else { return Err(unknown()) };
-            let stream = connect(address.ip().octets()[3], address.port(), &self.weather).await?;
+            let there = turmoil::lookup(host_of(address.ip().octets()[3]));
+            resend_syn_while(|| self.weather.is_cut(self.here, there)).await?;
+            let stream = Shaped::new(TcpStream::connect((there, address.port())).await?, &self.weather)?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
     }

@@ -12,8 +12,8 @@
 //! | any of another crate of the product, at info or above | all | a [`Line`] |
 //!
 //! A host's events are within turmoil's span `node`. All is bounded: where there is more of a kind than its bound, the
-//! oldest are left out and counted, as runs break at their end. What a message carries is looked at for ids that clients have
-//! named before, and not kept; ids in compressed frames are not seen.
+//! oldest are left out and counted, as runs break at their end. Messages near a fault or a repair are spared.
+//! What a message carries is looked at for ids that clients have named before, and not kept; ids in compressed frames are not seen.
 
 mod layer;
 mod messages;

@@ -88,7 +88,11 @@ impl Runs {
         let faults = Plan::drawn(done.seed, &self.scenario).faults;
         let _ = writeln!(told, "  faults:{}", if faults.is_empty() { " none" } else { "" });
         for event in faults.iter().take(FAULTS_TOLD_MAX) {
-            let _ = writeln!(told, "    {:>9.3} {}", event.at.as_secs_f64(), event.fault);
+            let mut fault = event.fault.to_string();
+            for placeholder in event.fault.leaders() {
+                fault = fault.replace(&format!("n{placeholder}"), "leader");
+            }
+            let _ = writeln!(told, "    {:>9.3} {fault}", event.at.as_secs_f64());
         }
         if faults.len() > FAULTS_TOLD_MAX {
             let _ = writeln!(told, "    and {} more", faults.len() - FAULTS_TOLD_MAX);
@@ -98,13 +102,10 @@ impl Runs {
     }
 }
 
-/// Which program this is: its version, and for a release the beginning of the BLAKE3 digest of its file.
+/// Which program this is: its version, and the beginning of the BLAKE3 digest of its file.
 #[must_use]
 pub fn build() -> String {
     let version = env!("CARGO_PKG_VERSION");
-    if cfg!(debug_assertions) {
-        return format!("version {version}, debug build");
-    }
     let program = std::env::current_exe().and_then(std::fs::read);
     program.map_or(format!("version {version}"), |bytes| {
         format!("version {version}, build {}", &blake3::hash(&bytes).to_hex()[..12])

@@ -18,7 +18,8 @@ use crate::net::Traffic;
 /// Posts a second, of all clients together.
 pub const POSTS: f64 = 100.0;
 
-/// Transitions a second that are waited for elsewhere, at all nodes together.
+/// Not used.
+#[deprecated(note = "the lag of every post is measured at every node")]
 pub const WATCHES: f64 = 60.0;
 
 /// Directives and packages a second, of all clients together.
@@ -83,11 +84,10 @@ impl Size {
         let of_each = |rate: f64| rate / f64::from(nodes);
         let _ = write!(
             text,
-            "\n[workload]\nafter = \"{}s\"\nartifacts = 4\nposts = {:?}\nwatches = {:?}\nreads = 0.0\nresolves = 0.0\n\
-             retires = 0.0\ndoubled = 0.0\n",
+            "\n[workload]\nafter = \"{}s\"\nartifacts = 4\nposts = {:?}\nwatches = 0.0\nreads = 0.0\nresolves = 0.0\n\
+             retires = 0.0\ndoubled = 0.0\nwithout = [\"emitters\"]\n",
             self.settling().as_secs(),
-            of_each(POSTS),
-            of_each(WATCHES)
+            of_each(POSTS)
         );
         text
     }

@@ -1,7 +1,7 @@
 //! A scenario: all of a run that is not chance. With a seed it makes a [`Plan`](crate::plan::Plan).
 
 pub mod file;
-mod management;
+mod later_keys;
 pub mod model;
 pub mod problem;
 pub mod quantity;
@@ -113,7 +113,8 @@ impl Link {
 pub struct Settings {
     /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,
     /// `data_dir`, `engine`, `tls`, `tokens`, `cluster_key_file` and `only`: those are the simulation's. A scenario with validation queues
-    /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens` of `[workload]` is here as `workload.tokens`.
+    /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens` and `ack` of `[workload]` are here as `workload.tokens` and
+    /// `workload.ack`, and the assertions on `ledger_outage` as the lines of `assert.ledger_outage`.
     pub product: BTreeMap<String, String>,
     /// What nodes keep their store on.
     pub disk: DiskKind,
@@ -135,7 +136,7 @@ pub struct Workload {
     pub after: Duration,
     /// Artifacts that clients post about: 1 to 100,000.
     pub artifacts: u32,
-    /// Posts a second of the emitter, which tries again, and elsewhere, with the same id.
+    /// Posts a second of the user, and at most as many of the probe.
     pub posts: f64,
     /// The part of posts that resolve a ref that was opened elsewhere: 0 to 1.
     pub resolves: f64,
@@ -143,9 +144,9 @@ pub struct Workload {
     pub retires: f64,
     /// The part of posts that are sent to two nodes at once: 0 to 1.
     pub doubled: f64,
-    /// Cursors a second that the reader polls.
+    /// Cursors a second that the user reads, and at most as many of the probe.
     pub reads: f64,
-    /// Transitions a second of others that a watcher waits for with a long poll, and whose lag it measures.
+    /// Transitions a second of others that a watcher waits for with a long poll.
     pub watches: f64,
     /// Directives a second that an author reads, and writes under a condition in most cases. With 0 and no queues there is no ledger.
     pub directives: f64,
@@ -179,7 +180,7 @@ impl Default for Workload {
 /// What is asked of a run beyond the promises.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Assertion {
-    /// All nodes are ready and equal so soon after the last fault and the last post.
+    /// Each region catches up this soon after each repair.
     Converges {
         /// At most.
         within: Duration,
@@ -209,7 +210,7 @@ pub enum Assertion {
 /// What is measured during a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Measure {
-    /// From the acknowledgement of a post until a node elsewhere shows it, by `contains`.
+    /// From the acknowledgement of a post until a node elsewhere shows it.
     CursorLag,
     /// From a post to its acknowledgement, retries included.
     PostLatency,

@@ -4,7 +4,10 @@
 //! said in a run, none of it can end the element it is in, and all of it is shown as text. Only the page's own script and
 //! style may act in it, by a content security policy whose nonce is a hash of the data.
 
+mod bands;
+mod cuts;
 mod data;
+mod fault_rows;
 mod spans;
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -12,6 +15,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::impact::Impact;
 use crate::plan::Plan;
 use crate::record::Recording;
 use crate::verdict::Verdict;
@@ -20,10 +24,11 @@ const TEMPLATE: &str = include_str!("timeline/page.html");
 const STYLE: &str = include_str!("timeline/page.css");
 
 /// The parts of the script, in order: each leans on those before it.
-const SCRIPT: [&str; 4] = [
+const SCRIPT: [&str; 5] = [
     include_str!("timeline/model.js"),
     include_str!("timeline/view.js"),
     include_str!("timeline/paint.js"),
+    include_str!("timeline/users.js"),
     include_str!("timeline/page.js"),
 ];
 
@@ -40,7 +45,18 @@ pub struct Caption {
 /// page.
 #[must_use]
 pub fn page(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording) -> String {
-    let data = in_script(&data::of(caption, plan, verdict, recording));
+    page_with_impact(caption, plan, verdict, recording, &Impact::default())
+}
+
+/// The [`page`] of a run, which first shows what the users of each region saw.
+pub(crate) fn page_with_impact(
+    caption: &Caption,
+    plan: &Plan,
+    verdict: &Verdict,
+    recording: &Recording,
+    impact: &Impact,
+) -> String {
+    let data = in_script(&data::of(caption, plan, verdict, recording, impact));
     let title = in_text(&format!("{}, seed {}", plan.scenario.name, plan.seed));
     let nonce = nonce_of(&data);
     let script = SCRIPT.concat();

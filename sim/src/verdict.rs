@@ -25,19 +25,19 @@ impl fmt::Display for Broken {
 /// The violations and the statistics of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Verdict {
-    /// The promises the run broke.
+    /// The promises the run broke, and the assertions on `ledger_outage` that do not hold.
     pub broken: Vec<Broken>,
-    /// By the region of the client: transitions that were posted, and how many of them were acknowledged.
+    /// By the region of the client: the posts of users, and how many of them were acknowledged.
     pub posts: BTreeMap<String, Posts>,
     /// The ids of all transitions that clients posted, each once, in ascending order: what a failing run can be shrunk by.
     pub ids: Vec<String>,
-    /// Cursors that were read.
+    /// The reads of users, including those that failed.
     pub reads: u64,
-    /// What was measured, by region of the node that answered, in the order it was measured.
+    /// What was measured for users, by region. A failure is [`INFINITE`](crate::impact::INFINITE).
     pub samples: BTreeMap<(Measure, String), Vec<Duration>>,
-    /// Acknowledged transitions that are not at every node, broken promise or not.
+    /// Acknowledged posts of users that are not at every node, broken promise or not.
     pub lost: Vec<String>,
-    /// How long after the last fault and the last post all nodes were ready and equal; `None` if they were not in time.
+    /// The longest time that a region took to catch up after a repair; `None` if the nodes did not become ready and equal.
     pub converged: Option<Duration>,
     /// What nodes told each other while clients asked: what arrived from when they began until the end of `lasting`, by the regions
     /// it came from and went to. Without what clients were told, and what turned up later.

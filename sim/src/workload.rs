@@ -1,6 +1,7 @@
-//! Clients as in life, near each node: an emitter that posts, retries and retires, a reader and a watcher of cursors, an importer, a
-//! follower of the change feed, a tracker of git logs, an author of directives and a contender for them, a producer of packages, an
-//! unauthorized client, and a monitor. Some scenarios also have operators who call `cluster init` and manage API tokens.
+//! The clients near each node. The `users` give the figures of a run. All others are probes, which only feed the invariants: an emitter
+//! that posts, retries and retires, a reader and a watcher of cursors, an importer, a follower of the change feed, a tracker of git logs,
+//! an author of directives and a contender for them, a producer of packages, an unauthorized client, and a monitor. Some scenarios also
+//! have operators who call `cluster init` and manage API tokens.
 
 mod author;
 mod contender;
@@ -14,6 +15,7 @@ mod reader;
 mod stranger;
 pub(crate) mod token_manager;
 mod tracker;
+mod users;
 
 pub(crate) use follower::Follower;
 pub(crate) use producer::LASTING;
@@ -22,7 +24,7 @@ pub(crate) use reader::BOUNDED;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join3;
+use futures_util::future::join4;
 use http::Method;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -32,7 +34,7 @@ use tokio::time::sleep;
 use crate::client::{Asking, ask};
 use crate::history::{History, Store};
 use crate::host::Host;
-use crate::net::Weather;
+use crate::net::{Weather, clients_of, host_of};
 use crate::plan::Plan;
 
 /// What all clients near one node know.
@@ -57,16 +59,16 @@ impl Clients {
         if !workload.after.is_zero() {
             sleep(workload.after).await;
         }
-        join3(self.use_data(), founder::run(&self), token_manager::run(&self)).await;
+        join4(users::run(&self), self.use_data(), founder::run(&self), token_manager::run(&self)).await;
         self.history.client_ended();
     }
 
     /// `tokio::join!` rotates the order of its branches, so another branch here would change the run of every seed.
     async fn use_data(&self) {
         let workload = &self.plan.scenario.workload;
-        let (posts, reads, watches) = (workload.posts, workload.reads, workload.watches);
+        let (reads, watches) = (workload.reads, workload.watches);
         tokio::join!(
-            self.each("emitter", posts, emitter::emit),
+            self.each("emitter", emitter::rate(self), emitter::emit),
             self.each("reader", reads, reader::read),
             self.each("watcher", watches, reader::watch),
             self.each("author", workload.directives, author::write),
@@ -137,6 +139,10 @@ impl Clients {
         &self.host(self.nearest).region
     }
 
+    fn is_cut_off_from(&self, node: u8) -> bool {
+        self.weather.is_cut(turmoil::lookup(clients_of(self.region())), turmoil::lookup(host_of(node)))
+    }
+
     /// The node after this one, all round.
     fn after(&self, node: u8) -> u8 {
         1 + node % self.nodes()
@@ -156,7 +162,8 @@ struct Pace {
 impl Pace {
     /// Waits for the next time; not, if there is none.
     async fn next(&self, rng: &mut StdRng) -> bool {
-        sleep(Duration::from_secs_f64(rng.random_range(0.0..2.0) / self.rate)).await;
+        let pause = Duration::try_from_secs_f64(rng.random_range(0.0..2.0) / self.rate).unwrap_or(Duration::MAX);
+        sleep(pause.min(self.until.saturating_sub(now()))).await;
         now() < self.until
     }
 }

@@ -12,20 +12,24 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use turmoil::{Builder, Sim};
 
-use crate::faults::{Event, Fault};
+use crate::assertions::ledger_outage;
+use crate::faults::{Event, Fault, spans};
 use crate::history::History;
 use crate::host::Host;
+use crate::impact::Impact;
+use crate::impact::measure::{Evidence, add_acknowledgements};
 use crate::invariants::{
-    Run, available, broken, broken_in_logs, fenced, green, is_retired, one_election, ready, refused, reported, revoked,
-    single, sound_clocks, timely,
+    Run, available, broken, broken_in_logs, fenced, green, one_election, ready, refused, reported, revoked, single,
+    sound_clocks, timely,
 };
-use crate::net::{Weather, host_of};
+use crate::net::{Weather, clients_of, host_of};
 use crate::plan::Plan;
+use crate::scenario::quantity::shown;
 use crate::trace::set_now;
 use crate::validation::Queues;
 use crate::verdict::{Broken, Verdict};
@@ -42,17 +46,29 @@ const EPOCH: Duration = Duration::from_secs(1_776_000_000);
 /// Segments that may wait on a connection.
 const TCP_CAPACITY: usize = 4_096;
 
-/// What the judge may take beyond the calm, before the world is ended.
+/// What the judge may take beyond its own calm and that of the users, before the world is ended.
 const JUDGEMENT_MAX: Duration = Duration::from_secs(300);
 
 /// The machine of the developers and workers. It is near the first node.
 const QUEUE_CLIENTS: &str = "developers";
+
+/// Everything that is known of a run.
+pub(crate) struct Findings {
+    pub(crate) verdict: Verdict,
+    pub(crate) impact: Impact,
+    /// The plan with nodes in place of the leader.
+    pub(crate) plan: Plan,
+}
 
 /// Runs a plan.
 ///
 /// # Errors
 /// No run could be made of it.
 pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
+    Ok(examine(plan)?.verdict)
+}
+
+pub(crate) fn examine(plan: &Plan) -> anyhow::Result<Findings> {
     set_now(Duration::ZERO);
     align_task_ids()?;
     let plan = Arc::new(plan.clone());
@@ -62,7 +78,7 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
         .tick_duration(tick::of(&plan.scenario))
         .min_message_latency(LATENCY_MIN)
         .max_message_latency(LATENCY_MIN)
-        .simulation_duration(plan.scenario.lasting + plan.scenario.calm + JUDGEMENT_MAX)
+        .simulation_duration(plan.scenario.lasting + plan.scenario.calm * 2 + JUDGEMENT_MAX)
         .tcp_capacity(TCP_CAPACITY)
         .build();
     let weather = Weather::fair(plan.seed);
@@ -78,7 +94,7 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
     };
     let mut names: Vec<(String, u8)> = all.iter().map(|host| (host_of(host.number), host.number)).collect();
     for region in &plan.scenario.regions {
-        let name = format!("clients-{}", region.name);
+        let name = clients_of(&region.name);
         let near: Vec<Clients> =
             hosts.iter().filter(|host| *host.region == *region.name).map(|host| clients(host.number)).collect();
         names.extend(near.first().map(|first| (name.clone(), first.nearest)));
@@ -112,9 +128,10 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
     let lasted = sim.elapsed();
     // Drop the remaining nodes, and ignore any panic from them.
     drop(catch_unwind(AssertUnwindSafe(|| drop(sim))));
-    let verdict = judged(&plan, &hosts, &history, &judge, (injector, votes), ended, lasted)?;
+    let plan = injector.resolved_plan();
+    let (verdict, impact) = judged(&plan, &hosts, &history, &judge, (injector, votes), ended, lasted)?;
     let (quiet, traffic) = meter.told();
-    Ok(Verdict { quiet, traffic, ..verdict })
+    Ok(Findings { verdict: Verdict { quiet, traffic, ..verdict }, impact, plan })
 }
 
 /// Lets time pass until the judge and all clients have ended.
@@ -175,7 +192,13 @@ fn judged(
     (injector, votes): (FaultInjector, Vec<Vote>),
     ended: Result<(), String>,
     lasted: Duration,
-) -> anyhow::Result<Verdict> {
+) -> anyhow::Result<(Verdict, Impact)> {
+    if let Some(at) = injector.missing_leader {
+        bail!(
+            "the fault at {} names the leader, but the ledger has not had one yet: a new cluster needs up to 10 s to form it",
+            shown(at)
+        );
+    }
     let found = judge.found();
     if plan.scenario.needs_init() {
         history.excuse_wait_for_init();
@@ -185,7 +208,7 @@ fn judged(
     if rolled_back_seats() > 0 && !plan.has_rollback() {
         seen.ledger.wrong.push("a seat has lost entries of its log, although no disk was put back".to_owned());
     }
-    let run = Run {
+    let mut run = Run {
         losses: injector.losses,
         damages: injector.damages,
         right_clocks: right_clocks(plan),
@@ -198,8 +221,10 @@ fn judged(
         seen,
         ..Run::default()
     };
+    let requests = &*history.user_requests();
+    add_acknowledgements(&mut run, requests, hosts, plan.scenario.acknowledged_disks());
     let live = |what: String| Broken { promise: "live", what };
-    let mut verdict = Verdict { reads: run.seen.reads, converged: found.converged, lasted, ..Verdict::default() };
+    let mut verdict = Verdict { lasted, ..Verdict::default() };
     verdict.broken = ended.err().into_iter().chain(found.troubles).map(live).collect();
     verdict.broken.append(&mut broken_in_management(plan, &run, history));
     verdict.broken.append(&mut broken(&run));
@@ -226,18 +251,17 @@ fn judged(
     let of_reports = reported::broken(&run, &found.deployments).into_iter();
     verdict.broken.extend(of_reports.map(|what| Broken { promise: "reported", what }));
     verdict.broken.extend(found.disagreements.into_iter().map(|what| Broken { promise: "converge", what }));
-    for (id, posted) in &run.seen.posted {
-        let posts = verdict.posts.entry(posted.region.clone()).or_default();
-        posts.posted += 1;
-        posts.acknowledged += u64::from(posted.is_acknowledged());
-        let is_lost = posted.is_acknowledged() && !is_retired(posted.artifact()) && !run.is_everywhere(id, posted);
-        verdict.lost.extend(is_lost.then(|| id.clone()));
-    }
     let commits = git_logs.logs.into_values().flat_map(|log| log.commits).map(|commit| commit.id);
     verdict.ids = run.seen.posted.keys().cloned().chain(commits).collect();
     verdict.ids.sort_unstable();
-    verdict.samples = run.seen.samples;
-    Ok(verdict)
+
+    let lasting = plan.scenario.lasting;
+    let faults = &spans::of(&injector.applied, lasting, lasted);
+    let evidence = Evidence { requests, hosts, run: &run, faults, lasting, unequal_for: found.unequal_for };
+    let impact = evidence.impact(injector.named_leaders);
+    impact.fill(&mut verdict);
+    verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact));
+    Ok((verdict, impact))
 }
 
 /// The invariants of `cluster init` and of managed API tokens.

@@ -34,6 +34,7 @@ mod metrics_page;
 pub mod migration;
 pub mod node;
 mod node_options;
+mod observer;
 pub mod packages;
 pub mod platform;
 mod products;
@@ -53,6 +54,8 @@ pub use cluster::members_file;
 #[expect(deprecated, reason = "the modules stay for programs that use them")]
 pub use deprecated::{afresh, environment};
 pub use forges::github;
+#[doc(hidden)]
+pub use observer::Observer;
 pub use plimsoll_cluster::net::{cluster_key, tls};
 pub use plimsoll_node_kernel::http::rate_limits::Rate;
 pub use plimsoll_node_kernel::http::trial;

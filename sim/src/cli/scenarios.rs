@@ -70,8 +70,8 @@ pub(crate) fn show(arguments: &Show) -> anyhow::Result<ExitCode> {
 
 /// Reads one, and says in a line what it is of.
 pub(crate) fn check(arguments: &Check) -> anyhow::Result<ExitCode> {
-    let Scenario { name, lasting, regions, schedule, swarm, assertions, .. } =
-        &source(&arguments.scenario)?.scenario()?;
+    let scenario = source(&arguments.scenario)?.scenario()?;
+    let Scenario { name, lasting, regions, schedule, swarm, .. } = &scenario;
     let nodes: u32 = regions.iter().map(|region| u32::from(region.nodes)).sum();
     let regions: Vec<String> = regions.iter().map(|region| format!("{} in {}", region.nodes, region.name)).collect();
     let by_chance = swarm.as_ref().map_or("none".to_owned(), |swarm| format!("up to {}", swarm.at_most));
@@ -81,7 +81,7 @@ pub(crate) fn check(arguments: &Check) -> anyhow::Result<ExitCode> {
         regions.join(", "),
         shown(*lasting),
         schedule.len(),
-        assertions.len()
+        scenario.assertion_count()
     )?;
     Ok(ExitCode::SUCCESS)
 }

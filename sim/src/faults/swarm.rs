@@ -15,7 +15,7 @@ use crate::scenario::{Link, Scenario};
 pub enum Kind {
     /// Two hosts are cut off from each other.
     Cut,
-    /// One host does not reach another.
+    /// Connections are destroyed: one host does not reach another, and half of the cuts of the other kinds sever their links.
     CutOneWay,
     /// What two hosts send each other is held back.
     Hold,
@@ -127,6 +127,8 @@ impl Default for Swarm {
 /// The chance of a kind of fault, a run's own.
 struct Chance<'a> {
     rng: StdRng,
+    /// Decides which cuts sever their links.
+    severing: StdRng,
     regions: Vec<String>,
     scenario: &'a Scenario,
     swarm: &'a Swarm,
@@ -139,6 +141,7 @@ pub fn draw(seed: u64, swarm: &Swarm, scenario: &Scenario) -> Vec<Event> {
     let kinds: Vec<Kind> = swarm.kinds.iter().copied().collect();
     let mut chance = Chance {
         rng: StdRng::seed_from_u64(seed ^ 0x0066_6175_6c74_7300),
+        severing: StdRng::seed_from_u64(seed),
         regions: scenario.region_of_each(),
         scenario,
         swarm,
@@ -184,7 +187,7 @@ impl Chance<'_> {
         let (at, until) = self.times();
         let (one, other) = self.two_hosts();
         let (fault, mended) = match kind {
-            Kind::Cut => (Fault::Cut(one, other), Fault::Mend(one, other)),
+            Kind::Cut => return self.cut(&[(one, other)], at, until),
             Kind::CutOneWay => (Fault::CutOneWay(one, other), Fault::Mend(one, other)),
             Kind::Hold => (Fault::Hold(one, other), Fault::Mend(one, other)),
             Kind::RegionCut => return self.cut_region(one, at, until),
@@ -325,15 +328,28 @@ impl Chance<'_> {
         (one, 1 + (one - 1 + self.rng.random_range(1..hosts)) % hosts)
     }
 
+    fn cut(&mut self, links: &[(u8, u8)], at: Duration, until: Duration) {
+        let severs = self.swarm.kinds.contains(&Kind::CutOneWay) && self.severing.random_bool(0.5);
+        for &(one, other) in links {
+            if severs {
+                self.events.extend(Fault::sever(one, other).map(|fault| Event { at, fault }));
+            } else {
+                self.push(at, Fault::Cut(one, other));
+            }
+            self.push(until, Fault::Mend(one, other));
+        }
+    }
+
     fn cut_region(&mut self, of: u8, at: Duration, until: Duration) {
         let region = self.regions[usize::from(of) - 1].clone();
         let hosts: Vec<(u8, bool)> = (1..).zip(self.regions.iter().map(|other| *other == region)).collect();
+        let mut links = Vec::new();
         for (one, _) in hosts.iter().filter(|(_, is_inside)| *is_inside) {
             for (other, _) in hosts.iter().filter(|(_, is_inside)| !*is_inside) {
-                self.push(at, Fault::Cut(*one, *other));
-                self.push(until, Fault::Mend(*one, *other));
+                links.push((*one, *other));
             }
         }
+        self.cut(&links, at, until);
     }
 
     fn flap(&mut self, one: u8, other: u8, at: Duration, until: Duration) {
@@ -341,8 +357,13 @@ impl Chance<'_> {
         let mut now = at;
         while now < until {
             let is_cut = self.rng.random_range(0..2_u32) == 0;
-            self.push(now, if is_cut { Fault::Cut(one, other) } else { Fault::Hold(one, other) });
-            self.push((now + period / 2).min(until), Fault::Mend(one, other));
+            let repaired = (now + period / 2).min(until);
+            if is_cut {
+                self.cut(&[(one, other)], now, repaired);
+            } else {
+                self.push(now, Fault::Hold(one, other));
+                self.push(repaired, Fault::Mend(one, other));
+            }
             now += period;
         }
     }

@@ -20,6 +20,7 @@ const SYNC_MS_MAX: u64 = 3_000;
 /// The faults at one time.
 #[derive(Debug, Clone, Default)]
 struct Faults {
+    /// From one node to another.
     cuts: BTreeSet<(u8, u8)>,
     down: BTreeSet<u8>,
     sync_ms: BTreeMap<u8, u64>,
@@ -29,8 +30,9 @@ impl Faults {
     /// `None` for a fault of another kind.
     fn apply(&mut self, fault: &Fault) -> Option<()> {
         match *fault {
-            Fault::Cut(one, other) => drop(self.cuts.insert((one.min(other), one.max(other)))),
-            Fault::Mend(one, other) => drop(self.cuts.remove(&(one.min(other), one.max(other)))),
+            Fault::Cut(one, other) => self.cuts.extend([(one, other), (other, one)]),
+            Fault::CutOneWay(from, to) => drop(self.cuts.insert((from, to))),
+            Fault::Mend(one, other) => self.cuts.retain(|cut| ![(one, other), (other, one)].contains(cut)),
             Fault::Crash { host, .. } => drop(self.down.insert(host)),
             Fault::Restart(host) => drop(self.down.remove(&host)),
             Fault::Disk { host, sync_ms } => drop(self.sync_ms.insert(host, sync_ms)),
@@ -42,7 +44,9 @@ impl Faults {
     /// The share of the attempts at a node that may fail.
     fn failures_max(&self, service: Service) -> f64 {
         let slowest = self.sync_ms.values().copied().max().unwrap_or(SYNC_MS);
-        if self.cuts.len() == 1 && self.down.is_empty() && slowest == SYNC_MS {
+        let lacks_one_link =
+            self.cuts.len() == 2 && self.cuts.iter().all(|(from, to)| self.cuts.contains(&(*to, *from)));
+        if lacks_one_link && self.down.is_empty() && slowest == SYNC_MS {
             0.0
         } else if service == Service::Ledger && self.cuts.is_empty() && self.down.len() <= 1 && slowest <= SYNC_MS_MAX {
             // A write that waits behind two slow syncs, and then for two more, runs out of time.

@@ -11,6 +11,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde::{Deserialize, Serialize};
 
+use super::outages::{Outages, Presence};
 use crate::scenario::Link;
 
 /// How long a sender waits before it sends a lost segment again: the least of Linux, doubled each time (RFC 6298, section 5.5).
@@ -48,7 +49,10 @@ impl Traffic {
 
 /// The current conditions of all links. Clones share them.
 #[derive(Debug, Clone)]
-pub struct Weather(Arc<Mutex<State>>);
+pub struct Weather {
+    state: Arc<Mutex<State>>,
+    outages: Arc<Mutex<Outages>>,
+}
 
 #[derive(Debug)]
 struct State {
@@ -85,11 +89,30 @@ impl Weather {
     #[must_use]
     pub fn fair(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed ^ 0x0077_6561_7468_6572);
-        Self(Arc::new(Mutex::new(State { rng, links: BTreeMap::new() })))
+        Self { state: Arc::new(Mutex::new(State { rng, links: BTreeMap::new() })), outages: Arc::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn outages(&self) -> MutexGuard<'_, Outages> {
+        self.outages.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a link is cut now. Only a simulated host can ask.
+    pub(crate) fn is_cut(&self, one: IpAddr, other: IpAddr) -> bool {
+        self.outages().is_cut(one, other, turmoil::sim_elapsed().unwrap_or_default())
+    }
+
+    pub(crate) fn is_answering(&self, host: IpAddr) -> bool {
+        self.outages().presence(host) == Presence::Answering
+    }
+
+    /// How long a sender waits before its first retransmission.
+    pub(super) fn retransmission_timeout(&self, from: IpAddr, to: IpAddr) -> Duration {
+        let latency = self.state().links.get(&(from, to)).map(|way| way.link.latency);
+        RESEND + latency.unwrap_or_default() * 2
     }
 
     /// How messages travel from now on, both ways.

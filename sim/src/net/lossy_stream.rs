@@ -6,13 +6,15 @@ use std::mem::MaybeUninit;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, Sleep, sleep_until};
+use tokio::time::{Sleep, sleep};
 use turmoil::net::TcpStream;
 
 use super::Weather;
+use super::outages::Transmission;
 
 /// No more than this waits to be read: then the sender waits.
 const WAITING_MAX: usize = 256;
@@ -20,19 +22,39 @@ const WAITING_MAX: usize = 256;
 /// What is read at a time.
 const CHUNK: usize = 16 << 10;
 
-/// A stream that is delayed by the loss and bandwidth of its link.
+/// The retransmission timeout of Linux doubles up to this.
+const TIMEOUT_MAX: Duration = Duration::from_secs(120);
+
+#[derive(Debug)]
+enum Segment {
+    Data(Bytes),
+    Close,
+    Reset(io::Error),
+}
+
+/// The sender's state while a cut drops the first segment that waits.
+#[derive(Debug, Clone, Copy)]
+struct Retransmitting {
+    since: Duration,
+    timeout: Duration,
+}
+
+/// A stream that is delayed by the loss, the bandwidth and the cuts of its link.
 #[derive(Debug)]
 pub struct Shaped {
     stream: TcpStream,
     weather: Weather,
     here: IpAddr,
     there: IpAddr,
-    /// What has arrived, and when it may be read, in order.
-    waiting: VecDeque<(Instant, Bytes)>,
+    /// What turmoil has delivered, in order, and the time of the run at which it is due.
+    waiting: VecDeque<(Duration, Segment)>,
+    retransmitting: Option<Retransmitting>,
     sleep: Option<Pin<Box<Sleep>>>,
     has_ended: bool,
-    /// The reset that has ended the connection. The bytes before it are read first.
-    reset: Option<io::Error>,
+}
+
+fn now() -> Duration {
+    turmoil::sim_elapsed().unwrap_or_default()
 }
 
 impl Shaped {
@@ -44,65 +66,101 @@ impl Shaped {
             here,
             there,
             waiting: VecDeque::new(),
+            retransmitting: None,
             sleep: None,
             has_ended: false,
-            reset: None,
         })
     }
 
-    /// Takes in what has arrived. Pending once nothing more has.
-    fn take_in(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+    pub(super) fn is_cut(&self) -> bool {
+        self.weather.is_cut(self.here, self.there)
+    }
+
+    /// Takes in what has arrived.
+    fn take_in(&mut self, context: &mut Context<'_>) {
         // Of no connection: a hundred nodes have tens of thousands of them.
         let mut space = [MaybeUninit::uninit(); CHUNK];
         while !self.has_ended && self.waiting.len() < WAITING_MAX {
             let mut buffer = ReadBuf::uninit(&mut space);
-            ready!(Pin::new(&mut self.stream).poll_read(context, &mut buffer))?;
-            let (read, now) = (Bytes::copy_from_slice(buffer.filled()), Instant::now());
-            if read.is_empty() {
-                self.has_ended = true;
-            } else {
-                let at = now
-                    + self.weather.delay(self.there, self.here, read.len(), turmoil::sim_elapsed().unwrap_or_default());
-                let at = self.waiting.back().map_or(at, |(before, _)| at.max(*before));
-                self.waiting.push_back((at, read));
+            let segment = match Pin::new(&mut self.stream).poll_read(context, &mut buffer) {
+                Poll::Pending => return,
+                Poll::Ready(Err(error)) => Segment::Reset(error),
+                Poll::Ready(Ok(())) if buffer.filled().is_empty() => Segment::Close,
+                Poll::Ready(Ok(())) => Segment::Data(Bytes::copy_from_slice(buffer.filled())),
+            };
+            let mut due = now();
+            match &segment {
+                Segment::Data(bytes) => due += self.weather.delay(self.there, self.here, bytes.len(), due),
+                Segment::Close | Segment::Reset(_) => self.has_ended = true,
+            }
+            self.waiting.push_back((due, segment));
+        }
+    }
+
+    /// Ready once the first segment has got through, or if none waits.
+    fn poll_first(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        while let Some((due, _)) = self.waiting.front_mut() {
+            if *due > now() {
+                let sleep = self.sleep.get_or_insert_with(|| Box::pin(sleep(*due - now())));
+                ready!(sleep.as_mut().poll(context));
+            }
+            self.sleep = None;
+            let retransmitting = self.retransmitting.take();
+            let dropped_since = retransmitting.map(|state| state.since);
+            let transmission = self.weather.outages().transmit(self.there, self.here, *due, dropped_since);
+            match transmission {
+                Transmission::Arrives => break,
+                Transmission::Dropped => {
+                    let timeout = match retransmitting {
+                        Some(state) => (state.timeout * 2).min(TIMEOUT_MAX),
+                        None => self.weather.retransmission_timeout(self.there, self.here),
+                    };
+                    self.retransmitting = Some(Retransmitting { since: dropped_since.unwrap_or(*due), timeout });
+                    *due += timeout;
+                }
+                Transmission::Forgotten => {
+                    self.waiting = [(*due, Segment::Reset(io::ErrorKind::ConnectionReset.into()))].into();
+                    self.has_ended = true;
+                }
             }
         }
-        Poll::Ready(Ok(()))
+        Poll::Ready(())
     }
 }
 
 impl AsyncRead for Shaped {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if let Poll::Ready(Err(error)) = this.take_in(context) {
-            this.has_ended = true;
-            this.reset = Some(error);
-        }
-        let Some((at, _)) = this.waiting.front() else {
-            return if this.has_ended { Poll::Ready(this.reset.take().map_or(Ok(()), Err)) } else { Poll::Pending };
-        };
-        if *at > Instant::now() {
-            let sleep = this.sleep.get_or_insert_with(|| Box::pin(sleep_until(*at)));
-            if sleep.deadline() != *at {
-                sleep.as_mut().reset(*at);
-            }
-            ready!(sleep.as_mut().poll(context));
-        }
-        if let Some((_, bytes)) = this.waiting.front_mut() {
-            let part = bytes.len().min(into.remaining());
-            into.put_slice(&bytes[..part]);
-            bytes.advance(part);
-            if bytes.is_empty() {
-                this.waiting.pop_front();
+        this.take_in(context);
+        ready!(this.poll_first(context));
+        match this.waiting.pop_front() {
+            None if !this.has_ended => Poll::Pending,
+            None | Some((_, Segment::Close)) => Poll::Ready(Ok(())),
+            Some((_, Segment::Reset(error))) => Poll::Ready(Err(error)),
+            Some((due, Segment::Data(mut bytes))) => {
+                let part = bytes.len().min(into.remaining());
+                into.put_slice(&bytes[..part]);
+                bytes.advance(part);
+                if !bytes.is_empty() {
+                    this.waiting.push_front((due, Segment::Data(bytes)));
+                } else if let Some((next_due, _)) = this.waiting.front_mut() {
+                    // The segments behind a retransmitted one follow it at once.
+                    *next_due = due.max(*next_due);
+                }
+                Poll::Ready(Ok(()))
             }
         }
-        Poll::Ready(Ok(()))
     }
 }
 
 impl AsyncWrite for Shaped {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().stream).poll_write(context, bytes)
+        let this = self.get_mut();
+        match ready!(Pin::new(&mut this.stream).poll_write(context, bytes)) {
+            // The reset that turmoil has delivered would not have crossed the cut.
+            Err(_) if this.is_cut() => Poll::Ready(Ok(bytes.len())),
+            written => Poll::Ready(written),
+        }
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -14,6 +14,12 @@ use super::{
 };
 use crate::trace::now;
 
+/// A message is near a fault or a repair if it was sent at most this long before or after it.
+const NEAR_FAULT: Duration = Duration::from_secs(2);
+
+/// The rest of [`MESSAGES_MAX`] stays for the end of the run.
+const NEAR_FAULTS_MAX: usize = MESSAGES_MAX / 2;
+
 /// The newest of a kind, and how many older ones there were.
 #[derive(Debug)]
 struct Ring<T> {
@@ -45,7 +51,9 @@ pub(super) struct Tape {
     ids: Vec<String>,
     by_id: BTreeMap<String, IdIndex>,
     sky: Sky,
-    messages: Ring<Message>,
+    messages: VecDeque<Message>,
+    /// Older messages that are kept, because they show what a fault or its repair did.
+    near_faults: Vec<Message>,
     faults: Ring<Happening>,
     words: Ring<Word>,
     lines: Ring<Line>,
@@ -61,7 +69,8 @@ impl Default for Tape {
             ids: Vec::new(),
             by_id: BTreeMap::new(),
             sky: Sky::default(),
-            messages: Ring::of(MESSAGES_MAX),
+            messages: VecDeque::new(),
+            near_faults: Vec::new(),
             faults: Ring::of(FAULTS_MAX),
             words: Ring::of(WORDS_MAX),
             lines: Ring::of(LINES_MAX),
@@ -166,11 +175,30 @@ impl Tape {
         let message = Message { sent, arrived, from, to, ports, fate, text, bytes, segments: 1, concerns };
         let is_near = |other: &&mut Message| other.arrived == arrived && other.sent == sent;
         // What arrives in one tick is at the end, all connections of it.
-        let newest = self.messages.kept.iter_mut().rev().take(32).filter(is_near);
+        let newest = self.messages.iter_mut().rev().take(32).filter(is_near);
         match { newest }.find(|other| other.is_of_one_with(&message)) {
             Some(other) => other.take_up(message),
-            None => self.messages.push(message),
+            None => self.keep(message),
         }
+    }
+
+    fn keep(&mut self, message: Message) {
+        self.messages.push_back(message);
+        while self.messages.len() + self.near_faults.len() > MESSAGES_MAX
+            && let Some(oldest) = self.messages.pop_front()
+        {
+            if self.near_faults.len() < NEAR_FAULTS_MAX && self.is_near_fault(oldest.sent) {
+                self.near_faults.push(oldest);
+            } else {
+                self.unknown.messages += 1;
+            }
+        }
+    }
+
+    fn is_near_fault(&self, time: Duration) -> bool {
+        let faults = &self.faults.kept;
+        let next = faults.partition_point(|fault| fault.at + NEAR_FAULT < time);
+        faults.get(next).is_some_and(|fault| fault.at <= time + NEAR_FAULT)
     }
 
     /// Something went wrong, or was mended.
@@ -218,13 +246,14 @@ impl Tape {
             self.message(ends, flying, None);
         }
         let left_out = LeftOut {
-            messages: self.unknown.messages + self.messages.left_out,
+            messages: self.unknown.messages,
             faults: self.faults.left_out,
             words: self.words.left_out,
             lines: self.lines.left_out,
             ids: self.unknown.ids,
         };
-        let mut messages = Vec::from(self.messages.kept);
+        let mut messages = self.near_faults;
+        messages.extend(self.messages);
         messages.sort_by_key(|message| message.sent);
         Recording {
             hosts: self.hosts,
@@ -262,5 +291,33 @@ impl Message {
                 self.concerns.push(id);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The milliseconds whose messages are kept, of a run of 100 s with one in each.
+    fn kept(fault_seconds: impl IntoIterator<Item = u64>) -> Vec<u128> {
+        let mut tape = Tape::default();
+        for second in fault_seconds {
+            tape.faults.push(Happening { at: Duration::from_secs(second), text: "cut n1 n2".into() });
+        }
+        let address = SocketAddr::from(([192, 168, 0, 1], 1));
+        for sent in (0..100_000).map(Duration::from_millis) {
+            let flying =
+                Flying { sent, fate: Fate::Delivered, hash: 0, bytes: 1, text: String::new(), concerns: Vec::new() };
+            tape.message((address, address), flying, Some(sent));
+        }
+        let recording = tape.ended();
+        assert_eq!(recording.left_out.messages, 50_000);
+        recording.messages.iter().map(|message| message.sent.as_millis()).collect()
+    }
+
+    #[test]
+    fn a_long_run_keeps_the_messages_around_its_faults_and_at_its_end() {
+        assert!(kept([10]).into_iter().eq((8_000..=12_000).chain(54_001..100_000)));
+        assert!(kept(0..100).into_iter().eq((0..25_000).chain(75_000..100_000)));
     }
 }

@@ -18,12 +18,14 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use plimsoll_client::Ack;
 use toml::de::DeTable;
 
-use super::management::TOKEN_RATE;
+use super::later_keys::{ACK, LEDGER_ASSERTIONS, TOKEN_RATE};
 use super::problem::{Finder, Problems};
 use super::{Region, Scenario, Settings, Workload};
 use crate::assertions;
+use crate::assertions::ledger_outage::Bound;
 pub(crate) use node::KEPT;
 use place::Places;
 use reader::{Item, Reader};
@@ -93,11 +95,14 @@ fn scenario(mut top: Reader<'_>) -> Scenario {
     let schedule = schedule::read(faults, &context);
     let swarm = top.table("swarm").map(swarm::read);
     let asserted = top.item("assert");
-    let assertions = asserted.map(|asserted| asserted_of(&asserted, &places, calm)).unwrap_or_default();
+    let assertions = asserted.map(|asserted| asserted_of(&asserted, &places, calm, &mut settings)).unwrap_or_default();
     let scenario =
         Scenario { name, lasting, calm, regions, links, settings, workload, unposted, schedule, swarm, assertions };
     if scenario.needs_init() && scenario.workload.founder_dies {
         top.wrong("`founder_dies` cannot be combined with `bootstrap = false`");
+    }
+    if !scenario.needs_ledger() && scenario.schedule.iter().any(|event| !event.fault.leaders().is_empty()) {
+        top.wrong("a fault names the leader, but with `directives = 0` there is no ledger");
     }
     top.finish();
     scenario
@@ -188,6 +193,13 @@ fn workload(top: &mut Reader<'_>, settings: &mut Settings) -> (Workload, BTreeSe
     if let Some(rate) = table.item("tokens").and_then(|item| item.number(TOKENS)).filter(|rate| *rate > 0.0) {
         settings.product.insert(TOKEN_RATE.to_owned(), rate.to_string());
     }
+    if let Some(item) = table.item("ack") {
+        match item.plain().map(|text| text.parse::<Ack>()) {
+            Some(Ok(ack)) => drop(settings.product.insert(ACK.to_owned(), ack.to_string())),
+            Some(Err(rule)) => item.wrong(rule.to_string()),
+            None => {}
+        }
+    }
     workload.after = table.duration("after", AFTER, workload.after);
     let Workload { posts, reads, watches, directives, packages, resolves, retires, doubled, .. } = &mut workload;
     let rates = [
@@ -231,19 +243,32 @@ fn ids(list: &Item<'_>) -> BTreeSet<String> {
     items.iter().filter_map(read).collect()
 }
 
-fn asserted_of(asserted: &Item<'_>, places: &Places, calm: Duration) -> Vec<super::Assertion> {
+fn asserted_of(asserted: &Item<'_>, places: &Places, calm: Duration, settings: &mut Settings) -> Vec<super::Assertion> {
     let items = asserted.list().unwrap_or_default();
     if items.len() > ASSERTIONS_MAX {
         asserted.wrong(format!("must be at most {ASSERTIONS_MAX}, and is {}", items.len()));
         return Vec::new();
     }
-    let read = |item: &Item<'_>| {
-        let text = item.text()?;
-        let read = assertions::parse(text).and_then(|assertion| {
-            assertions::check(text, &assertion, &places.region_names(), calm)?;
-            Ok(assertion)
-        });
-        read.map_err(|error| item.wrong_within(text, &error.at, error.rule)).ok()
+    let regions = places.region_names();
+    let mut all = Vec::new();
+    let mut read = |line: &str| -> Result<(), assertions::Wrong> {
+        if let Some(bound) = Bound::parse(line, &regions)? {
+            let lines = settings.product.entry(LEDGER_ASSERTIONS.to_owned()).or_default();
+            lines.push_str(&bound.line());
+            lines.push('\n');
+        } else {
+            let assertion = assertions::parse(line)?;
+            assertions::check(line, &assertion, &regions, calm)?;
+            all.push(assertion);
+        }
+        Ok(())
     };
-    items.iter().filter_map(read).collect()
+    for item in &items {
+        if let Some(line) = item.text()
+            && let Err(error) = read(line)
+        {
+            item.wrong_within(line, &error.at, error.rule);
+        }
+    }
+    all
 }

@@ -153,6 +153,11 @@ fn islands(members: &[Member]) -> Vec<String> {
 fn file_of(cluster: &str, members: &[Member], regions: &[String], warnings: &[String]) -> String {
     let mut text =
         format!("# A model of the cluster {cluster}, {} nodes, made of their configuration files.\n", members.len());
+    if !members[0].is_redb {
+        text.push_str(
+            "# fjall and sled are not simulated: the nodes keep their store in memory, with simulated syncs.\n",
+        );
+    }
     text.push_str("# Latencies, clients, faults and assertions are for you to say.\n");
     for warning in warnings {
         // Writing to a text does not fail, here and below.
@@ -178,10 +183,10 @@ fn file_of(cluster: &str, members: &[Member], regions: &[String], warnings: &[St
         let _ = write!(
             text,
             "\n# One region is cut off, and comes back.\n\
-             [[fault]]\nat = \"5s\"\nuntil = \"15s\"\ncut = [\"{region}\", \"others\"]\n"
+             [[fault]]\nat = \"10s\"\nuntil = \"20s\"\ncut = [\"{region}\", \"others\"]\n"
         );
     }
-    text.push_str("\n# And by chance up to so many faults of any kind.\n[swarm]\nat_most = 8\n");
+    text.push_str("\n# And by chance up to so many faults of any kind.\n[swarm]\nat_most = 8\nafter = \"10s\"\n");
     text
 }
 

@@ -1,27 +1,43 @@
 //! The data of the page: the recording, in the short form that its `model.js` reads. Times are microseconds.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::{Caption, spans};
-use crate::assertions;
+use super::bands::{Intervals, micros};
+use super::cuts::Cuts;
+use super::{Caption, fault_rows, spans};
+use crate::assertions::{self, ledger_outage};
+use crate::faults::spans::Span;
+use crate::impact::Impact;
 use crate::plan::Plan;
 use crate::record::{Fate, HostIndex, IdIndex, Message, Recording, Weight};
 use crate::verdict::{Broken, Verdict};
 
 /// All of it.
-pub(super) fn of(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording) -> Value {
+pub(super) fn of(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording, impact: &Impact) -> Value {
+    let spans = spans::of(plan, &recording.faults, verdict.lasted);
+    let regions = plan.scenario.region_of_each();
+    let cuts = Cuts::new(&spans, &recording.hosts, &regions);
+    let intervals = Intervals::of(verdict.lasted);
     let mut texts = Texts::default();
-    let messages: Vec<Value> = recording.messages.iter().map(|message| of_message(message, &mut texts)).collect();
+    let messages: Vec<Value> =
+        recording.messages.iter().map(|message| of_message(message, &cuts, &mut texts)).collect();
     json!({
         "caption": of_caption(caption, plan, verdict),
+        "users": {
+            "table": impact.table().lines(),
+            "leaders": impact.leaders,
+            "faults": fault_rows::of(&spans, &regions),
+            "interval": intervals.length,
+            "bands": Vec::from_iter(impact.regions.iter().map(|region| intervals.band(region))),
+        },
+        "lost": lost(verdict, recording),
         "hosts": hosts(plan, recording),
         "ids": recording.ids,
         "texts": texts.all,
         "messages": messages,
-        "spans": faults(plan, verdict, recording),
+        "spans": faults(&spans, recording),
         "words": words(recording),
         "lines": lines(recording),
         "broken": broken(plan, verdict, recording),
@@ -51,8 +67,9 @@ impl<'a> Texts<'a> {
     }
 }
 
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+fn lost(verdict: &Verdict, recording: &Recording) -> Vec<IdIndex> {
+    let lost: BTreeSet<&String> = verdict.lost.iter().collect();
+    (0..recording.ids.len()).filter(|place| lost.contains(&recording.ids[*place])).collect()
 }
 
 fn of_caption(caption: &Caption, plan: &Plan, verdict: &Verdict) -> Value {
@@ -64,7 +81,6 @@ fn of_caption(caption: &Caption, plan: &Plan, verdict: &Verdict) -> Value {
         "build": caption.build,
         "replay": caption.replay,
         "nodes": plan.scenario.nodes(),
-        "faults": plan.faults.len(),
         "posted": posts.posted,
         "acknowledged": posts.acknowledged,
         "reads": verdict.reads,
@@ -92,8 +108,9 @@ fn hosts(plan: &Plan, recording: &Recording) -> Value {
     recording.hosts.iter().map(host).collect()
 }
 
-fn of_message<'a>(message: &'a Message, texts: &mut Texts<'a>) -> Value {
+fn of_message<'a>(message: &'a Message, cuts: &Cuts, texts: &mut Texts<'a>) -> Value {
     let fate = match message.fate {
+        _ if cuts.has_dropped(message) => 4,
         Fate::Delivered => 0,
         Fate::Lost => 1,
         Fate::Held => 2,
@@ -104,13 +121,13 @@ fn of_message<'a>(message: &'a Message, texts: &mut Texts<'a>) -> Value {
     json!([sent, arrived, from, to, fate, texts.place(text), bytes, segments, concerns, ports.0, ports.1])
 }
 
-fn faults(plan: &Plan, verdict: &Verdict, recording: &Recording) -> Value {
+fn faults(spans: &[Span], recording: &Recording) -> Value {
     let place = |number: &u8| recording.hosts.iter().position(|host| host.name == format!("n{number}"));
-    let span = |span: &spans::Span| {
+    let span = |span: &Span| {
         let hosts: Vec<HostIndex> = span.hosts.iter().filter_map(place).collect();
         json!([micros(span.from), micros(span.until), span.kind, hosts, span.text])
     };
-    spans::of(plan, &recording.faults, verdict.lasted).iter().map(span).collect()
+    spans.iter().map(span).collect()
 }
 
 fn words(recording: &Recording) -> Value {
@@ -141,7 +158,9 @@ fn broken(plan: &Plan, verdict: &Verdict, recording: &Recording) -> Value {
         let hosts: Vec<HostIndex> = places(&words, recording.hosts.iter().map(|host| &host.name));
         json!({"promise": promise, "what": what, "ids": ids, "hosts": hosts})
     };
-    let promises = verdict.broken.iter().map(|Broken { promise, what }| of(promise, what));
+    let promises = verdict.broken.iter().map(|Broken { promise, what }| {
+        if ledger_outage::is_assertion(promise) { of("assertion", what) } else { of(promise, what) }
+    });
     let judged = assertions::judge(&plan.scenario, verdict).into_iter().filter(|judged| !judged.holds);
     promises.chain(judged.map(|judged| of("assertion", &judged.to_string()))).collect()
 }

@@ -5,7 +5,7 @@
 const KINDS = {
   broken: ["broken promises and assertions", "broken", true],
   fault: ["faults", "fault", true],
-  troubled: ["messages lost, held or open", "message", true],
+  troubled: ["messages dropped, lost, held or open", "message", true],
   peer: ["messages between nodes", "message", true],
   client: ["messages of clients", "message", true],
   control: ["SYN, FIN and RST", "message", false],
@@ -18,9 +18,18 @@ const KINDS = {
 /** Rows of a lane in which requests are, one below the other. */
 const ROWS = 4;
 
-/** What came of a request, by what the client was told; anything that is not known is unsure. */
+/** A long run has lost messages to the bound of the recording. A silence of this many microseconds is then marked as a gap. */
+const GAP_MIN = 1_000_000;
+
+/** The fate of a message that a cut has dropped. */
+const DROPPED = 4;
+
+/** The outcomes of a user's post, by the name of their event. */
+const USER_OUTCOMES = new Map([["a post was acknowledged", "good"], ["a post failed", "bad"]]);
+
+/** What came of a probe's request, by what the client was told; anything that is not known is unsure. */
 function outcomeOf(text) {
-  if (/^"?(stands|ok|acknowledged)/i.test(text)) return "good";
+  if (/^"?(stands|ok|acknowledged)/i.test(text)) return "probe";
   return /^"?(refused|failed|error)/i.test(text) ? "bad" : "unsure";
 }
 
@@ -33,17 +42,19 @@ class Run {
     this.leftOut = data.leftOut;
     this.end = Math.max(data.caption.lasted, 1);
     this.artifactOf = new Map();
+    const requests = this.requests(data.words);
+    const posts = this.markFailedPosts(requests, data);
+    this.gaps = data.leftOut.messages ? this.gapsBetween(data.messages) : [];
     this.moments = [
       ...data.spans.map(([from, until, sort, hosts, text]) => this.moment("fault", from, until, hosts, text, [], { sort })),
-      ...this.requests(data.words),
+      ...requests,
       ...data.lines.map(([at, host, weight, text, ids]) =>
         this.moment(weight ? "warning" : "info", at, at, host === null ? [] : [host], text, ids)),
       ...data.messages.map((message) => this.message(message, data.texts)),
-      ...data.broken.map(({ promise, what, ids, hosts }) =>
-        this.moment("broken", this.end, this.end, hosts, `${promise}: ${what}`, ids)),
+      ...data.broken.map((broken) => this.failure(broken, posts)),
     ];
     this.moments.sort((one, other) => one.from - other.from);
-    const ranks = [0, 0, 0, 0];
+    const ranks = [0, 0, 0, 0, 0];
     this.moments.forEach((moment, at) => {
       moment.at = at;
       if (moment.isMessage) moment.rank = ranks[moment.fate]++;
@@ -55,13 +66,40 @@ class Run {
     return { kind, from, until, hosts, text, ids, ...more };
   }
 
-  message([sent, arrived, from, to, fate, place, bytes, segments, ids, sender, receiver], texts) {
+  /** Marks the posts that were lost, or that a failure names. Returns all posts. */
+  markFailedPosts(moments, data) {
+    const lost = new Set(data.lost);
+    const named = new Set(data.broken.flatMap(({ ids }) => ids));
+    const posts = moments.filter(({ kind }) => kind === "request");
+    for (const post of posts) {
+      if (lost.has(post.ids[0])) post.outcome = "lost";
+      else if (named.has(post.ids[0])) post.outcome = "broken";
+    }
+    return posts;
+  }
+
+  /** A failure is placed at the first lost post that it names, or else at the end, where the run was judged. */
+  failure({ promise, what, ids, hosts }, posts) {
+    const post = posts.find((one) => one.outcome === "lost" && ids.includes(one.ids[0]));
+    const at = post?.until ?? this.end;
+    return this.moment("broken", at, at, hosts, `${promise}: ${what}`, ids);
+  }
+
+  /** The periods in which no recorded message arrived. */
+  gapsBetween(messages) {
+    const arrivals = messages.map(([, arrived]) => arrived ?? 0).sort((one, other) => one - other);
+    const silences = arrivals.map((until, at) => ({ from: arrivals[at - 1] ?? 0, until }));
+    return silences.filter(({ from, until }) => until - from > GAP_MIN);
+  }
+
+  message([sent, due, from, to, fate, place, bytes, segments, ids, sender, receiver], texts) {
+    const arrived = fate === DROPPED ? null : due;
     const name = texts[place];
     const isNode = (host) => this.hosts[host].isNode;
     const calm = /^(SYN|FIN|RST)/.test(name) ? "control" : isNode(from) && isNode(to) ? "peer" : "client";
     const size = `${bytes} bytes in ${segments} segment${segments === 1 ? "" : "s"}`;
     const text = `${name ? `${name}, ` : ""}${size}, port ${sender} to ${receiver}`;
-    const isTroubled = fate === 1 || fate === 2 || (fate === 3 && calm !== "control");
+    const isTroubled = fate === 1 || fate === 2 || fate === DROPPED || (fate === 3 && calm !== "control");
     const kind = isTroubled ? "troubled" : calm;
     return this.moment(kind, sent, arrived ?? sent, [from, to], text, ids, { isMessage: true, fate, arrived });
   }
@@ -79,11 +117,12 @@ class Run {
         const request = this.moment("request", at, this.end, hosts, text, ids, { told: [], outcome: "unsure" });
         open.set(key, request);
         moments.push(request);
-      } else if (outcome !== null && open.has(key)) {
+      } else if ((outcome !== null || USER_OUTCOMES.has(name)) && open.has(key)) {
         const request = open.get(key);
         request.until = at;
-        request.told.push({ at, node, outcome });
-        if (request.outcome !== "good") request.outcome = outcomeOf(outcome);
+        const answer = { at, node, text: outcome ?? text, outcome: USER_OUTCOMES.get(name) ?? outcomeOf(outcome) };
+        request.told.push(answer);
+        if (request.outcome !== "probe") request.outcome = answer.outcome;
       } else {
         moments.push(this.moment("word", at, at, node === null || hosts.includes(node) ? hosts : [...hosts, node], text, ids));
       }
@@ -121,7 +160,7 @@ class Run {
     const names = moment.hosts.map((host) => this.hosts[host].name);
     if (!moment.isMessage) return [KINDS[moment.kind][1], ...names].join(" · ");
     const held = moment.arrived === null ? "held" : "held, then delivered";
-    const fate = ["delivered", "lost", held, "not arrived by the end"][moment.fate];
+    const fate = ["delivered", "lost", held, "not arrived by the end", "dropped by a cut, to be retransmitted"][moment.fate];
     return `${names.join(" → ")} · ${fate}`;
   }
 }

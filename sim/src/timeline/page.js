@@ -1,34 +1,71 @@
 // The page: what people do with it, and what it tells them.
 
-const element = (id) => document.getElementById(id);
+/** The microseconds around the cursor that the packets open with, unless an interval of the bands is longer. */
+const PACKETS_SPAN = 3_000_000;
 
-/** A new element with text in it; nothing of a run is ever taken for HTML. */
-function made(name, text, more = {}) {
-  return Object.assign(document.createElement(name), { textContent: text }, more);
-}
+/** The legend of posts, by their outcome. */
+const POST_OUTCOMES = {
+  good: "a user's post that was acknowledged",
+  probe: "a probe's post that was acknowledged",
+  bad: "a post that was refused",
+  unsure: "a post without an answer",
+  lost: "acknowledged, but lost by the end of the run",
+  broken: "named by a broken promise",
+};
 
 class Page {
-  constructor(run) {
+  constructor(data) {
+    const run = new Run(data);
     this.run = run;
     this.canvas = element("canvas");
     this.view = new View(run);
     this.painter = new Painter(this.canvas);
     [this.found, this.chosen, this.turn] = [null, null, 0];
     this.pointers = new Map();
+    this.users = data.users.bands.length ? new UsersView(data.users, run) : null;
     this.caption();
     this.filters();
     this.legend();
     this.listen();
     new ResizeObserver(() => this.resized()).observe(this.canvas);
+    element("views").hidden = !this.users;
+    this.display(this.users ? "users" : "packets");
+  }
+
+  display(name) {
+    this.shown = name;
+    for (const view of ["users", "packets"]) {
+      element(view).hidden = view !== name;
+      element(`show-${view}`).ariaPressed = String(view === name);
+    }
     this.resized();
   }
 
+  /** Opens the packets around the cursor. */
+  showPackets() {
+    if (this.shown === "packets") return;
+    const { time, interval } = this.users;
+    const half = Math.max(PACKETS_SPAN / 2, interval);
+    this.view.show(time - half, time + half);
+    this.display("packets");
+    element("show-packets").textContent = "Packets";
+    this.canvas.focus();
+  }
+
+  /** Returns to the bands, with the cursor at the middle of the packets. */
+  showUsers() {
+    if (this.shown === "users" || !this.users) return;
+    this.users.moveTo(Math.round((this.view.from + this.view.until) / 2));
+    this.display("users");
+    this.users.slider.focus();
+  }
+
   caption() {
-    const { build, replay, nodes, faults, posted, acknowledged, reads, lasted } = this.run.caption;
+    const { build, replay, nodes, posted, acknowledged, reads, lasted } = this.run.caption;
     const count = this.run.broken.length;
     element("verdict").textContent = count ? `${count} broken` : "sound";
     element("verdict").className = count ? "broken" : "sound";
-    const counts = [`${nodes} nodes`, `${faults} faults`, `${posted} posted`, `${acknowledged} acknowledged`, `${reads} reads`];
+    const counts = [`${nodes} nodes`, `${posted} posted`, `${acknowledged} acknowledged`, `${reads} reads`];
     element("facts").textContent = `${build} · ${counts.join(", ")}, ${timeText(lasted)}`;
     element("replay").textContent = replay;
     element("copy").onclick = () => {
@@ -41,7 +78,7 @@ class Page {
       element("broken").lastChild.append(button);
     }
     const more = Object.entries(this.run.leftOut).filter(([, count]) => count).map(([name, count]) => `${count} ${name}`);
-    this.leftOut = more.length ? `Left out, the oldest first: ${more.join(", ")}. ` : "";
+    this.leftOut = more.length ? `Left out of this long run: ${more.join(", ")}. ` : "";
   }
 
   /** A box to tick for each of some things. */
@@ -89,10 +126,11 @@ class Page {
     const line = { way: () => ({ x1: 2, y1: 3, x2: 28, y2: 12 }) };
     sign("a message that arrived", (p) => p.ways(line, way, p.colours.message, [], 1, "head"));
     sign("one that was lost", (p) => p.ways(line, way, p.colours.lost, [4, 3], 1.5, "cross"));
+    sign("one that a cut dropped, to be retransmitted", (p) => p.ways(line, way, p.colours.lost, [4, 3], 1, "square"));
     sign("one that stood still", (p) => p.ways(line, way, p.colours.held, [1, 3], 1.5, "bars"));
     sign("one that had not arrived by the end", (p) => p.ways(line, way, p.colours.soft, [4, 3], 1, "circle"));
     const bar = { x: (x) => x };
-    for (const [outcome, text] of [["good", "a post that stands"], ["bad", "one that was refused"], ["unsure", "one nobody knows of"]]) {
+    for (const [outcome, text] of Object.entries(POST_OUTCOMES)) {
       sign(text, (p) => p.request(bar, { from: 2, until: 20, outcome }, 8));
     }
     sign("a warning, or an error", (p) => p.note("warning", 12, 8));
@@ -118,6 +156,7 @@ class Page {
   /** Draws soon, once for all that changes until then. */
   paint(most = DRAWN_MAX) {
     clearTimeout(this.rest);
+    if (this.shown !== "packets") return;
     this.painter.most = most;
     this.frame ??= requestAnimationFrame(() => {
       this.frame = null;
@@ -144,6 +183,7 @@ class Page {
 
   /** A broken promise, and all that concerns the first id it names. */
   look(broken) {
+    this.showPackets();
     if (broken.ids.length) this.seek(this.run.ids[broken.ids[0]]);
     this.choose(broken);
   }
@@ -174,9 +214,12 @@ class Page {
     details.append(made("h2", this.run.heading(moment)));
     const length = until > from ? ` to ${timeText(until)}, ${((until - from) / 1e3).toFixed(1)} ms` : "";
     details.append(made("p", `${timeText(from)}${length}`, { className: "soft" }), made("p", moment.text));
-    for (const { at, node, outcome } of told ?? []) {
+    for (const { at, node, text, outcome } of told ?? []) {
       const name = node === null ? "" : ` by ${this.run.hosts[node].name}`;
-      details.append(made("p", `${SIGNS[outcomeOf(outcome)]} ${timeText(at)}${name}: ${outcome}`));
+      details.append(made("p", `${SIGNS[outcome]} ${timeText(at)}${name}: ${text}`));
+    }
+    if (moment.outcome === "lost" || moment.outcome === "broken") {
+      details.append(made("p", `${SIGNS[moment.outcome]} ${POST_OUTCOMES[moment.outcome]}`, { className: "bad" }));
     }
     if (told && !told.length) details.append(made("p", "? Nobody was told what came of it."));
     for (const id of ids) details.append(made("button", this.run.ids[id], { type: "button", onclick: () => this.seek(this.run.ids[id]) }));
@@ -191,17 +234,21 @@ class Page {
       ArrowUp: () => view.scroll(-view.lane), ArrowDown: () => view.scroll(view.lane),
       0: () => view.fit(), n: () => this.step(1), p: () => this.step(-1),
       b: () => { if (this.run.broken.length) this.look(this.run.broken[this.turn++ % this.run.broken.length]); },
-      "/": () => element("search").focus(),
+      "/": () => { this.showPackets(); element("search").focus(); },
+      v: () => this.showUsers(),
       Escape: () => { this.seek(""); this.choose(null); canvas.focus(); },
     };
     document.addEventListener("keydown", (event) => {
       const isTyping = event.target instanceof HTMLInputElement && event.target.type === "search" && event.key !== "Escape";
-      if (isTyping || event.ctrlKey || event.metaKey || event.altKey || !Object.hasOwn(moves, event.key)) return;
+      const keys = this.shown === "packets" ? moves : { ...this.users.keys, b: moves.b, "/": moves["/"], v: () => this.showPackets() };
+      if (isTyping || event.ctrlKey || event.metaKey || event.altKey || !Object.hasOwn(keys, event.key)) return;
       event.preventDefault();
-      moves[event.key]();
+      keys[event.key]();
       this.paint();
     });
     for (const [id, key] of [["in", "+"], ["out", "-"], ["fit", "0"]]) element(id).onclick = () => { moves[key](); this.paint(); };
+    element("show-users").onclick = () => this.showUsers();
+    element("show-packets").onclick = () => this.showPackets();
     const search = element("search");
     search.oninput = () => this.search(search.value);
     search.onkeydown = (event) => { if (event.key === "Enter") this.step(event.shiftKey ? -1 : 1); };
@@ -254,4 +301,4 @@ class Page {
   }
 }
 
-const page = new Page(new Run(JSON.parse(element("data").textContent)));
+const page = new Page(JSON.parse(element("data").textContent));

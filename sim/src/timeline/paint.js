@@ -9,6 +9,8 @@ const FEW = 600;
 const FAULTS = {
   down: { row: 0, letter: "", name: "the host is down" },
   cut: { row: 0, letter: "C", name: "cut off from another" },
+  sever: { row: 0, letter: "Z", name: "a severed link, or a one-way cut" },
+  late: { row: 0, letter: "W", name: "delayed bytes" },
   hold: { row: 0, letter: "H", name: "what it sends another stands still" },
   link: { row: 0, letter: "L", name: "a bad link" },
   stall: { row: 1, letter: "S", name: "the host stands still" },
@@ -22,7 +24,7 @@ const FAULTS = {
   point: { row: 0, letter: "•", name: "any other fault" },
 };
 
-const SIGNS = { good: "✓", bad: "✕", unsure: "?" };
+const SIGNS = { good: "✓", probe: "✓", bad: "✕", unsure: "?", lost: "⊘", broken: "!" };
 
 class Painter {
   constructor(canvas) {
@@ -34,7 +36,7 @@ class Painter {
 
   learnColours() {
     const style = getComputedStyle(document.documentElement);
-    const names = "ground raised text soft line message lost held good bad unsure fault log found broken";
+    const names = "ground raised text soft line message lost held good probe bad unsure fault log found broken";
     this.colours = Object.fromEntries(names.split(" ").map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
   }
 
@@ -54,6 +56,7 @@ class Painter {
     pen.beginPath();
     pen.rect(GUTTER, AXIS, view.width - GUTTER, view.height - AXIS);
     pen.clip();
+    this.gaps(view);
     const seen = view.run.moments.filter((moment) => view.isInSight(moment) && view.shows(moment));
     const others = found ? seen.filter((moment) => !found.has(moment)) : seen;
     pen.globalAlpha = found ? 0.22 : 1;
@@ -99,6 +102,23 @@ class Painter {
     pen.globalAlpha = 1;
   }
 
+  /** Without this, a part of the run whose messages were left out would look like a silent network. */
+  gaps(view) {
+    const { pen, colours } = this;
+    const label = "no packets recorded";
+    pen.textAlign = "center";
+    for (const gap of view.run.gaps.filter((one) => view.isInSight(one))) {
+      const left = Math.max(GUTTER, view.x(gap.from));
+      const width = Math.min(view.width, view.x(gap.until)) - left;
+      pen.fillStyle = colours.soft;
+      pen.globalAlpha = 0.15;
+      pen.fillRect(left, AXIS, width, view.height);
+      pen.globalAlpha = 1;
+      pen.fillStyle = colours.text;
+      if (pen.measureText(label).width < width) pen.fillText(label, left + width / 2, view.height - 8);
+    }
+  }
+
   names(view) {
     const { pen, colours } = this;
     pen.fillStyle = colours.ground;
@@ -138,6 +158,7 @@ class Painter {
     pen.globalAlpha = before;
     draw(3, colours.soft, [4, 3], "circle");
     draw(2, colours.held, [1, 3], "bars");
+    draw(DROPPED, colours.lost, [4, 3], "square");
     draw(1, colours.lost, [4, 3], "cross");
     return most;
   }
@@ -173,6 +194,8 @@ class Painter {
     } else if (mark === "cross") {
       stroke(x2 - 4, y2 - 4, x2 + 4, y2 + 4);
       stroke(x2 - 4, y2 + 4, x2 + 4, y2 - 4);
+    } else if (mark === "square") {
+      pen.rect(x2 - 2.5, y2 - 2.5, 5, 5);
     } else if (mark === "circle") {
       pen.moveTo(x2 + 3, y2);
       pen.arc(x2, y2, 3, 0, 7);

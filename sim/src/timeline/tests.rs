@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::spans::Span;
 use super::*;
 use crate::faults::{Event, Fault};
-use crate::record::{Happening, Host, Line, Weight, Word};
+use crate::record::{Fate, Happening, Host, Line, Message, Weight, Word};
 use crate::scenario::Scenario;
 use crate::verdict::Broken;
 
@@ -128,4 +128,100 @@ fn a_repeated_fault_starts_a_new_span_and_an_unknown_one_is_a_point() {
         [(1, 2, "cut", vec![1, 2]), (2, 10, "cut", vec![1, 2]), (3, 3, "point", vec![])]
     );
     assert_eq!(spans(&[(1, "mend n1 n2")]), [], "nothing was cut");
+}
+
+/// The region of each of five nodes.
+fn regions() -> [String; 5] {
+    ["eu", "eu", "us", "us", "ap"].map(str::to_owned)
+}
+
+fn span(kind: &'static str, hosts: &[u8], from: u64, until: u64) -> Span {
+    let text = format!("{kind} {hosts:?}");
+    Span { from: Duration::from_secs(from), until: Duration::from_secs(until), kind, hosts: hosts.to_vec(), text }
+}
+
+fn between(kind: &'static str, side: &[u8], others: &[u8], from: u64, until: u64) -> Vec<Span> {
+    side.iter().flat_map(|one| others.iter().map(move |other| span(kind, &[*one, *other], from, until))).collect()
+}
+
+fn rows(spans: &[Span]) -> Vec<String> {
+    let text = |row: &fault_rows::FaultRow| {
+        let seconds = row.periods.iter().map(|[from, until]| from / 1_000_000..until / 1_000_000);
+        format!("{} {:?}", row.label, Vec::from_iter(seconds))
+    };
+    fault_rows::of(spans, &regions()).iter().map(text).collect()
+}
+
+#[test]
+fn the_cuts_of_a_partition_are_one_row() {
+    let cut = |side: &[u8], others: &[u8]| rows(&between("cut", side, others, 1, 5));
+    assert_eq!(cut(&[5], &[1, 2, 3, 4]), ["ap is cut off [1..5]"]);
+    assert_eq!(cut(&[1, 2], &[3, 4, 5]), ["eu is cut off [1..5]"]);
+    assert_eq!(cut(&[3], &[1, 2, 4, 5]), ["n3 (us) is cut off [1..5]"]);
+    assert_eq!(cut(&[1, 2], &[3, 4]), ["cut between eu and us [1..5]"]);
+    assert_eq!(cut(&[1, 2, 3], &[4, 5]), ["cut between eu + n3 (us) and ap + n4 (us) [1..5]"]);
+}
+
+#[test]
+fn a_region_is_cut_off_only_while_all_its_links_are_cut() {
+    let spans = [
+        between("cut", &[5], &[1, 2], 1, 6),
+        between("cut", &[5], &[3, 4], 3, 6),
+        between("cut", &[1], &[3], 4, 5),
+        between("cut", &[5], &[1, 2, 3, 4], 8, 9),
+    ];
+    let expected =
+        ["cut between eu and ap [1..3]", "ap is cut off [3..6, 8..9]", "cut between n1 (eu) and n3 (us) [4..5]"];
+    assert_eq!(rows(&spans.concat()), expected);
+}
+
+#[test]
+fn a_one_way_cut_differs_from_a_severed_link() {
+    let outbound = between("sever", &[5], &[1, 2, 3, 4], 1, 5);
+    let inbound = between("sever", &[1, 2, 3, 4], &[5], 1, 5);
+    assert_eq!(rows(&outbound), ["ap is cut off one way [1..5]"]);
+    assert_eq!(rows(&[outbound, inbound].concat()), ["ap is severed [1..5]"]);
+}
+
+#[test]
+fn faults_of_nodes_are_named_by_region_and_one_without_duration_is_kept() {
+    let wipe = Span { text: Fault::Wipe(5).to_string(), ..span("down", &[5], 7, 8) };
+    let spans = [span("down", &[1], 1, 4), span("down", &[2], 1, 6), wipe, span("down", &[3], 9, 9)];
+    assert_eq!(rows(&spans), ["eu is down [1..4]", "n2 (eu) is down [4..6]", "ap is wiped [7..8]", "down [3] [9..9]"]);
+}
+
+#[test]
+fn a_cut_drops_the_messages_of_nodes_and_of_clients_that_have_no_other_way() {
+    let hosts = ["n1", "n2", "n5", "clients-eu", "judge"].map(|name| Host { name: name.into(), region: None });
+    let spans = [span("cut", &[1, 5], 2, 8), span("cut", &[2, 5], 4, 8), span("hold", &[1, 2], 2, 8)];
+    let cuts = cuts::Cuts::new(&spans, &hosts, &regions());
+    let dropped_at = |from: &str, to: &str| {
+        let place = |name: &str| hosts.iter().position(|host| host.name == name).unwrap();
+        let message = |second: u64| Message {
+            sent: Duration::ZERO,
+            arrived: Some(Duration::from_secs(second)),
+            from: place(from),
+            to: place(to),
+            ports: (1, 2),
+            fate: Fate::Delivered,
+            text: String::new(),
+            bytes: 1,
+            segments: 1,
+            concerns: Vec::new(),
+        };
+        Vec::from_iter((0..10).filter(|second| cuts.has_dropped(&message(*second))))
+    };
+    assert_eq!(dropped_at("n5", "n1"), [2, 3, 4, 5, 6, 7]);
+    assert_eq!(dropped_at("clients-eu", "n5"), [4, 5, 6, 7]);
+    for (from, to) in [("n1", "n2"), ("n1", "clients-eu"), ("judge", "n5")] {
+        assert!(dropped_at(from, to).is_empty(), "{from} to {to}");
+    }
+}
+
+#[test]
+fn an_exceeded_ledger_outage_is_listed_as_an_assertion() {
+    let broken = vec![Broken { promise: "ledger_outage", what: "ledger_outage below 1s: is 9s".into() }];
+    let verdict = Verdict { broken, ..Verdict::default() };
+    let data = data::of(&caption(), &plan(), &verdict, &Recording::default(), &Impact::default());
+    assert_eq!(data["broken"][0]["promise"], "assertion");
 }

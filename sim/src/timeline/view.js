@@ -122,12 +122,12 @@ class View {
     return Math.hypot(aside, Math.max(0, Math.min(...rows) - 5));
   }
 
-  /** From where to where a message is drawn: one that never arrived goes half the way. */
+  /** From where to where a message is drawn: one that never arrived ends within the lane of its sender. */
   way(moment) {
     const [from, to] = moment.hosts.map((host) => this.y(host));
     const hasArrived = moment.arrived !== null;
     const x1 = this.x(moment.from);
-    return { x1, y1: from, x2: hasArrived ? this.x(moment.arrived) : x1 + 10, y2: hasArrived ? to : from + (to - from) / 2 };
+    return { x1, y1: from, x2: hasArrived ? this.x(moment.arrived) : x1 + 10, y2: hasArrived ? to : from + Math.sign(to - from) * this.lane * 0.3 };
   }
 
   /** How far from the middle of its lane something is drawn. */

@@ -88,7 +88,16 @@ async fn post(clients: &Clients, rng: &mut StdRng, first: u8, mut write: Write) 
         let answer = ask(&clients.weather, asking).await;
         write.told_at = now();
         let has_succeeded = answer.as_ref().is_ok_and(|answer| answer.status < 500);
-        clients.history.attempts().push(Attempt { service: Service::Ledger, node, asked, told: now(), has_succeeded });
+        // A request that cannot reach a node says nothing about that node.
+        if !clients.is_cut_off_from(node) {
+            clients.history.attempts().push(Attempt {
+                service: Service::Ledger,
+                node,
+                asked,
+                told: now(),
+                has_succeeded,
+            });
+        }
         match told(answer.as_ref().ok()) {
             Told::Unknown { may_be_written } => {
                 let before = matches!(write.told, Told::Unknown { may_be_written: true });

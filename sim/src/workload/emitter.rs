@@ -1,4 +1,4 @@
-//! An emitter, as smugglr is one: it posts to its node, tries again elsewhere with the same id where it is not answered, opens
+//! A probe that posts to its node, tries again elsewhere with the same id where it is not answered, opens
 //! refs and resolves them, and retires what it has done with.
 
 use std::time::Duration;
@@ -12,7 +12,6 @@ use tokio::time::sleep;
 use super::{Clients, Pace, now};
 use crate::client::{Asking, ask};
 use crate::history::{Outcome, Retired, Try, stamp_of};
-use crate::scenario::Measure;
 
 /// How often a post is tried, at one node after another.
 const TRIES_MAX: u32 = 6;
@@ -48,6 +47,11 @@ struct Emitter<'a> {
     opened: Vec<Opened>,
     life: Option<Life>,
     at: u32,
+}
+
+/// Posts a second. `without = ["emitters"]` leaves the posting to the users.
+pub(super) fn rate(clients: &Clients) -> f64 {
+    if clients.plan.unposted.contains("emitters") { 0.0 } else { clients.plan.scenario.workload.posts }
 }
 
 /// Posts until the time is up.
@@ -151,7 +155,6 @@ impl Emitter<'_> {
             return Outcome::Unknown;
         }
         self.clients.history.begin(&transition, self.clients.region(), resolves);
-        let begun = now();
         let (mut node, mut last) = (first, Outcome::Unknown);
         for turn in 0..TRIES_MAX {
             let outcome = if is_doubled && turn == 0 {
@@ -165,11 +168,7 @@ impl Emitter<'_> {
                 self.once(&transition, node, disks, PATIENCE).await
             };
             match outcome {
-                Outcome::Stands => {
-                    self.clients.history.measured(Measure::PostLatency, self.clients.region(), now() - begun);
-                    return outcome;
-                }
-                Outcome::Refused { is_final: true, .. } => return outcome,
+                Outcome::Stands | Outcome::Refused { is_final: true, .. } => return outcome,
                 _ => last = outcome,
             }
             node = self.clients.after(node);

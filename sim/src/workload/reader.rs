@@ -1,4 +1,4 @@
-//! Readers, as ctrl is one: one polls cursors and remembers what it saw, the other waits for what it was told of elsewhere.
+//! Probes that read: one polls cursors and remembers what it saw, the other waits for what it was told of elsewhere.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,6 @@ use crate::client::{Answer, Asking, ask};
 use crate::history::Store;
 use crate::history::{Attempt, Service};
 use crate::invariants::is_retired;
-use crate::scenario::Measure;
 
 /// How long a node is asked to wait until it has a transition, in seconds.
 const WAIT_S: u64 = 10;
@@ -39,12 +38,11 @@ pub(super) async fn read(clients: &Clients, mut rng: StdRng, pace: Pace) {
             1 | 2 => look_at_state(clients, &artifact).await,
             drawn if drawn % HISTORIES == 0 => compare(clients, &artifact).await,
             _ => {
-                let (asked, store) = (now(), clients.store(node));
+                let store = clients.store(node);
                 let path = format!("/projections/{artifact}/cursor");
                 if let Ok(Answer { status: 200, body, .. }) =
                     ask(&clients.weather, Asking::of(node, Method::GET, &path)).await
                 {
-                    clients.history.measured(Measure::ReadLatency, clients.region(), now() - asked);
                     let token = body["committed_version"].as_str().unwrap_or_default();
                     if clients.store(node) == store {
                         let now = turmoil::since_epoch().unwrap_or_default();
@@ -140,7 +138,6 @@ pub(super) async fn watch(clients: &Clients, mut rng: StdRng, pace: Pace) {
         let attempt = Attempt { service, node, asked: told, told: now(), has_succeeded };
         clients.history.attempts().extend((!is_retired(&artifact)).then_some(attempt));
         if let Ok(Answer { status: 200, body, .. }) = answer {
-            clients.history.measured(Measure::CursorLag, clients.region(), now().saturating_sub(told));
             is_as_late(clients, store, &id, body["committed_version"].as_str().unwrap_or_default());
             is_there(clients, store, &artifact, &id).await;
         }

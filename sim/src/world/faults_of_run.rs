@@ -1,6 +1,6 @@
 //! Injects the faults of the plan, and repairs all of them at the end.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +11,10 @@ use crate::disk::Disk;
 use crate::faults::{Event, Fault};
 use crate::host::{Host, SYNC_MS};
 use crate::invariants::{Damage, Loss};
-use crate::net::host_of;
+use crate::net::outages::Presence;
+use crate::net::{clients_of, host_of};
 use crate::plan::Plan;
+use crate::scenario::quantity::shown;
 use crate::votes;
 
 /// Whether the node of a host runs.
@@ -32,6 +34,14 @@ pub(super) struct FaultInjector {
     power: Vec<Power>,
     distances: Distances,
     is_over: bool,
+    /// The node for each placeholder of the leader.
+    leaders: BTreeMap<u8, u8>,
+    /// The same in words.
+    pub(super) named_leaders: Vec<String>,
+    /// The time of the first fault that has found no leader.
+    pub(super) missing_leader: Option<Duration>,
+    /// The faults so far, with the times at which they took effect.
+    pub(super) applied: Vec<Event>,
     /// Stores that are no more.
     pub(super) losses: Vec<Loss>,
     /// Copies of files in which a bit flipped.
@@ -42,20 +52,37 @@ impl FaultInjector {
     pub(super) fn new(plan: &Arc<Plan>, hosts: Arc<Vec<Host>>, distances: Distances) -> Self {
         let (faults, power) = (plan.faults.clone().into(), vec![Power::On; hosts.len()]);
         let plan = Arc::clone(plan);
-        Self { plan, faults, hosts, power, distances, is_over: false, losses: Vec::new(), damages: Vec::new() }
+        Self {
+            plan,
+            faults,
+            hosts,
+            power,
+            distances,
+            is_over: false,
+            leaders: BTreeMap::new(),
+            named_leaders: Vec::new(),
+            missing_leader: None,
+            applied: Vec::new(),
+            losses: Vec::new(),
+            damages: Vec::new(),
+        }
     }
 
     /// Brings about what is due.
     pub(super) fn happen(&mut self, sim: &mut Sim<'_>) {
         let now = sim.elapsed();
-        while let Some(Event { fault, .. }) = self.faults.pop_front_if(|event| event.at <= now) {
-            tracing::info!(%fault, "fault");
-            self.bring_about(sim, &fault);
+        while let Some(Event { at, fault }) = self.faults.pop_front_if(|event| event.at <= now) {
+            for placeholder in fault.leaders() {
+                self.find_leader(placeholder, at);
+            }
+            if let Some(fault) = fault.resolved(&self.leaders) {
+                self.apply(sim, fault);
+            }
         }
         let hosts = Arc::clone(&self.hosts);
         for host in hosts.iter().filter(|host| host.take_doom()) {
             tracing::info!(host = host.number, "loses power, as the node that formed the ledger");
-            self.crash(sim, host.number, 0);
+            self.apply(sim, Fault::Crash { host: host.number, kept: 0 });
         }
         for (at, host) in self.hosts.iter().enumerate().filter(|(_, host)| host.has_left()) {
             if self.power[at] == Power::On {
@@ -68,15 +95,74 @@ impl FaultInjector {
             tracing::info!("the storm is over");
             self.mend_all(sim);
         }
+        for host in hosts.iter() {
+            if *self.power(host.number) == Power::Stopping && !sim.is_host_running(host_of(host.number)) {
+                self.set_presence(sim, host.number, Presence::Refusing);
+            }
+        }
+    }
+
+    /// The plan with the nodes that have led in place of the leader.
+    pub(super) fn resolved_plan(&self) -> Plan {
+        let resolve = |event: &Event| Some(Event { at: event.at, fault: event.fault.resolved(&self.leaders)? });
+        Plan { faults: self.plan.faults.iter().filter_map(resolve).collect(), ..(*self.plan).clone() }
+    }
+
+    fn find_leader(&mut self, placeholder: u8, at: Duration) {
+        if self.leaders.contains_key(&placeholder) {
+            return;
+        }
+        let members = self.hosts.iter().filter(|host| !self.plan.scenario.region_of(host.number).is_apart);
+        let claims = members.filter_map(|host| Some((host.observed().claim_to_lead(at)?, host.number)));
+        let Some((_, leader)) = claims.max() else {
+            self.missing_leader.get_or_insert(at);
+            return;
+        };
+        self.leaders.insert(placeholder, leader);
+        self.named_leaders.push(format!("the leader at {} was n{leader} in {}", shown(at), self.host(leader).region));
+    }
+
+    fn apply(&mut self, sim: &mut Sim<'_>, fault: Fault) {
+        tracing::info!(%fault, "fault");
+        self.bring_about(sim, &fault);
+        self.applied.push(Event { at: sim.elapsed(), fault });
+    }
+
+    /// Cuts the link between two nodes. The clients of a region lose a remote node once all nodes of that region have.
+    fn cut(&self, sim: &Sim<'_>, one: u8, other: u8) {
+        let now = sim.elapsed();
+        let address = |node| sim.lookup(host_of(node));
+        let mut outages = self.distances.weather.outages();
+        outages.cut(address(one), address(other), now);
+        for (near, far) in [(one, other), (other, one)] {
+            let region = &self.host(near).region;
+            let mut local = self.hosts.iter().filter(|host| host.region == *region);
+            if local.all(|host| outages.is_cut(address(host.number), address(far), now)) {
+                outages.cut(sim.lookup(clients_of(region)), address(far), now);
+            }
+        }
+    }
+
+    fn repair(&self, sim: &Sim<'_>, one: u8, other: u8) {
+        mend(sim, &host_of(one), &host_of(other));
+        let mut outages = self.distances.weather.outages();
+        outages.repair(sim.lookup(host_of(one)), sim.lookup(host_of(other)), sim.elapsed());
+        for (near, far) in [(one, other), (other, one)] {
+            outages.repair(sim.lookup(clients_of(&self.host(near).region)), sim.lookup(host_of(far)), sim.elapsed());
+        }
+    }
+
+    fn set_presence(&self, sim: &Sim<'_>, number: u8, presence: Presence) {
+        self.distances.weather.outages().set_presence(sim.lookup(host_of(number)), presence);
     }
 
     fn bring_about(&mut self, sim: &mut Sim<'_>, fault: &Fault) {
         let now = sim.since_epoch();
         match *fault {
-            Fault::Cut(one, other) => sim.partition(host_of(one), host_of(other)),
+            Fault::Cut(one, other) => self.cut(sim, one, other),
             Fault::CutOneWay(from, to) => sim.partition_oneway(host_of(from), host_of(to)),
             Fault::Hold(one, other) => sim.hold(host_of(one), host_of(other)),
-            Fault::Mend(one, other) => mend(sim, &host_of(one), &host_of(other)),
+            Fault::Mend(one, other) => self.repair(sim, one, other),
             Fault::Link { one, other, link } => {
                 let distances = &self.distances;
                 let usual = self.plan.scenario.links.of(distances.region(one), distances.region(other));
@@ -138,6 +224,8 @@ impl FaultInjector {
         let disks = [disk, self.host(number).current_ledger_disk()];
         disks.iter().for_each(Disk::power_off);
         sim.crash(host_of(number));
+        self.distances.weather.outages().lose_power(sim.lookup(host_of(number)), sim.elapsed());
+        self.set_presence(sim, number, Presence::Silent);
         disks.iter().for_each(|disk| disk.crash(kept));
         if let Some(files) = self.host(number).files() {
             files.crash().expect("the simulation can write its own folder");
@@ -161,6 +249,7 @@ impl FaultInjector {
         }
         *self.power(number) = Power::On;
         self.host(number).set_stopping(false);
+        self.set_presence(sim, number, Presence::Answering);
         sim.bounce(host_of(number));
     }
 
@@ -179,13 +268,16 @@ impl FaultInjector {
     /// Whether an older disk of a host can be put back. If its clock was ahead since, the node is taken for a copy of itself until
     /// that time has come, and is to be started again then: `docs/operate/troubleshooting.md`, *Two nodes have one id*.
     fn is_restorable(&self, number: u8) -> bool {
-        !self.plan.faults.iter().any(|event| event.fault.touches_clock_of(number))
+        let may_touch_clock =
+            |fault: &Fault| fault.leaders().into_iter().chain([number]).any(|host| fault.touches_clock_of(host));
+        !self.plan.faults.iter().any(|event| may_touch_clock(&event.fault))
     }
 
     /// Holds everything on the way to a host and from it, and its syncs; or lets them go on.
     fn stall(&self, sim: &Sim<'_>, number: u8, is_stalled: bool) {
         self.host(number).set_stalled(is_stalled);
         let here = host_of(number);
+        self.distances.weather.outages().set_stalled(sim.lookup(here.as_str()), is_stalled);
         for (there, _) in self.distances.names.iter().filter(|(name, _)| *name != here) {
             if is_stalled {
                 sim.hold(here.as_str(), there.as_str());
@@ -202,6 +294,11 @@ impl FaultInjector {
         for (at, (one, _)) in names.iter().enumerate() {
             for (other, _) in &names[at + 1..] {
                 mend(sim, one, other);
+                self.distances.weather.outages().repair(
+                    sim.lookup(one.as_str()),
+                    sim.lookup(other.as_str()),
+                    sim.elapsed(),
+                );
             }
         }
         self.distances.set_all(sim, &self.plan.scenario);
@@ -210,6 +307,7 @@ impl FaultInjector {
             host.disk().set_room(true);
             host.set_low(false);
             host.set_stalled(false);
+            self.distances.weather.outages().set_stalled(sim.lookup(host_of(number)), false);
             host.set_sync_ms(SYNC_MS);
             let needs_restart = host.is_outdated() || host.runs_only_projections();
             host.set_newest(None);

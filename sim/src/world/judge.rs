@@ -59,8 +59,10 @@ pub(super) struct Found {
     pub(super) deployments: Deployments,
     /// The pull requests of which nodes tell differently where they are.
     pub(super) disagreements: Vec<String>,
-    /// See [`crate::verdict::Verdict::converged`].
-    pub(super) converged: Option<Duration>,
+    /// For how long after the last request the nodes were seen to differ, or not to be ready. `None` if that did not end.
+    pub(super) unequal_for: Option<Duration>,
+    /// When the latest look began that found them so.
+    last_unequal: Duration,
     /// What of a living cluster they lack.
     pub(super) troubles: Vec<String>,
 }
@@ -135,7 +137,7 @@ impl Judge {
                 self.find(|found| found.troubles.push(problem));
             }
         }
-        self.find(|found| found.converged = Some(now() - begun));
+        self.find(|found| found.unequal_for = Some(found.last_unequal.saturating_sub(begun)));
         // The follower may have seen what was lost with a disk.
         if let Some(node) = self.nodes().pop().filter(|_| self.hosts.iter().all(|host| host.store() == 0)) {
             Follower { weather: &self.weather, history: &self.history }.finish(node).await;
@@ -208,7 +210,12 @@ impl Judge {
     }
 
     async fn agreeing(&self) {
-        while !self.agree().await {
+        loop {
+            let asked = now();
+            if self.agree().await {
+                return;
+            }
+            self.find(|found| found.last_unequal = asked);
             sleep(PAUSE).await;
         }
     }

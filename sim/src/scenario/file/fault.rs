@@ -35,6 +35,7 @@ pub(super) struct Turn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Cut,
+    Sever,
     CutOneWay,
     Hold,
     Mend,
@@ -71,8 +72,9 @@ pub(super) enum Action {
 }
 
 /// The keys of all actions.
-pub(super) const ACTIONS: [(&str, Action); 34] = [
+pub(super) const ACTIONS: [(&str, Action); 35] = [
     ("cut", Action::Cut),
+    ("sever", Action::Sever),
     ("cut_one_way", Action::CutOneWay),
     ("hold", Action::Hold),
     ("mend", Action::Mend),
@@ -128,6 +130,7 @@ pub(super) fn read(table: &mut Reader<'_>, action: (&'static str, Action), conte
         Action::Cut | Action::CutOneWay | Action::Hold | Action::Mend | Action::Link | Action::LinkAsEver => {
             of_pairs(table, (key, action), context)
         }
+        Action::Sever => Some(sever(&context.places.pairs(&table.required(key)?)?)),
         Action::Late => late(table, context.places),
         Action::Forget => of_members(table, key, context.places, |host, member| Fault::Forget { host, member }),
         Action::Remove => of_members(table, key, context.places, |host, member| Fault::Remove { host, member }),
@@ -169,6 +172,13 @@ fn of_pairs(table: &mut Reader<'_>, (key, action): (&'static str, Action), conte
         begin: pairs.iter().copied().map(fault).collect(),
         end: is_mendable.then(|| pairs.iter().copied().map(mended).collect()),
     })
+}
+
+/// Each direction gets its own repair, so that a schedule can count overlapping faults.
+fn sever(pairs: &[(HostNumber, HostNumber)]) -> Turn {
+    let begin = pairs.iter().flat_map(|&(one, other)| Fault::sever(one, other));
+    let end = pairs.iter().flat_map(|&(one, other)| [Fault::Mend(one, other), Fault::Mend(other, one)]);
+    Turn { begin: begin.collect(), end: Some(end.collect()) }
 }
 
 fn late(table: &mut Reader<'_>, places: &Places) -> Option<Turn> {

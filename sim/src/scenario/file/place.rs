@@ -1,8 +1,12 @@
-//! Hosts by the names a file gives them: `n1`, a region, `all`.
+//! Hosts by the names a file gives them: `n1`, a region, `all`, `leader`.
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
 
 use super::reader::{Item, hint};
 use crate::faults::HostNumber;
-use crate::scenario::Region;
+use crate::faults::leader::FIRST_LEADER;
+use crate::scenario::{Region, quantity};
 
 /// The name of all hosts.
 pub(super) const ALL: &str = "all";
@@ -10,10 +14,17 @@ pub(super) const ALL: &str = "all";
 /// The name of all hosts but those of the other side.
 pub(super) const OTHERS: &str = "others";
 
+/// The name of the node that leads the ledger when a fault begins. `leader@5s` is the one that a fault at 5 s has hit.
+pub(super) const LEADER: &str = "leader";
+
 /// Where hosts are.
 pub(super) struct Places {
     regions: Vec<String>,
     region_of_each: Vec<String>,
+    /// When the fault begins that is being read.
+    fault_time: Cell<Duration>,
+    /// The time of each placeholder of the leader.
+    leader_times: RefCell<Vec<Duration>>,
 }
 
 impl Places {
@@ -23,6 +34,8 @@ impl Places {
         Self {
             regions: regions.iter().map(|region| region.name.clone()).collect(),
             region_of_each: regions.iter().flat_map(each).collect(),
+            fault_time: Cell::default(),
+            leader_times: RefCell::default(),
         }
     }
 
@@ -41,7 +54,31 @@ impl Places {
         (1..).zip(&self.region_of_each).map(|(host, _)| host).collect()
     }
 
-    /// The hosts of one name.
+    pub(super) fn begin_fault(&self, at: Duration) {
+        self.fault_time.set(at);
+    }
+
+    /// The placeholder for the leader at a time.
+    fn leader(&self, item: &Item<'_>, at: Option<Duration>) -> Option<HostNumber> {
+        let mut times = self.leader_times.borrow_mut();
+        let now = self.fault_time.get();
+        if at == Some(now) && !times.contains(&now) {
+            times.push(now);
+        }
+        let Some(index) = times.iter().position(|time| Some(*time) == at && *time <= now) else {
+            item.wrong(format!(
+                "`{LEADER}@` must be followed by the `at` of an earlier fault above that names `{LEADER}`"
+            ));
+            return None;
+        };
+        let mut placeholders = FIRST_LEADER..=HostNumber::MAX;
+        if index >= placeholders.len() {
+            item.wrong(format!("faults can name the leader at {} different times at most", placeholders.len()));
+        }
+        placeholders.nth(index)
+    }
+
+    /// The hosts of one name. A region that is called `leader` keeps its name.
     pub(super) fn named(&self, item: &Item<'_>) -> Option<Vec<HostNumber>> {
         let name = item.text()?;
         if self.regions.is_empty() {
@@ -53,6 +90,12 @@ impl Places {
         if !hosts.is_empty() {
             return Some(hosts);
         }
+        if name == LEADER {
+            return Some(vec![self.leader(item, Some(self.fault_time.get()))?]);
+        }
+        if let Some((LEADER, time)) = name.split_once('@') {
+            return Some(vec![self.leader(item, quantity::duration(time))?]);
+        }
         let number: Option<usize> = name.strip_prefix('n').and_then(|number| number.parse().ok());
         match number {
             Some(number) if (1..=self.region_of_each.len()).contains(&number) && name == format!("n{number}") => {
@@ -63,7 +106,7 @@ impl Places {
                 None
             }
             None => {
-                let nearest = hint(name, &self.region_names());
+                let nearest = hint(name, &[self.region_names(), vec![LEADER]].concat());
                 item.wrong(format!("`{name}` is neither a host, as n1, nor a region, nor `{ALL}`{nearest}"));
                 None
             }

@@ -1,5 +1,6 @@
 //! All `[[fault]]` of a file, as events in order of time.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -16,14 +17,24 @@ const EVERY: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::f
 const DOWN: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(1);
 
 /// Ways in which a link flaps.
-const WAYS: [(&str, bool); 2] = [("cut", true), ("hold", false)];
+const WAYS: [(&str, Action); 3] = [("cut", Action::Cut), ("sever", Action::Sever), ("hold", Action::Hold)];
+
+/// An event, and whether it comes from the key `mend`, which ends all faults of its link.
+struct Scheduled {
+    event: Event,
+    is_explicit_repair: bool,
+}
 
 /// Reads all faults.
 pub(super) fn read(faults: Vec<Reader<'_>>, context: &Context<'_>) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::new();
+    let mut events: Vec<Scheduled> = Vec::new();
     for mut table in faults {
         if let Some(more) = one(&mut table, context) {
-            events.extend(more);
+            if more.iter().any(|event| needs_fixed_host(&event.fault) && !event.fault.leaders().is_empty()) {
+                table.wrong("this kind of fault cannot name the leader: name a host or a region");
+            }
+            let is_explicit_repair = table.has("mend");
+            events.extend(more.into_iter().map(|event| Scheduled { event, is_explicit_repair }));
             if events.len() > EVENTS_MAX {
                 table.wrong(format!("these are more than {EVENTS_MAX} events in all"));
                 break;
@@ -31,7 +42,36 @@ pub(super) fn read(faults: Vec<Reader<'_>>, context: &Context<'_>) -> Vec<Event>
             table.finish();
         }
     }
-    events.sort_by_key(|event| event.at);
+    events.sort_by_key(|scheduled| scheduled.event.at);
+    without_early_repairs(events)
+}
+
+/// The operator and the judge read these faults from the plan, before the leader is known.
+const fn needs_fixed_host(fault: &Fault) -> bool {
+    matches!(fault, Fault::Leave(_) | Fault::Forget { .. } | Fault::Remove { .. } | Fault::Version { .. })
+}
+
+/// If faults of one link overlap, the link stays broken until the last of them ends.
+fn without_early_repairs(schedule: Vec<Scheduled>) -> Vec<Event> {
+    let link = |one: u8, other: u8| (one.min(other), one.max(other));
+    let mut open_faults: BTreeMap<(u8, u8), u32> = BTreeMap::new();
+    let mut events = Vec::new();
+    for Scheduled { event, is_explicit_repair } in schedule {
+        match event.fault {
+            Fault::Cut(one, other) | Fault::CutOneWay(one, other) | Fault::Hold(one, other) => {
+                *open_faults.entry(link(one, other)).or_default() += 1;
+            }
+            Fault::Mend(one, other) => {
+                let open = open_faults.entry(link(one, other)).or_default();
+                *open = if is_explicit_repair { 0 } else { open.saturating_sub(1) };
+                if *open > 0 {
+                    continue;
+                }
+            }
+            _ => {}
+        }
+        events.push(event);
+    }
     events
 }
 
@@ -44,6 +84,7 @@ fn one(table: &mut Reader<'_>, context: &Context<'_>) -> Option<Vec<Event>> {
         }
         within.contains(&at).then_some(at)
     });
+    context.places.begin_fault(at.unwrap_or_default());
     let until = until(table, at, context.lasting);
     let action = action(table)?;
     match action.1 {
@@ -103,11 +144,11 @@ fn flap(
 ) -> Option<Vec<Event>> {
     let pairs = table.required("flap").and_then(|item| context.places.pairs(&item));
     let every = table.required("every").and_then(|item| item.duration(EVERY));
-    let is_cut = table.item("by").map_or(Some(true), |item| item.one_of(&WAYS));
+    let way = table.item("by").map_or(Some(Action::Cut), |item| item.one_of(&WAYS));
     if until.is_none() {
         table.wrong("a link flaps `until` a time, which is missing");
     }
-    let (at, until, pairs, every, is_cut) = (at?, until?, pairs?, every?, is_cut?);
+    let (at, until, pairs, every, way) = (at?, until?, pairs?, every?, way?);
     let turns = until.saturating_sub(at).as_millis().div_ceil(every.as_millis());
     if turns.saturating_mul(2 * pairs.len() as u128) > EVENTS_MAX as u128 {
         table.wrong(format!("this is more than {EVENTS_MAX} events"));
@@ -117,9 +158,15 @@ fn flap(
     let mut now = at;
     while now < until {
         for (one, other) in pairs.iter().copied() {
-            let fault = if is_cut { Fault::Cut(one, other) } else { Fault::Hold(one, other) };
+            let faults = match way {
+                Action::Sever => Fault::sever(one, other).to_vec(),
+                Action::Hold => vec![Fault::Hold(one, other)],
+                _ => vec![Fault::Cut(one, other)],
+            };
             let mended = (now + every / 2).min(until);
-            events.extend([Event { at: now, fault }, Event { at: mended, fault: Fault::Mend(one, other) }]);
+            for fault in faults {
+                events.extend([Event { at: now, fault }, Event { at: mended, fault: Fault::Mend(one, other) }]);
+            }
         }
         now += every;
     }

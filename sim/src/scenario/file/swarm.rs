@@ -7,8 +7,9 @@ use super::reader::{Item, Reader};
 use crate::faults::{Kind, Swarm};
 
 /// What kinds of faults are called in a file.
-pub(super) const KINDS: [(&str, Kind); 26] = [
+pub(super) const KINDS: [(&str, Kind); 27] = [
     ("cut", Kind::Cut),
+    ("sever", Kind::CutOneWay),
     ("cut_one_way", Kind::CutOneWay),
     ("hold", Kind::Hold),
     ("region_cut", Kind::RegionCut),

@@ -1,14 +1,15 @@
 //! Writes a scenario as a file with all faults listed, so that those drawn for a seed can be inspected and changed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::node::DISKS;
+use super::place::LEADER;
 use crate::faults::{Event, Fault, HostNumber};
-use crate::scenario::management::TOKEN_RATE;
+use crate::scenario::later_keys::{ACK, LEDGER_ASSERTIONS, TOKEN_RATE};
 use crate::scenario::quantity::shown;
 use crate::scenario::{Assertion, Link, Scenario, Workload};
 
@@ -26,9 +27,11 @@ pub fn write(scenario: &Scenario, faults: &[Event]) -> String {
 fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::Result {
     let Scenario { name, lasting, calm, regions, links, settings, workload, unposted, assertions, .. } = scenario;
     writeln!(text, "name = \"{name}\"\nlasting = \"{}\"\ncalm = \"{}\"", shown(*lasting), shown(*calm))?;
+    let assertions: Vec<String> =
+        assertions.iter().map(line_of).chain(scenario.ledger_assertions().map(str::to_owned)).collect();
     if !assertions.is_empty() {
         writeln!(text, "assert = [")?;
-        assertions.iter().try_for_each(|assertion| writeln!(text, "    \"{}\",", line_of(assertion)))?;
+        assertions.iter().try_for_each(|assertion| writeln!(text, "    \"{assertion}\","))?;
         writeln!(text, "]")?;
     }
     for region in regions {
@@ -50,14 +53,19 @@ fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::R
     }
     let disk = DISKS.iter().find(|(_, disk)| *disk == settings.disk).map_or("", |(name, _)| name);
     writeln!(text, "\n[node]\ndisk = \"{disk}\"")?;
-    let mut of_nodes = settings.product.iter().filter(|(key, _)| *key != TOKEN_RATE);
+    let mut of_nodes =
+        settings.product.iter().filter(|(key, _)| ![TOKEN_RATE, ACK, LEDGER_ASSERTIONS].contains(&key.as_str()));
     of_nodes.try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
     push_workload(text, workload)?;
     if scenario.token_rate() > 0.0 {
         writeln!(text, "tokens = {:?}", scenario.token_rate())?;
     }
+    if let Some(ack) = scenario.ack() {
+        writeln!(text, "ack = \"{ack}\"")?;
+    }
     push_unposted(text, unposted)?;
-    faults.iter().filter(|event| event.at <= *lasting).try_for_each(|event| push_fault(text, event))
+    let mut leaders = Leaders::new();
+    faults.iter().filter(|event| event.at <= *lasting).try_for_each(|event| push_fault(text, event, &mut leaders))
 }
 
 fn line_of(assertion: &Assertion) -> String {
@@ -115,19 +123,29 @@ fn push_unposted(text: &mut String, unposted: &BTreeSet<String>) -> std::fmt::Re
     writeln!(text, "\n]")
 }
 
-fn push_fault(text: &mut String, event: &Event) -> std::fmt::Result {
+/// The time of the first fault with each placeholder of the leader.
+type Leaders = BTreeMap<HostNumber, Duration>;
+
+fn push_fault(text: &mut String, event: &Event, leaders: &mut Leaders) -> std::fmt::Result {
     let at = Duration::from_millis(event.at.as_nanos().div_ceil(1_000_000) as u64);
     writeln!(text, "\n[[fault]]\nat = \"{}\"", shown(at))?;
-    let (key, lines) = lines_of(&event.fault);
+    for placeholder in event.fault.leaders() {
+        leaders.entry(placeholder).or_insert(at);
+    }
+    let (key, lines) = lines_of(&event.fault, leaders);
     writeln!(text, "{key} = {}", lines[0])?;
     lines[1..].iter().try_for_each(|line| writeln!(text, "{line}"))
 }
 
 /// The key of a fault, its value, and the lines of all else that is said of it.
-fn lines_of(fault: &Fault) -> (&'static str, Vec<String>) {
-    let pair = |one: &HostNumber, other: &HostNumber| vec![format!("[\"n{one}\", \"n{other}\"]")];
-    let host = |host: &HostNumber| vec![format!("\"n{host}\"")];
-    let with = |number: &HostNumber, line: String| vec![format!("\"n{number}\""), line];
+fn lines_of(fault: &Fault, leaders: &Leaders) -> (&'static str, Vec<String>) {
+    let name = |host: &HostNumber| match leaders.get(host) {
+        Some(at) => format!("\"{LEADER}@{}\"", shown(*at)),
+        None => format!("\"n{host}\""),
+    };
+    let pair = |one: &HostNumber, other: &HostNumber| vec![format!("[{}, {}]", name(one), name(other))];
+    let host = |host: &HostNumber| vec![name(host)];
+    let with = |host: &HostNumber, line: String| vec![name(host), line];
     match fault {
         Fault::Cut(one, other) => ("cut", pair(one, other)),
         Fault::CutOneWay(one, other) => ("cut_one_way", pair(one, other)),

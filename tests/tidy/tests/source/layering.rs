@@ -38,7 +38,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-commands", &["plimsoll-client", "plimsoll-dial", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
     ("plimsoll-cli", &["plimsoll-commands"]),
-    ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
+    ("plimsoll-sim", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
     (
         "plimsoll-tests",
         &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-tidy", "plimsoll-wire"],

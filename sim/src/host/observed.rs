@@ -1,0 +1,87 @@
+//! What the simulator sees inside a node: when the users' posts arrive, whether it is ready, and whether it leads the ledger.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ops::Range;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::join;
+use plimsoll_node::Observer;
+use tokio::time::sleep;
+
+/// The ids of the users' transitions begin with this.
+pub(crate) const USER_PREFIX: &str = "u";
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The first time that a transition was durable in one store of a host.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Arrival {
+    pub(crate) store: u64,
+    pub(crate) at: Duration,
+}
+
+/// The observations of all nodes that have run on one host.
+#[derive(Debug, Default)]
+pub(crate) struct Observed {
+    arrivals: BTreeMap<String, Vec<Arrival>>,
+    last_ready: Option<Duration>,
+    waits_until_ready: Vec<Range<Duration>>,
+    /// When it was last seen to lead the ledger, and in which term.
+    leadership: Option<(Duration, u64)>,
+}
+
+impl Observed {
+    /// In order of time.
+    pub(crate) fn arrivals(&self, id: &str) -> &[Arrival] {
+        self.arrivals.get(id).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) const fn has_been_ready(&self) -> bool {
+        self.last_ready.is_some()
+    }
+
+    /// The periods in which the node was down or not ready, and after which it was ready.
+    pub(crate) fn waits_until_ready(&self) -> &[Range<Duration>] {
+        &self.waits_until_ready
+    }
+
+    /// The host with the greatest claim is the leader, or was the last one. Of two that believe to lead now, the later term wins.
+    pub(crate) fn claim_to_lead(&self, now: Duration) -> Option<(Duration, u64)> {
+        let (seen, term) = self.leadership?;
+        Some(((seen + POLL_INTERVAL).min(now), term))
+    }
+
+    fn arrive(&mut self, id: &str, arrival: Arrival) {
+        if id.starts_with(USER_PREFIX) && self.arrivals(id).iter().all(|earlier| earlier.store != arrival.store) {
+            self.arrivals.entry(id.to_owned()).or_default().push(arrival);
+        }
+    }
+
+    fn poll(&mut self, observer: &Observer, now: Duration) {
+        if observer.is_ready() {
+            let since = self.last_ready.replace(now).unwrap_or_default();
+            if now >= since + POLL_INTERVAL * 2 {
+                self.waits_until_ready.push(since..now);
+            }
+        }
+        if let Some(term) = observer.led_term() {
+            self.leadership = Some((now, term));
+        }
+    }
+}
+
+/// Watches a node until the future is dropped.
+pub(super) async fn watch(observer: Observer, store: u64, observed: &Mutex<Observed>) -> Infallible {
+    let observed = || observed.lock().unwrap_or_else(PoisonError::into_inner);
+    let now = || turmoil::sim_elapsed().unwrap_or_default();
+    let following = observer.follow_transitions(|id| observed().arrive(id, Arrival { store, at: now() }));
+    let polling = async {
+        loop {
+            observed().poll(&observer, now());
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    join(following, polling).await.1
+}

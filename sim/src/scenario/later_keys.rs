@@ -1,0 +1,47 @@
+//! The parts of a scenario for which its released types have no field. They are kept among the settings.
+
+use plimsoll_client::Ack;
+
+/// `tokens` of `[workload]`.
+pub(super) const TOKEN_RATE: &str = "workload.tokens";
+
+/// `ack` of `[workload]`.
+pub(super) const ACK: &str = "workload.ack";
+
+/// The assertions on `ledger_outage`, one to a line.
+pub(super) const LEDGER_ASSERTIONS: &str = "assert.ledger_outage";
+
+impl super::Scenario {
+    /// Whether empty nodes wait for `cluster init`.
+    pub(crate) fn needs_init(&self) -> bool {
+        self.settings.product.get("bootstrap").is_some_and(|value| value == "false")
+    }
+
+    /// The `Plimsoll-Ack` of the users' posts.
+    pub(crate) fn ack(&self) -> Option<Ack> {
+        self.settings.product.get(ACK)?.parse().ok()
+    }
+
+    /// How many disks have a user's post when it is acknowledged.
+    pub(crate) fn acknowledged_disks(&self) -> u8 {
+        match self.ack() {
+            Some(Ack::Members(count) | Ack::Regions(count)) => u8::try_from(count.get()).unwrap_or(u8::MAX),
+            _ => 1,
+        }
+    }
+
+    pub(crate) fn ledger_assertions(&self) -> impl Iterator<Item = &str> {
+        self.settings.product.get(LEDGER_ASSERTIONS).into_iter().flat_map(|lines| lines.lines())
+    }
+
+    /// How many assertions it has, including those on `ledger_outage`.
+    #[must_use]
+    pub fn assertion_count(&self) -> usize {
+        self.assertions.len() + self.ledger_assertions().count()
+    }
+
+    /// How many tokens are created or revoked at each node in a second.
+    pub(crate) fn token_rate(&self) -> f64 {
+        self.settings.product.get(TOKEN_RATE).and_then(|rate| rate.parse().ok()).unwrap_or_default()
+    }
+}
