@@ -7,6 +7,7 @@
 
 mod backups;
 mod bytes;
+mod calibration;
 mod console;
 mod distance;
 mod floor;
@@ -43,7 +44,7 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 20] = [
+const MEASURES: [Measure; 21] = [
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
@@ -64,6 +65,7 @@ const MEASURES: [Measure; 20] = [
     ("repositories", "histories of 25,000 and of a million commits, beside git tag --contains", repositories::measure),
     ("backups", "a crash, backups and a restore, with a million transitions", backups::measure),
     ("console", "first paint and live updates in Chromium", console::measure),
+    ("calibration", "the figures of the simulator, beside those of real nodes", calibration::measure),
 ];
 
 fn main() -> ExitCode {

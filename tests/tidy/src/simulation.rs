@@ -53,6 +53,18 @@ fn scenarios() -> Result<BTreeSet<String>, Trouble> {
     Ok(files.iter().filter_map(|file| Some(file.path().file_stem()?.to_str()?.to_owned())).collect())
 }
 
+/// Compares the figures of the simulator with those of real nodes in network namespaces.
+pub(crate) fn calibration(_: Depth) -> Result<(), Trouble> {
+    if !tools::is_root() {
+        return Err(Trouble::NotRun("network namespaces need root".to_owned()));
+    }
+    tools::programs(&[("ip", "iproute2"), ("iptables", "iptables")])?;
+    let mut measure = Command::new(tools::built("measure"));
+    measure.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
+    measure.env("PLIMSOLL_TEST_SIMULATOR", tools::built("plimsoll-sim"));
+    run(measure.arg("calibration"))
+}
+
 /// What the simulation would find, were it in the product.
 pub(crate) fn planted_bugs(_: Depth) -> Result<(), Trouble> {
     let package = ["--package", "plimsoll-sim", "--features", "planted"];

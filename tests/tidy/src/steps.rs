@@ -67,10 +67,14 @@ impl Step {
 }
 
 /// All steps, in their order within each lane.
-pub static STEPS: [Step; 20] = [
+pub static STEPS: [Step; 21] = [
     Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
     Step::new(Lane::First, "lints", "clippy", lints::check),
+    // It compares times, so no other step runs beside it.
+    Step::new(Lane::First, "calibration", "the simulator agrees with real nodes", simulation::calibration)
+        .after_build()
+        .long(),
     Step::new(Lane::Computing, "format", "rustfmt", format),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation),

@@ -209,6 +209,6 @@ pub fn programs(wanted: &[(&str, &str)]) -> Result<(), Trouble> {
 }
 
 /// Whether this process may mount file systems and make network namespaces.
-fn is_root() -> bool {
+pub(crate) fn is_root() -> bool {
     Command::new("id").arg("-u").output().is_ok_and(|output| output.stdout.trim_ascii() == b"0")
 }
