@@ -143,6 +143,9 @@ pub fn parse(line: &str) -> Result<Assertion, Wrong> {
             words.expect("within")?;
             Assertion::Converges { within: words.read(DURATION, positive)? }
         }
+        (ledger_outage::NAME, _) => {
+            return Err(Wrong { at, rule: "is only read as part of a scenario file".to_owned() });
+        }
         ("no_lost_acks", _) => Assertion::NoLostAcks,
         ("acknowledged", _) => {
             words.expect("at")?;

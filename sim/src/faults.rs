@@ -139,6 +139,20 @@ pub enum Fault {
 }
 
 impl Fault {
+    /// The link that it breaks or mends, with the lower number first.
+    pub(crate) fn link(&self) -> Option<(HostNumber, HostNumber)> {
+        match *self {
+            Self::Cut(one, other) | Self::CutOneWay(one, other) | Self::Hold(one, other) | Self::Mend(one, other) => {
+                Some((one.min(other), one.max(other)))
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) const fn is_mend(&self) -> bool {
+        matches!(self, Self::Mend(..))
+    }
+
     /// Destroys the connections between two hosts, in both directions.
     pub(crate) const fn sever(one: HostNumber, other: HostNumber) -> [Self; 2] {
         [Self::CutOneWay(one, other), Self::CutOneWay(other, one)]

@@ -463,7 +463,7 @@ impl Host {
             date_header: DateHeader::Absent,
             peers: Some(Network {
                 listener: Box::new(Port::open(self.number, PEER_PORT, &self.weather).await?),
-                connector: Arc::new(Wires::new(self.number, self.weather.clone())),
+                connector: Arc::new(Wires::new(self.number, self.scenario.nodes(), self.weather.clone())),
                 security: Security::Plain,
             }),
             github: None,

@@ -77,6 +77,8 @@ impl RegionImpact {
             ledger_outage: self.ledger_outage(),
             writes_lost: self.lost.len() as u64,
             catch_up: self.catch_up,
+            slowest_post: self.posts.iter().map(length).max(),
+            slowest_read: self.reads.iter().map(length).max(),
         }
     }
 }

@@ -133,7 +133,7 @@ pub struct Outcome {
     pub broken: Vec<String>,
     /// The assertions that do not hold, with what was measured.
     pub failed: Vec<String>,
-    /// The assertions that hold, with what was measured.
+    /// The assertions that hold, except those on `ledger_outage`, with what was measured.
     pub held: Vec<String>,
     /// Transitions that were posted.
     pub posted: u64,

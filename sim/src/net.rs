@@ -104,12 +104,14 @@ async fn resend_syn_while(is_dropped: impl Fn() -> bool) -> io::Result<()> {
 /// The way to the other nodes.
 pub(crate) struct Wires {
     here: IpAddr,
+    /// How many hosts there are. Dead members have an address beyond them.
+    nodes: u8,
     weather: Weather,
 }
 
 impl Wires {
-    pub(crate) fn new(node: u8, weather: Weather) -> Self {
-        Self { here: turmoil::lookup(host_of(node)), weather }
+    pub(crate) fn new(node: u8, nodes: u8, weather: Weather) -> Self {
+        Self { here: turmoil::lookup(host_of(node)), nodes, weather }
     }
 }
 
@@ -119,7 +121,11 @@ impl Connector for Wires {
             let unknown = || io::Error::new(io::ErrorKind::InvalidInput, "no address of a simulated node");
             let address: SocketAddr = address.parse().map_err(|_| unknown())?;
             let SocketAddr::V4(address) = address else { return Err(unknown()) };
-            let there = turmoil::lookup(host_of(address.ip().octets()[3]));
+            let node = address.ip().octets()[3];
+            if node > self.nodes {
+                return Err(unknown());
+            }
+            let there = turmoil::lookup(host_of(node));
             resend_syn_while(|| self.weather.is_cut(self.here, there)).await?;
             let stream = Shaped::new(TcpStream::connect((there, address.port())).await?, &self.weather)?;
             Ok(Box::new(stream) as Box<dyn Stream>)

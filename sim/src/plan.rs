@@ -43,9 +43,16 @@ impl Plan {
     pub fn drawn(seed: u64, scenario: &Arc<Scenario>) -> Self {
         let mut faults = scenario.schedule.clone();
         if let Some(swarm) = &scenario.swarm {
-            faults.append(&mut draw(seed, swarm, scenario));
+            let drawn = draw(seed, swarm, scenario).into_iter();
+            faults.extend(drawn.filter(|event| !ends_scheduled_fault(event, &scenario.schedule)));
         }
         faults.sort_by_key(|event| event.at);
         Self { seed, scenario: Arc::clone(scenario), faults, unposted: scenario.unposted.clone() }
     }
+}
+
+/// Whether the repair of a random fault would reconnect a link that the schedule still has broken.
+fn ends_scheduled_fault(drawn: &Event, schedule: &[Event]) -> bool {
+    let latest = || schedule.iter().rfind(|event| event.at <= drawn.at && event.fault.link() == drawn.fault.link());
+    drawn.fault.is_mend() && latest().is_some_and(|event| !event.fault.is_mend())
 }

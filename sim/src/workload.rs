@@ -24,7 +24,7 @@ pub(crate) use reader::BOUNDED;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join4;
+use futures_util::future::{join, join4};
 use http::Method;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -59,8 +59,12 @@ impl Clients {
         if !workload.after.is_zero() {
             sleep(workload.after).await;
         }
-        join4(users::run(&self), self.use_data(), founder::run(&self), token_manager::run(&self)).await;
-        self.history.client_ended();
+        let requests = async {
+            join4(users::run(&self), self.use_data(), founder::run(&self), token_manager::run(&self)).await;
+            self.history.client_ended();
+        };
+        // The judge does not wait for an outage of the ledger to end, as that would extend its own deadlines.
+        join(requests, users::write_to_ledger(&self)).await;
     }
 
     /// `tokio::join!` rotates the order of its branches, so another branch here would change the run of every seed.

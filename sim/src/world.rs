@@ -36,7 +36,7 @@ use crate::verdict::{Broken, Verdict};
 use crate::votes::{Vote, counted, rolled_back_seats};
 use crate::workload::Clients;
 use faults_of_run::FaultInjector;
-use judge::Judge;
+use judge::{Found, Judge};
 use link_latency::{Distances, LATENCY_MIN};
 use meter::Meter;
 
@@ -46,7 +46,7 @@ const EPOCH: Duration = Duration::from_secs(1_776_000_000);
 /// Segments that may wait on a connection.
 const TCP_CAPACITY: usize = 4_096;
 
-/// What the judge may take beyond its own calm and that of the users, before the world is ended.
+/// What the judge may take beyond the calm, before the world is ended.
 const JUDGEMENT_MAX: Duration = Duration::from_secs(300);
 
 /// The machine of the developers and workers. It is near the first node.
@@ -78,7 +78,7 @@ pub(crate) fn examine(plan: &Plan) -> anyhow::Result<Findings> {
         .tick_duration(tick::of(&plan.scenario))
         .min_message_latency(LATENCY_MIN)
         .max_message_latency(LATENCY_MIN)
-        .simulation_duration(plan.scenario.lasting + plan.scenario.calm * 2 + JUDGEMENT_MAX)
+        .simulation_duration(plan.scenario.lasting + plan.scenario.calm + JUDGEMENT_MAX)
         .tcp_capacity(TCP_CAPACITY)
         .build();
     let weather = Weather::fair(plan.seed);
@@ -257,7 +257,8 @@ fn judged(
 
     let lasting = plan.scenario.lasting;
     let faults = &spans::of(&injector.applied, lasting, lasted);
-    let evidence = Evidence { requests, hosts, run: &run, faults, lasting, unequal_for: found.unequal_for };
+    let Found { unequal_for, lacks_ledger, .. } = found;
+    let evidence = Evidence { requests, hosts, run: &run, faults, lasting, unequal_for, lacks_ledger };
     let impact = evidence.impact(injector.named_leaders);
     impact.fill(&mut verdict);
     verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact));

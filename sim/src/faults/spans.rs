@@ -29,6 +29,15 @@ impl Span {
     pub(crate) fn is_lasting(&self) -> bool {
         self.kind != "point"
     }
+
+    /// Whether it stops a node or a link. Other faults, such as a slow disk or a wrong clock, usually let data through.
+    pub(crate) fn is_outage(&self) -> bool {
+        ["cut", "sever", "hold", "late", "down", "stall", "full", "low", "sync"].contains(&self.kind)
+    }
+}
+
+pub(crate) fn first_outage(faults: &[Span]) -> Option<Duration> {
+    faults.iter().find(|fault| fault.is_outage()).map(|fault| fault.from)
 }
 
 /// What begins with a fault, and what ends: each lasting state of the world has a key.

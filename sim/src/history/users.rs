@@ -10,6 +10,8 @@ pub(crate) const LEDGER_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(crate) struct UserRequests {
     pub(crate) regions: BTreeMap<String, RegionRequests>,
+    /// When the judge ended. After that, users stop waiting for the ledger.
+    pub(crate) judged_at: Option<Duration>,
 }
 
 #[derive(Debug, Default)]

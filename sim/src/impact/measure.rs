@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{INFINITE, Impact, RegionImpact, Wait};
-use crate::faults::spans::Span;
+use crate::faults::spans::{Span, first_outage};
 use crate::history::users::{LEDGER_WRITE_INTERVAL, RegionRequests, UserPost, UserRequests};
 use crate::history::{Outcome, Store, Try};
 use crate::host::Host;
@@ -18,6 +18,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) lasting: Duration,
     /// For how long after the last request the nodes were seen to differ, or not to be ready. `None` if that did not end.
     pub(crate) unequal_for: Option<Duration>,
+    /// Whether no ledger was ever formed.
+    pub(crate) lacks_ledger: bool,
 }
 
 /// An acknowledged post.
@@ -49,8 +51,8 @@ impl Evidence<'_> {
 
     /// Whether the figures are those of a cluster that was hit while it formed, and not of one that has been running.
     fn has_fault_while_forming(&self) -> bool {
-        let Some(first_fault) = self.faults.iter().find(|fault| fault.is_lasting()) else { return false };
-        let is_late = |time: Option<Duration>| time.is_none_or(|time| time > first_fault.from);
+        let Some(first_fault) = first_outage(self.faults) else { return false };
+        let is_late = |time: Option<Duration>| time.is_none_or(|time| time > first_fault);
         let first_ready = |host: &Host| host.observed().waits_until_ready().first().map(|wait| wait.end);
         let mut writers = self.requests.regions.values().filter(|region| !is_late(region.ledger_writes_since));
         self.hosts.iter().any(|host| is_late(first_ready(host)))
@@ -68,7 +70,7 @@ impl Evidence<'_> {
         let none = RegionRequests::default();
         let requests = self.requests.regions.get(&name).unwrap_or(&none);
         let lost = requests.posts.iter().filter(|post| post.acknowledged().is_some() && self.is_lost(&post.id));
-        let first_fault = self.faults.first().map(|fault| fault.from);
+        let first_fault = first_outage(self.faults);
         RegionImpact {
             name,
             posts: requests.posts.iter().map(|post| post.time.clone()).collect(),
@@ -76,6 +78,7 @@ impl Evidence<'_> {
             lags: hosts.iter().flat_map(|host| lags(host, writes)).collect(),
             ledger_outages: requests
                 .ledger_writes_since
+                .filter(|_| !self.lacks_ledger || !requests.ledger_acks.is_empty())
                 .map(|since| ledger_outages(&(since..self.lasting), first_fault, &requests.ledger_acks)),
             lost: lost.map(|post| (post.id.clone(), post.time.end)).collect(),
             catch_up: hosts.iter().map(|host| self.catch_up(host, writes)).max().unwrap_or_default(),
@@ -91,21 +94,19 @@ impl Evidence<'_> {
     /// A lost post never arrives, and has a column of its own.
     fn catch_up(&self, host: &Host, writes: &[Write<'_>]) -> Duration {
         let observed = host.observed();
-        let repairs_by_origin: Vec<Vec<Duration>> =
-            self.hosts.iter().map(|origin| repairs(self.faults, [origin.number, host.number])).collect();
+        let repairs_by_origin: Vec<Repairs> =
+            self.hosts.iter().map(|origin| Repairs::between(self.faults, [origin.number, host.number])).collect();
         let repairs_with = |node: u8| &repairs_by_origin[usize::from(node) - 1];
         let mut longest = Duration::ZERO;
         for write in writes {
             for arrival in observed.arrivals(write.id) {
                 let wait = write.acknowledged..arrival.at;
-                longest = longest.max(after_repair(&wait, repairs_with(write.origin), self.lasting));
+                longest = longest.max(repairs_with(write.origin).rest_of(&wait, self.lasting));
             }
         }
-        // A node may need any of the others to get ready.
-        let mut all_repairs = repairs_by_origin.concat();
-        all_repairs.sort_unstable();
+        let own_repairs = Repairs::of(self.faults.iter().filter(|fault| fault.hosts.contains(&host.number)));
         for wait in observed.waits_until_ready() {
-            longest = longest.max(after_repair(wait, &all_repairs, self.lasting));
+            longest = longest.max(own_repairs.rest_of(wait, self.lasting));
         }
         longest
     }
@@ -121,22 +122,43 @@ fn lags(host: &Host, writes: &[Write<'_>]) -> Vec<Wait> {
     writes.iter().filter(|write| write.origin != host.number).filter_map(lag).collect()
 }
 
-/// When the faults of two nodes, and of the link between them, were repaired. The times are sorted.
-fn repairs(faults: &[Span], nodes: [u8; 2]) -> Vec<Duration> {
-    let is_relevant = |fault: &&Span| fault.is_lasting() && fault.hosts.iter().all(|host| nodes.contains(host));
-    let mut times: Vec<Duration> = faults.iter().filter(is_relevant).map(|fault| fault.until).collect();
-    times.sort_unstable();
-    times
+/// The sorted times at which some faults were repaired.
+#[derive(Default)]
+struct Repairs {
+    of_outages: Vec<Duration>,
+    of_other_faults: Vec<Duration>,
 }
 
-/// The part of a wait after the last repair in it. Without a repair, it is the part after the end of the workload.
-fn after_repair(wait: &Wait, repairs: &[Duration], lasting: Duration) -> Duration {
-    let until_end = &repairs[..repairs.partition_point(|repair| *repair <= wait.end)];
-    let since = match until_end.last() {
-        Some(repair) if *repair >= wait.start => *repair,
-        _ => lasting.max(wait.start),
-    };
-    wait.end.saturating_sub(since)
+impl Repairs {
+    fn of<'a>(faults: impl Iterator<Item = &'a Span>) -> Self {
+        let mut repairs = Self::default();
+        for fault in faults {
+            if fault.is_outage() {
+                repairs.of_outages.push(fault.until);
+            } else if fault.is_lasting() {
+                repairs.of_other_faults.push(fault.until);
+            }
+        }
+        repairs.of_outages.sort_unstable();
+        repairs.of_other_faults.sort_unstable();
+        repairs
+    }
+
+    /// Those of two nodes, and of the link between them.
+    fn between(faults: &[Span], nodes: [u8; 2]) -> Self {
+        Self::of(faults.iter().filter(|fault| fault.hosts.iter().all(|host| nodes.contains(host))))
+    }
+
+    /// The part of a wait after the last outage that ended in it. Without one, it is the part after the last other repair, or else after
+    /// the end of the workload.
+    fn rest_of(&self, wait: &Wait, lasting: Duration) -> Duration {
+        let last_in_wait = |times: &[Duration]| {
+            let until_end = &times[..times.partition_point(|time| *time <= wait.end)];
+            until_end.last().copied().filter(|time| *time >= wait.start)
+        };
+        let repair = last_in_wait(&self.of_outages).or_else(|| last_in_wait(&self.of_other_faults));
+        wait.end.saturating_sub(repair.unwrap_or(lasting.max(wait.start)))
+    }
 }
 
 /// The gaps between acknowledged writes in which at least one more was due. Each begins when the first missing write was due.
@@ -147,7 +169,7 @@ fn ledger_outages(writing: &Wait, first_fault: Option<Duration>, acks: &[Duratio
     let mut due = first_fault.unwrap_or(INFINITE).min(*first_ack).max(writing.start);
     let mut outages = Vec::new();
     for ack in acks {
-        if *ack > due + LEDGER_WRITE_INTERVAL {
+        if *ack > due + LEDGER_WRITE_INTERVAL / 2 {
             outages.push(due..*ack);
         }
         due = *ack + LEDGER_WRITE_INTERVAL;
@@ -199,10 +221,17 @@ mod tests {
 
     #[test]
     fn catching_up_is_timed_from_the_last_repair_that_concerns_the_two_nodes() {
-        let events = [(5, Fault::Cut(1, 2)), (6, Fault::Cut(2, 3)), (20, Fault::Mend(1, 2)), (22, Fault::Mend(2, 3))];
+        let wrong_clock = Fault::Clock { host: 1, ahead_ms: 1 };
+        let events = [
+            (1, wrong_clock),
+            (5, Fault::Cut(1, 2)),
+            (6, Fault::Cut(2, 3)),
+            (20, Fault::Mend(1, 2)),
+            (22, Fault::Mend(2, 3)),
+        ];
         let events = events.map(|(at, fault)| Event { at: second(at), fault });
-        let repairs = repairs(&spans::of(&events, second(21), second(40)), [1, 2]);
-        let catch_up = |from, until| after_repair(&(second(from)..second(until)), &repairs, second(21)).as_secs();
+        let repairs = Repairs::between(&spans::of(&events, second(21), second(40)), [1, 2]);
+        let catch_up = |from, until| repairs.rest_of(&(second(from)..second(until)), second(21)).as_secs();
         assert_eq!(catch_up(7, 23), 3, "neither another repair nor the end of the workload restarts the clock");
         assert_eq!(catch_up(7, 15), 0, "the post took a detour");
         assert_eq!(catch_up(22, 24), 2, "the post was acknowledged after the end of the workload");
@@ -216,6 +245,7 @@ mod tests {
             Vec::from_iter(outages.iter().map(|outage| (outage.start.as_secs(), outage.end.as_secs())))
         };
         assert_eq!(outages(4, &[3, 4, 9, 10]), [(5, 9)]);
+        assert_eq!(outages(6, &[6, 8, 9, 10]), [(7, 8)], "a single write failed");
         assert_eq!(outages(1, &[9, 10]), [(1, 9)], "a fault delayed the forming");
         assert_eq!(outages(4, &[3, 4]), [(5, u64::MAX)]);
         assert_eq!(outages(4, &[]), [(0, u64::MAX)]);

@@ -7,8 +7,15 @@ use serde::{Deserialize, Serialize};
 
 use super::{INFINITE, shown_or_infinite};
 
-const COLUMNS: [&str; 6] =
-    ["posts refused", "reads failed", "greatest staleness", "without ledger", "writes lost", "catch-up"];
+const COLUMNS: [&str; 7] = [
+    "posts refused",
+    "reads failed",
+    "greatest staleness",
+    "without ledger",
+    "writes lost",
+    "catch-up",
+    "slowest post",
+];
 
 const EARLY_FAULT: &str = "a fault began before the new cluster had formed, which takes up to 10 s";
 
@@ -31,6 +38,8 @@ pub(super) struct Row {
     pub(super) ledger_outage: Option<Duration>,
     pub(super) writes_lost: u64,
     pub(super) catch_up: Duration,
+    pub(super) slowest_post: Option<Duration>,
+    pub(super) slowest_read: Option<Duration>,
 }
 
 /// The value of a cell. Within a column, the greater value is the worse one.
@@ -71,6 +80,7 @@ impl Row {
             self.ledger_outage.map_or(Figure::NotMeasured, Figure::Time),
             Figure::Count(self.writes_lost),
             Figure::Time(self.catch_up),
+            self.slowest_post.map_or(Figure::NotMeasured, Figure::Time),
         ]
     }
 }
@@ -96,8 +106,13 @@ impl Table {
             for (key, count) in counts {
                 properties.push((format!("{}.{key}", row.region), count.to_string()));
             }
-            let times =
-                [("staleness", row.staleness), ("ledger_outage", row.ledger_outage), ("catch_up", Some(row.catch_up))];
+            let times = [
+                ("staleness", row.staleness),
+                ("ledger_outage", row.ledger_outage),
+                ("catch_up", Some(row.catch_up)),
+                ("slowest_post", row.slowest_post),
+                ("slowest_read", row.slowest_read),
+            ];
             for (key, time) in times {
                 let value = match time {
                     None => continue,
@@ -212,8 +227,8 @@ mod tests {
         worst.add(8, Some(&table(1, INFINITE)));
         worst.add(9, None);
         let expected = "the worst values of 2 of 3 runs; the others ended without figures:\n\
-            region  posts refused     reads failed  greatest staleness  without ledger  writes lost  catch-up\n\
-            eu      3 of 50 (seed 7)  0 of 0        infinite (seed 8)   -               0            0ms\n";
+            region  posts refused     reads failed  greatest staleness  without ledger  writes lost  catch-up  slowest post\n\
+            eu      3 of 50 (seed 7)  0 of 0        infinite (seed 8)   -               0            0ms       -\n";
         assert_eq!(worst.to_string(), expected);
     }
 

@@ -9,7 +9,7 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use futures_util::future::join3;
+use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
 use http::Method;
 use plimsoll_client::{Client, Connecting, Connection, CursorQuery, ENDPOINTS_MAX, PostOptions, RetryPolicy};
@@ -22,6 +22,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Clients, Pace, now};
 use crate::client::{Asking, TOKEN, ask};
+use crate::faults::spans::{self, first_outage};
 use crate::history::users::{LEDGER_WRITE_INTERVAL, RegionRequests, UserPost};
 use crate::host::USER_PREFIX;
 use crate::impact::INFINITE;
@@ -38,18 +39,20 @@ const LEDGER_TIMEOUT: Duration = Duration::from_secs(12);
 
 pub(super) async fn run(clients: &Clients) {
     let scenario = &clients.plan.scenario;
-    if scenario.workload.after.is_zero() {
-        wait_for_first_start(clients).await;
-    }
+    wait_for_first_start(clients).await;
     let posting = clients.each("smugglr", scenario.workload.posts, post);
     let reading = clients.each("ctrl", scenario.workload.reads, read);
-    join3(posting, reading, write_to_ledger(clients)).await;
+    join(posting, reading).await;
 }
 
 /// The first start of the nodes is no outage. So users wait for it, but not beyond the first fault or the middle of the run.
 async fn wait_for_first_start(clients: &Clients) {
-    let first_fault = clients.plan.faults.iter().map(|event| event.at).find(|at| !at.is_zero());
-    let latest = first_fault.unwrap_or(INFINITE).min(clients.plan.scenario.lasting / 2).min(FIRST_START_MAX);
+    let scenario = &clients.plan.scenario;
+    if !scenario.workload.after.is_zero() {
+        return;
+    }
+    let first_fault = first_outage(&spans::of(&clients.plan.faults, scenario.lasting, scenario.lasting));
+    let latest = first_fault.unwrap_or(INFINITE).min(scenario.lasting / 2).min(FIRST_START_MAX);
     while now() < latest && !clients.hosts.iter().all(|host| host.observed().has_been_ready()) {
         sleep(Duration::from_millis(10)).await;
     }
@@ -111,8 +114,9 @@ async fn read(clients: &Clients, mut rng: StdRng, pace: Pace) {
 }
 
 /// Writes at the node that has answered last, and at all nodes of the region while none answers. It continues past the end of the
-/// workload until an outage has ended, or the calm.
-async fn write_to_ledger(clients: &Clients) {
+/// workload until an outage has ended, or the run.
+pub(super) async fn write_to_ledger(clients: &Clients) {
+    wait_for_first_start(clients).await;
     let scenario = &clients.plan.scenario;
     let nodes = local_nodes(clients);
     let is_first_of_region = nodes.iter().all(|node| *node >= clients.nearest);
@@ -132,7 +136,8 @@ async fn write_to_ledger(clients: &Clients) {
         }
     };
     let mut open = FuturesUnordered::new();
-    while now() < scenario.lasting + scenario.calm {
+    let judged_at = || clients.history.user_requests().judged_at;
+    while judged_at().is_none_or(|at| now() < at + LEDGER_WRITE_INTERVAL) {
         match answering_node.take() {
             Some(_) if now() >= scenario.lasting => break,
             Some(node) => open.push(write(node)),

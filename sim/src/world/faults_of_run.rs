@@ -1,6 +1,6 @@
 //! Injects the faults of the plan, and repairs all of them at the end.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,12 +34,16 @@ pub(super) struct FaultInjector {
     power: Vec<Power>,
     distances: Distances,
     is_over: bool,
+    /// For each broken link, the names under which faults have broken it. A placeholder of the leader gives it another name.
+    broken_as: BTreeMap<(u8, u8), BTreeSet<(u8, u8)>>,
     /// The node for each placeholder of the leader.
     leaders: BTreeMap<u8, u8>,
     /// The same in words.
     pub(super) named_leaders: Vec<String>,
     /// The time of the first fault that has found no leader.
     pub(super) missing_leader: Option<Duration>,
+    /// The faults of the plan that have taken effect, with nodes in place of the leader.
+    resolved: Vec<Event>,
     /// The faults so far, with the times at which they took effect.
     pub(super) applied: Vec<Event>,
     /// Stores that are no more.
@@ -59,9 +63,11 @@ impl FaultInjector {
             power,
             distances,
             is_over: false,
+            broken_as: BTreeMap::new(),
             leaders: BTreeMap::new(),
             named_leaders: Vec::new(),
             missing_leader: None,
+            resolved: Vec::new(),
             applied: Vec::new(),
             losses: Vec::new(),
             damages: Vec::new(),
@@ -75,8 +81,11 @@ impl FaultInjector {
             for placeholder in fault.leaders() {
                 self.find_leader(placeholder, at);
             }
-            if let Some(fault) = fault.resolved(&self.leaders) {
-                self.apply(sim, fault);
+            if let Some(resolved) = fault.resolved(&self.leaders)
+                && self.track_link(&fault, &resolved)
+            {
+                self.resolved.push(Event { at, fault: resolved.clone() });
+                self.apply(sim, resolved);
             }
         }
         let hosts = Arc::clone(&self.hosts);
@@ -104,8 +113,20 @@ impl FaultInjector {
 
     /// The plan with the nodes that have led in place of the leader.
     pub(super) fn resolved_plan(&self) -> Plan {
-        let resolve = |event: &Event| Some(Event { at: event.at, fault: event.fault.resolved(&self.leaders)? });
-        Plan { faults: self.plan.faults.iter().filter_map(resolve).collect(), ..(*self.plan).clone() }
+        Plan { faults: self.resolved.clone(), ..(*self.plan).clone() }
+    }
+
+    /// Returns whether the fault takes effect. A repair does not while the link is still broken under another name.
+    fn track_link(&mut self, planned: &Fault, resolved: &Fault) -> bool {
+        let Some((name, link)) = planned.link().zip(resolved.link()) else { return true };
+        let names = self.broken_as.entry(link).or_default();
+        if planned.is_mend() {
+            names.remove(&name);
+            names.is_empty()
+        } else {
+            names.insert(name);
+            true
+        }
     }
 
     fn find_leader(&mut self, placeholder: u8, at: Duration) {

@@ -54,6 +54,8 @@ pub(super) struct Found {
     pub(super) is_recovered: bool,
     /// Whether a rollback may have cost acknowledged writes: a node reports that it has, or no node was left to know.
     pub(super) may_lack_writes: bool,
+    /// Whether the workload ended before the operator could form a ledger.
+    pub(super) lacks_ledger: bool,
     /// The validation queues.
     pub(super) queues: Vec<QueueHistory>,
     pub(super) deployments: Deployments,
@@ -111,6 +113,11 @@ impl Judge {
     }
 
     pub(super) async fn run(self) {
+        self.judge().await;
+        self.history.user_requests().judged_at = Some(now());
+    }
+
+    async fn judge(&self) {
         sleep(self.plan.scenario.lasting).await;
         while self.history.clients_ended() < self.hosts.len() {
             sleep(PAUSE).await;

@@ -231,3 +231,29 @@ fn the_report_says_if_a_fault_has_hit_the_cluster_while_it_formed() {
     assert!(report("1s").contains("before the new cluster had formed"));
     assert!(!report("5s").contains("before the new cluster had formed"));
 }
+
+#[test]
+fn other_cuts_do_not_end_a_cut_of_the_leader_or_a_scheduled_one() {
+    for side in ["leader", "ap"] {
+        let keys = format!(
+            "lasting = '15s'\nfault = [{{ at = '10s', cut = ['{side}', 'others'] }}]\n\
+             swarm = {{ at_most = 100, after = '10s', longest = '100ms', kinds = ['region_cut'] }}"
+        );
+        let folder = TempDir::new().unwrap();
+        let trace = folder.path().join("trace").display().to_string();
+        let report = run(&keys, &["directives = 0.1"], &["--trace", &trace]);
+        let isolated = report.output.split_once("10s was ").map_or("n3", |(_, rest)| &rest[..2]);
+        let trace = std::fs::read_to_string(trace).unwrap();
+        let repairs: Vec<&str> = trace.lines().filter(|line| line.contains("fault=mend")).collect();
+        assert!(!repairs.is_empty() && repairs.iter().all(|line| !line.contains(isolated)), "{repairs:#?}");
+    }
+}
+
+/// Eight reads are due before the nodes start, and at least two of them run into the timeout of 3 s for a connection.
+#[test]
+fn users_do_not_wait_out_a_fault_at_the_start() {
+    let report = run("lasting = '8s'\nfault = [{ at = '0s', until = '4s', crash = 'all' }]", &["after = '0s'"], &[]);
+    report.has("eu.reads", 16..=16);
+    report.has("eu.reads_failed", 2..=8);
+    report.has("eu.slowest_post_ms", 3_500..=20_000);
+}

@@ -53,22 +53,19 @@ const fn needs_fixed_host(fault: &Fault) -> bool {
 
 /// If faults of one link overlap, the link stays broken until the last of them ends.
 fn without_early_repairs(schedule: Vec<Scheduled>) -> Vec<Event> {
-    let link = |one: u8, other: u8| (one.min(other), one.max(other));
     let mut open_faults: BTreeMap<(u8, u8), u32> = BTreeMap::new();
     let mut events = Vec::new();
     for Scheduled { event, is_explicit_repair } in schedule {
-        match event.fault {
-            Fault::Cut(one, other) | Fault::CutOneWay(one, other) | Fault::Hold(one, other) => {
-                *open_faults.entry(link(one, other)).or_default() += 1;
+        if let Some(link) = event.fault.link() {
+            let open = open_faults.entry(link).or_default();
+            if !event.fault.is_mend() {
+                *open += 1;
+            } else if *open > 1 && !is_explicit_repair {
+                *open -= 1;
+                continue;
+            } else {
+                *open = 0;
             }
-            Fault::Mend(one, other) => {
-                let open = open_faults.entry(link(one, other)).or_default();
-                *open = if is_explicit_repair { 0 } else { open.saturating_sub(1) };
-                if *open > 0 {
-                    continue;
-                }
-            }
-            _ => {}
         }
         events.push(event);
     }

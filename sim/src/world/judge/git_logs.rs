@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use super::{Judge, PATIENCE, PAUSE, refs_of, text};
 use crate::client::{Asking, ask};
 use crate::faults::Fault;
+use crate::faults::leader::FIRST_LEADER;
 use crate::history::git_log::{Dating, GitLog, Shown, Stage, View};
 
 /// How often the replay is tried: a node may not have heard yet that the last member is upgraded.
@@ -94,7 +95,9 @@ impl Judge {
     /// Whether a node may have lost its disk before the others knew it as upgraded. Until an operator removes that member, they refuse times.
     fn may_miss_an_outdated_member(&self) -> bool {
         let faults = || self.plan.faults.iter().map(|event| &event.fault);
-        let is_outdated = |lost| faults().any(|fault| matches!(fault, Fault::Version { host, .. } if *host == lost));
+        let is_outdated = |lost| {
+            faults().any(|fault| matches!(fault, Fault::Version { host, .. } if *host == lost || lost >= FIRST_LEADER))
+        };
         faults().filter_map(Fault::replaces_disk_of).any(is_outdated)
     }
 }

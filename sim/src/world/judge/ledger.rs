@@ -26,6 +26,7 @@ impl Judge {
             is_formed |= !self.got(node, "/cluster").await?["ledger"]["id"].is_null();
         }
         if !self.plan.scenario.needs_ledger() || !is_formed {
+            self.find(|found| found.lacks_ledger = true);
             return Ok(());
         }
         self.find(|found| found.may_lack_writes = self.plan.has_rollback() && self.lost_votes() >= 2);
