@@ -1,9 +1,10 @@
 //! The three regions of a run, and the faults that are in force.
 
 use std::path::Path;
+use std::{fs, io};
 
 use anyhow::Context as _;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::join_all;
 use plimsoll_client::wire::http::v1::ClusterStatus;
 use plimsoll_node::EngineKind;
 use plimsoll_node::config::Sources;
@@ -44,6 +45,7 @@ impl Cluster {
             flags.extend(nodes::flags_of_member(name, seed.as_deref().unwrap_or_default()));
             flags.push(("engine", ENGINE.to_string()));
             let config = nodes::load(&Sources { flags, ..Sources::default() })?;
+            skip_ballast(&config.data_dir).context("cannot write to the temporary folder")?;
             seed.get_or_insert_with(|| peer_port.address.to_string());
             let url = format!("http://{}", client_port.address);
             let node = NodeThread::spawn(name, Setup { config, client_port, peer_port });
@@ -63,9 +65,10 @@ impl Cluster {
 
     /// Starts all nodes, and waits until they accept writes.
     pub(super) async fn form(&mut self) -> Result<(), Failure> {
-        // The first node forms the ledger only if it starts alone.
-        self.regions[0].set_condition(Condition::Running).await?;
-        try_join_all(self.regions.iter_mut().map(|region| region.set_condition(Condition::Running))).await?;
+        // One at a time: the first node forms the ledger only if it starts alone, and of two that join it at once, one retries a second later.
+        for region in &mut self.regions {
+            region.set_condition(Condition::Running).await?;
+        }
         self.settle().await.map(drop)
     }
 
@@ -123,10 +126,17 @@ impl Cluster {
     }
 }
 
+/// A new node would write and sync 32 MiB as its reserve for a full disk, which takes most of its start. It keeps a file that exists.
+fn skip_ballast(data_dir: &Path) -> io::Result<()> {
+    fs::create_dir(data_dir)?;
+    fs::write(data_dir.join("BALLAST"), [])
+}
+
 impl Region {
     async fn set_condition(&mut self, condition: Condition) -> Result<(), Failure> {
-        self.node.set_condition(condition).await?;
-        self.condition = condition;
-        Ok(())
+        let result = self.node.set_condition(condition).await;
+        // Neither a failed start nor a failed stop leaves a node that runs.
+        self.condition = if result.is_ok() { condition } else { Condition::Stopped };
+        result
     }
 }
