@@ -16,6 +16,9 @@ use super::{ARTIFACTS, REQUESTS_PER_SECOND};
 
 const LEDGER_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A longer gap between two acknowledgements is an outage.
+const LEDGER_GAP_MAX: Duration = Duration::from_millis(1_500);
+
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// An acknowledged post.
@@ -97,7 +100,7 @@ impl Clients<'_> {
         times.extend([self.period.start, self.period.end]);
         times.sort();
         let gaps = times.windows(2).map(|pair| pair[1] - pair[0]);
-        gaps.filter(|gap| *gap > 2 * LEDGER_INTERVAL).map(|gap| gap.saturating_sub(LEDGER_INTERVAL)).sum()
+        gaps.filter(|gap| *gap > LEDGER_GAP_MAX).map(|gap| gap.saturating_sub(LEDGER_INTERVAL)).sum()
     }
 
     fn without_retries(&self) -> plimsoll_client::Builder {

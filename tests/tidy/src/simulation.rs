@@ -59,8 +59,9 @@ pub(crate) fn calibration(_: Depth) -> Result<(), Trouble> {
         return Err(Trouble::NotRun("network namespaces need root".to_owned()));
     }
     tools::programs(&[("ip", "iproute2"), ("iptables", "iptables")])?;
-    let mut measure = Command::new(tools::built("measure"));
-    measure.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
+    // The simulator counts no processor time, so the real nodes must be fast.
+    let mut measure = cargo();
+    measure.args(["run", "--quiet", "--locked", "--release", "--package", "plimsoll-tests", "--bin", "measure", "--"]);
     measure.env("PLIMSOLL_TEST_SIMULATOR", tools::built("plimsoll-sim"));
     run(measure.arg("calibration"))
 }
