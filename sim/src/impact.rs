@@ -22,6 +22,15 @@ pub(crate) fn shown_or_infinite(duration: Duration) -> String {
     if duration == INFINITE { "infinite".to_owned() } else { shown(duration) }
 }
 
+/// The voters of a ledger.
+const VOTERS: usize = 3;
+
+/// How long a new cluster may take to form. Nodes join the ledger about a second apart, and the first three vote until the leader has
+/// spread the votes over the regions.
+pub(crate) const fn forming_time(nodes: usize) -> Duration {
+    Duration::from_secs(if nodes <= VOTERS { 10 } else { 15 + nodes as u64 })
+}
+
 /// A period of the run. It ends at [`INFINITE`] if its request has failed, or its wait has not ended.
 pub(crate) type Wait = Range<Duration>;
 

@@ -261,7 +261,7 @@ fn judged(
     let evidence = Evidence { requests, hosts, run: &run, faults, lasting, unequal_for, lacks_ledger };
     let impact = evidence.impact(injector.named_leaders);
     impact.fill(&mut verdict);
-    verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact));
+    verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact, &injector.leader_regions));
     Ok((verdict, impact))
 }
 

@@ -16,6 +16,9 @@ pub(crate) const NAME: &str = "ledger_outage";
 /// The name under which a verdict lists a bound that had nothing to measure. That is no smaller way to exceed the bound.
 const UNMEASURED: &str = "unmeasured ledger_outage";
 
+/// In place of a region: all regions except those of the leaders that faults have hit.
+const OTHERS: &str = "others";
+
 pub(crate) struct Bound {
     below: Duration,
     region: Option<String>,
@@ -32,7 +35,7 @@ impl Bound {
         let below = words.read(DURATION, positive)?;
         let region = words.region()?;
         words.end()?;
-        check_region(line, region.as_deref(), regions)?;
+        check_region(line, region.as_deref().filter(|name| *name != OTHERS), regions)?;
         Ok(Some(Self { below, region }))
     }
 
@@ -41,20 +44,32 @@ impl Bound {
         format!("{NAME} below {}{region}", shown(self.below))
     }
 
-    fn failure(&self, impact: &Impact) -> Option<Broken> {
-        let is_meant = |region: &&RegionImpact| self.region.as_ref().is_none_or(|name| *name == region.name);
+    fn failure(&self, impact: &Impact, leader_regions: &[String]) -> Option<Broken> {
+        let is_meant = |region: &&RegionImpact| match self.region.as_deref() {
+            None => true,
+            Some(OTHERS) => !leader_regions.contains(&region.name),
+            Some(name) => name == region.name,
+        };
         let line = self.line();
-        match impact.regions.iter().filter(is_meant).filter_map(RegionImpact::ledger_outage).max() {
-            Some(outage) if outage < self.below => None,
-            Some(outage) => Some(Broken { promise: NAME, what: format!("{line}: is {}", shown_or_infinite(outage)) }),
+        match impact
+            .regions
+            .iter()
+            .filter(is_meant)
+            .filter_map(|region| Some((region.ledger_outage()?, &region.name)))
+            .max()
+        {
+            Some((outage, _)) if outage < self.below => None,
+            Some((outage, region)) => {
+                Some(Broken { promise: NAME, what: format!("{line}: is {} in {region}", shown_or_infinite(outage)) })
+            }
             None => Some(Broken { promise: UNMEASURED, what: format!("{line}: nothing was measured") }),
         }
     }
 }
 
-pub(crate) fn failures(scenario: &Scenario, impact: &Impact) -> Vec<Broken> {
+pub(crate) fn failures(scenario: &Scenario, impact: &Impact, leader_regions: &[String]) -> Vec<Broken> {
     let bounds = scenario.ledger_assertions().filter_map(|line| Bound::parse(line, &[]).ok().flatten());
-    bounds.filter_map(|bound| bound.failure(impact)).collect()
+    bounds.filter_map(|bound| bound.failure(impact, leader_regions)).collect()
 }
 
 /// Whether an entry among the broken promises is one of the [`failures`].

@@ -151,6 +151,10 @@ struct RunTotals {
 pub(crate) fn run(arguments: &Run) -> anyhow::Result<ExitCode> {
     let source = arguments.source()?;
     let scenario = Arc::new(source.scenario()?);
+    if let Some(file) = &arguments.junit {
+        // A wrong path should fail now, and not after hours of runs.
+        std::fs::write(file, "").with_context(|| format!("cannot write {}", file.display()))?;
+    }
     let first = arguments.seed.number();
     if arguments.seed == Seed::Random {
         writeln!(io::stdout(), "the first seed is {first}")?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{INFINITE, Impact, RegionImpact, Wait};
+use super::{INFINITE, Impact, RegionImpact, VOTERS, Wait, forming_time};
 use crate::faults::spans::{Span, first_outage};
 use crate::history::users::{LEDGER_WRITE_INTERVAL, RegionRequests, UserPost, UserRequests};
 use crate::history::{Outcome, Store, Try};
@@ -55,7 +55,10 @@ impl Evidence<'_> {
         let is_late = |time: Option<Duration>| time.is_none_or(|time| time > first_fault);
         let first_ready = |host: &Host| host.observed().waits_until_ready().first().map(|wait| wait.end);
         let mut writers = self.requests.regions.values().filter(|region| !is_late(region.ledger_writes_since));
-        self.hosts.iter().any(|host| is_late(first_ready(host)))
+        let nodes = self.hosts.len();
+        let votes_may_move = !self.lacks_ledger && nodes > VOTERS && first_fault < forming_time(nodes);
+        votes_may_move
+            || self.hosts.iter().any(|host| is_late(first_ready(host)))
             || writers.any(|region| is_late(region.ledger_acks.first().copied()))
     }
 

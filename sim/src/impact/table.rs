@@ -17,7 +17,8 @@ const COLUMNS: [&str; 7] = [
     "slowest post",
 ];
 
-const EARLY_FAULT: &str = "a fault began before the new cluster had formed, which takes up to 10 s";
+const EARLY_FAULT: &str =
+    "a fault began before the new cluster had formed: begin it later to see its effect on a running cluster";
 
 /// What the users of each region saw in one run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,6 +93,12 @@ impl Table {
         std::iter::once(line("region", COLUMNS)).chain(rows).collect()
     }
 
+    /// The sentences that a reader needs beside the figures.
+    pub(crate) fn notes(&self) -> Vec<&str> {
+        let early_fault = self.has_early_fault.then_some(EARLY_FAULT);
+        early_fault.into_iter().chain(self.leaders.iter().map(String::as_str)).collect()
+    }
+
     /// The measured figures as names and values, such as `eu.staleness_ms` and `42`.
     pub(crate) fn properties(&self) -> Vec<(String, String)> {
         let mut properties = Vec::new();
@@ -128,11 +135,8 @@ impl Table {
 
 impl fmt::Display for Table {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.has_early_fault {
-            writeln!(formatter, "{EARLY_FAULT}")?;
-        }
-        for leader in &self.leaders {
-            writeln!(formatter, "{leader}")?;
+        for note in self.notes() {
+            writeln!(formatter, "{note}")?;
         }
         write_aligned(formatter, &self.lines())
     }

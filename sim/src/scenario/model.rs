@@ -12,6 +12,7 @@ use plimsoll_node::config::{Config, Sources};
 use toml::{Table, Value};
 
 use super::file::KEPT;
+use crate::impact::forming_time;
 
 /// Settings that say nothing in a simulation of a running cluster.
 const WITHOUT_MEANING: [&str; 7] =
@@ -163,8 +164,11 @@ fn file_of(cluster: &str, members: &[Member], regions: &[String], warnings: &[St
         // Writing to a text does not fail, here and below.
         let _ = writeln!(text, "# Mind: {warning}");
     }
+    let formed_s = forming_time(members.len()).as_secs();
+    let repaired_s = formed_s + 10;
+    let lasting_s = formed_s + 20;
     let name = cluster.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
-    let _ = write!(text, "\nname = \"{name}\"\nlasting = \"30s\"\ncalm = \"2m\"\n");
+    let _ = write!(text, "\nname = \"{name}\"\nlasting = \"{lasting_s}s\"\ncalm = \"2m\"\n");
     text.push_str("assert = [\n    \"converges within 60s\",\n    \"acknowledged at least 50%\",\n]\n");
     let mut number = 0;
     for region in regions {
@@ -183,10 +187,13 @@ fn file_of(cluster: &str, members: &[Member], regions: &[String], warnings: &[St
         let _ = write!(
             text,
             "\n# One region is cut off, and comes back.\n\
-             [[fault]]\nat = \"10s\"\nuntil = \"20s\"\ncut = [\"{region}\", \"others\"]\n"
+             [[fault]]\nat = \"{formed_s}s\"\nuntil = \"{repaired_s}s\"\ncut = [\"{region}\", \"others\"]\n"
         );
     }
-    text.push_str("\n# And by chance up to so many faults of any kind.\n[swarm]\nat_most = 8\nafter = \"10s\"\n");
+    let _ = write!(
+        text,
+        "\n# And by chance up to so many faults of any kind.\n[swarm]\nat_most = 8\nafter = \"{formed_s}s\"\n"
+    );
     text
 }
 

@@ -27,7 +27,7 @@ pub(super) fn of(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &
         "caption": of_caption(caption, plan, verdict),
         "users": {
             "table": impact.table().lines(),
-            "leaders": impact.leaders,
+            "notes": impact.table().notes(),
             "faults": fault_rows::of(&spans, &regions),
             "interval": intervals.length,
             "bands": Vec::from_iter(impact.regions.iter().map(|region| intervals.band(region))),

@@ -92,7 +92,7 @@ class UsersView {
     for (const [region, ...figures] of rows) {
       body.insertRow().append(made("th", region, { scope: "row" }), ...figures.map((text) => made("td", text)));
     }
-    element("leaders").append(...this.users.leaders.map((text) => made("p", text)));
+    element("notes").append(...this.users.notes.map((text) => made("p", text)));
   }
 
   addAxis() {

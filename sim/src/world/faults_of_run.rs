@@ -40,6 +40,7 @@ pub(super) struct FaultInjector {
     leaders: BTreeMap<u8, u8>,
     /// The same in words.
     pub(super) named_leaders: Vec<String>,
+    pub(super) leader_regions: Vec<String>,
     /// The time of the first fault that has found no leader.
     pub(super) missing_leader: Option<Duration>,
     /// The faults of the plan that have taken effect, with nodes in place of the leader.
@@ -66,6 +67,7 @@ impl FaultInjector {
             broken_as: BTreeMap::new(),
             leaders: BTreeMap::new(),
             named_leaders: Vec::new(),
+            leader_regions: Vec::new(),
             missing_leader: None,
             resolved: Vec::new(),
             applied: Vec::new(),
@@ -140,6 +142,7 @@ impl FaultInjector {
             return;
         };
         self.leaders.insert(placeholder, leader);
+        self.leader_regions.push(self.host(leader).region.to_string());
         self.named_leaders.push(format!("the leader at {} was n{leader} in {}", shown(at), self.host(leader).region));
     }
 

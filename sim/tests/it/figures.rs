@@ -150,13 +150,14 @@ fn converges_is_timed_from_a_repair_in_the_middle_of_the_run() {
 #[test]
 fn ledger_outage_is_longest_in_the_region_of_a_leader_that_is_cut_off() {
     let keys = r#"lasting = "24s"
-        assert = ["ledger_outage below 9s"]
+        assert = ["ledger_outage below 9s", "ledger_outage below 9s in others"]
         fault = [{ at = "12s", until = "22s", cut = ["leader", "others"] }]"#;
     let report = run(keys, &["directives = 0.1"], &[]);
     report.says("assertion: ledger_outage below 9s: is ");
+    assert!(!report.output.contains("in others"), "{}", report.output);
     report.says("the leader at 12s was n");
     for region in ["eu", "us", "ap"] {
-        let was_leader = report.output.contains(&format!(" in {region}\n"));
+        let was_leader = report.output.lines().any(|line| line.starts_with("the leader") && line.ends_with(region));
         report.has(&format!("{region}.ledger_outage_ms"), if was_leader { 9_000..=20_000 } else { 1_000..=8_000 });
     }
 }
@@ -256,4 +257,10 @@ fn users_do_not_wait_out_a_fault_at_the_start() {
     report.has("eu.reads", 16..=16);
     report.has("eu.reads_failed", 2..=8);
     report.has("eu.slowest_post_ms", 3_500..=20_000);
+}
+
+#[test]
+fn a_report_that_cannot_be_written_is_refused_before_the_runs() {
+    let output = text(&simulate(&["run", "--seconds", "1", "--junit", "no/such/junit.xml"]));
+    assert!(output.contains("cannot write no/such/junit.xml") && !output.contains("seed 1"), "{output}");
 }

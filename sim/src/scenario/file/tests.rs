@@ -278,7 +278,7 @@ fn file_size_expanded_events_and_omitted_ids_are_bounded() {
 
 #[test]
 fn every_kind_can_be_named() {
-    assert_eq!(KINDS.map(|(_, kind)| kind), Kind::ALL);
+    assert_eq!(BTreeSet::from(KINDS.map(|(_, kind)| kind)), Kind::ALL.into());
     let without = of("[swarm]\nwithout = [\"wipe\", \"restore\"]").unwrap().swarm.unwrap();
     assert_eq!(without.kinds.len(), Swarm::default().kinds.len() - 2);
 }

@@ -9,7 +9,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::select_all;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getpgrp, kill_process};
+use rustix::termios::tcgetpgrp;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{self, SignalKind};
@@ -90,9 +91,9 @@ impl UserCommand {
     }
 }
 
-/// A terminal sends Ctrl-C to the command too. Test runners skip their cleanup if they get it twice.
+/// A terminal sends Ctrl-C to its whole foreground group, and so to the command too. Test runners skip their cleanup if they get it twice.
 fn is_from_terminal(signal: Signal) -> bool {
-    signal == Signal::INT && File::open("/dev/tty").is_ok()
+    signal == Signal::INT && File::open("/dev/tty").is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()))
 }
 
 /// The exit code that a shell reports for a process that a signal has ended.

@@ -16,34 +16,60 @@ use crate::failure::Failure;
 /// The slowest case is a node that restarts without peers: it is ready after ten seconds.
 const TIME_MAX: Duration = Duration::from_mins(1);
 
-/// Nodes that still differ after this time are taken to be under writes. Before, one may be relaying the facts of an absent node.
+/// Nodes that still differ this long after they have connected are taken to be under writes. Before, one may be relaying the facts of an absent node.
 const RELAY_TIME_MAX: Duration = Duration::from_secs(2);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
+#[derive(Clone, Copy)]
+struct Waited {
+    in_all: Duration,
+    since_last_connection: Duration,
+}
+
 /// Returns the last status of each node.
 pub(super) async fn wait(urls: impl Iterator<Item = &str>) -> Result<Vec<ClusterStatus>, Failure> {
     let clients = urls.map(client_of).collect::<Result<Vec<_>, _>>()?;
-    let read = async || {
-        try_join_all(clients.iter().map(Client::cluster)).await.map_err(Failure::request("read the state of a node"))
-    };
     let begun = Instant::now();
-    let first = read().await?;
+    let first = read(&clients, begun).await?;
+    let mut links = links_of(&first);
+    let mut links_changed = Instant::now();
     loop {
-        let waited = begun.elapsed();
-        let nodes = read().await?;
+        let in_all = begun.elapsed();
+        let nodes = read(&clients, begun).await?;
+        if links_of(&nodes) != links {
+            links = links_of(&nodes);
+            links_changed = Instant::now();
+        }
+        let waited = Waited { in_all, since_last_connection: links_changed.elapsed() };
         let Some(obstacle) = nodes.iter().find_map(|node| obstacle(node, &nodes, &first, waited)) else {
             return Ok(nodes);
         };
-        if waited > TIME_MAX {
+        if waited.in_all > TIME_MAX {
             return Err(Failure::Passing { detail: format!("after {} s, {obstacle}", TIME_MAX.as_secs()) });
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
+/// The fault has already taken effect, so a read that fails on a busy machine is repeated.
+async fn read(clients: &[Client], begun: Instant) -> Result<Vec<ClusterStatus>, Failure> {
+    loop {
+        let nodes = try_join_all(clients.iter().map(Client::cluster)).await;
+        if nodes.is_ok() || begun.elapsed() > TIME_MAX {
+            return nodes.map_err(Failure::request("read the state of a node"));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// For each node and each of its members, whether they are connected.
+fn links_of(nodes: &[ClusterStatus]) -> Vec<bool> {
+    nodes.iter().flat_map(|node| &node.members).map(|member| member.connected).collect()
+}
+
 /// Why a node has not settled yet. `now` and `first` have the running nodes, now and at the start of the wait.
-fn obstacle(node: &ClusterStatus, now: &[ClusterStatus], first: &[ClusterStatus], waited: Duration) -> Option<String> {
+fn obstacle(node: &ClusterStatus, now: &[ClusterStatus], first: &[ClusterStatus], waited: Waited) -> Option<String> {
     let name = &node.region;
     if node.state() != NodeState::Ready {
         return Some(format!("{name} is not ready, but {}", node.state));
@@ -62,8 +88,9 @@ fn obstacle(node: &ClusterStatus, now: &[ClusterStatus], first: &[ClusterStatus]
         if !member.connected {
             return Some(format!("{name} is not connected to {}", member.region));
         }
-        let is_current = member.lag_ms.is_some_and(|lag| Duration::from_millis(lag) <= waited);
-        let has_facts = node.digest == other.digest || (node.facts >= other_at_first.facts && waited > RELAY_TIME_MAX);
+        let is_current = member.lag_ms.is_some_and(|lag| Duration::from_millis(lag) <= waited.in_all);
+        let has_facts = node.digest == other.digest
+            || (node.facts >= other_at_first.facts && waited.since_last_connection > RELAY_TIME_MAX);
         if !is_current || !has_facts || events(node) < events(other_at_first) {
             return Some(format!("{name} has not caught up with {}", member.region));
         }
