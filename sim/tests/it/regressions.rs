@@ -26,6 +26,8 @@ const SEEDS: &[&[&str]] = &[
     &["--seconds", "10", "--seed", "609167337"],
     // A node rejoined with a new id and its old seat, and the leader kept removing the seat because the old id was gone.
     &["--seconds", "10", "--seed", "710000970"],
+    // An empty node took its own roster, repeated by an empty node of protocol 4, as proof of a cluster, and refused the real one.
+    &["--seconds", "10", "--seed", "747667961"],
 ];
 
 #[test]

@@ -99,10 +99,11 @@ pub(crate) fn check_cluster_without_id(context: &Context, hello: &Hello) -> Resu
     if has_id || !is_stranger(context, hello, context.identity.claim()) { Ok(()) } else { Err(other_cluster(context)) }
 }
 
-/// A node of protocol 4 counts as settled if it knows a third node.
+/// A node of protocol 4 counts as settled if it knows a third node, unless it may have heard of that one from this node.
 fn is_settled_without_id(context: &Context, hello: &Hello) -> bool {
     let pair = [context.node(), hello.member.node];
-    hello.member.versions.newest < HAS_CLUSTER_ID && hello.roster.iter().any(|entry| !pair.contains(&entry.member.node))
+    let is_new = |node: NodeId| !pair.contains(&node) && context.roster.peer(node, |_| ()).is_none();
+    hello.member.versions.newest < HAS_CLUSTER_ID && hello.roster.iter().any(|entry| is_new(entry.member.node))
 }
 
 /// A node of protocol 4 belongs to another cluster if neither it nor all of its roster is known here.
