@@ -27,7 +27,7 @@ pub(crate) struct Scale {
     seconds: u64,
     /// Add packages, validation, a followed repository and deployments. The bytes a fact then include their traffic.
     ///
-    /// Clients then write 10 directives a second in all, instead of one at each node.
+    /// Clients then write 10 directives a second in all.
     #[arg(long)]
     everything: bool,
     /// The seed of all runs.
@@ -48,8 +48,12 @@ impl Scale {
 
     fn job(&self, size: Size) -> Job {
         let path = format!("{} nodes in {} regions", size.nodes, size.regions);
-        let text =
-            if self.everything { size.scenario_with_everything(self.posting()) } else { size.scenario(self.posting()) };
+        let text = if self.everything {
+            size.scenario_with_everything(self.posting())
+        } else {
+            // The ledger sends each event to every member, which would count as a cost of the facts.
+            size.scenario(self.posting()) + "directives = 0\n"
+        };
         let source = Source::File { path, text };
         Job { source, seed: self.seed, is_twice: false, trace: None, page: None, bug: None }
     }
