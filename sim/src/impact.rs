@@ -1,6 +1,6 @@
 //! What the faults of a run did to the users of each region.
 //!
-//! The table, the assertions and the timeline all read an [`Impact`]. It counts only the requests of simulated users, and none of the
+//! The table, the assertions and the timeline all read an `Impact`. It counts only the requests of simulated users, and none of the
 //! probes that check invariants. A request that fails, or a post that never arrives, takes an [`INFINITE`] time.
 
 pub(crate) mod measure;

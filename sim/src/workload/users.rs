@@ -120,7 +120,8 @@ pub(super) async fn write_to_ledger(clients: &Clients) {
     let scenario = &clients.plan.scenario;
     let nodes = local_nodes(clients);
     let is_first_of_region = nodes.iter().all(|node| *node >= clients.nearest);
-    if !scenario.needs_ledger() || !is_first_of_region || now() >= scenario.lasting {
+    let is_wanted = scenario.needs_ledger() && !clients.plan.unposted.contains("ledger-users");
+    if !is_wanted || !is_first_of_region || now() >= scenario.lasting {
         return;
     }
     record(clients, |requests| requests.ledger_writes_since = Some(now()));
