@@ -88,11 +88,15 @@ fn a_node_feeds_the_watchdog_of_systemd() {
     systemd.set_read_timeout(Some(PATIENCE)).unwrap();
     let start = Start::on(&folder.path().join("data")).variable("NOTIFY_SOCKET", text(&path));
     let _node = start.variable("WATCHDOG_USEC", "400000").start().unwrap();
-    for _ in 0..3 {
+    // `READY=1` comes among the others, whenever the start has ended.
+    let messages = [(); 4].map(|()| {
         let mut message = [0; 64];
         let length = systemd.recv(&mut message).unwrap();
-        assert_eq!(&message[..length], b"WATCHDOG=1\n");
-    }
+        String::from_utf8_lossy(&message[..length]).into_owned()
+    });
+    let count = |expected: &str| messages.iter().filter(|message| *message == expected).count();
+    assert!(count("READY=1\n") <= 1, "{messages:?}");
+    assert_eq!(count("READY=1\n") + count("WATCHDOG=1\n"), 4, "{messages:?}");
 }
 
 /// Each route of the description is tried, so a new product cannot be forgotten.
