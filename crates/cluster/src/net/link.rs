@@ -46,6 +46,10 @@ const HELLO_TIME_MAX: Duration = Duration::from_secs(5);
 const PING_AFTER: Duration = Duration::from_secs(5);
 const PONG_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// How long frames of a cancelled request are ignored, instead of being answered with an error. After a cut they arrive seconds late.
+/// HTTP/2 measures this in real time, so with its default of one second, a slow simulation took another course than a fast one.
+const LATE_FRAMES_IGNORED_FOR: Duration = Duration::from_secs(30);
+
 /// Frames on their way out that HTTP/2 has not taken yet.
 const FRAMES_WAITING_MAX: usize = 2;
 
@@ -230,6 +234,7 @@ impl Link {
         let Greeting { hello, identity, calls_seed, is_pinged } = greeting;
         let mut http2 = http2::Builder::new(TokioExecutor::new());
         http2.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
+        http2.reset_stream_duration(LATE_FRAMES_IGNORED_FOR);
         if is_pinged {
             http2.timer(TokioTimer::new()).keep_alive_interval(PING_AFTER).keep_alive_timeout(PONG_TIME_MAX);
             http2.keep_alive_while_idle(true);
