@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+/// The true time since the beginning of the run. Only a simulated host can ask.
+pub(crate) fn now() -> Duration {
+    turmoil::sim_elapsed().unwrap_or_default()
+}
+
 /// Nanoseconds in a part of a million of a second.
 const PPM: i128 = 1_000_000;
 

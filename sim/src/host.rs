@@ -24,7 +24,7 @@ use self::observed::Observed;
 pub(crate) use self::observed::USER_PREFIX;
 use self::options::{config, dead_members};
 pub use crate::client::TOKEN;
-use crate::clock::HostClock;
+use crate::clock::{HostClock, now};
 use crate::disk::{Disk, Files};
 use crate::history::Store;
 use crate::net::{HTTP_PORT, PEER_PORT, Port, Weather, Wires};
@@ -431,7 +431,7 @@ impl Host {
         let wall_clock = move || {
             let shown = lock(&clock.clock).shows(true_time());
             if !is_started.swap(true, Ordering::Relaxed) && shown != true_time() {
-                clock.first_wrong_start.get_or_init(|| turmoil::sim_elapsed().unwrap_or_default());
+                clock.first_wrong_start.get_or_init(now);
             }
             unix_nanos(shown)
         };

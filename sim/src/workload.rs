@@ -32,6 +32,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use crate::client::{Asking, ask};
+pub(crate) use crate::clock::now;
 use crate::history::{History, Store};
 use crate::host::Host;
 use crate::net::{Weather, clients_of, host_of};
@@ -170,9 +171,4 @@ impl Pace {
         sleep(pause.min(self.until.saturating_sub(now()))).await;
         now() < self.until
     }
-}
-
-/// Since the beginning of the run.
-pub(crate) fn now() -> Duration {
-    turmoil::sim_elapsed().unwrap_or_default()
 }

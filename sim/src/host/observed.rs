@@ -10,6 +10,8 @@ use futures_util::future::join;
 use plimsoll_node::Observer;
 use tokio::time::sleep;
 
+use crate::clock::now;
+
 /// The ids of the users' transitions begin with this.
 pub(crate) const USER_PREFIX: &str = "u";
 
@@ -75,7 +77,6 @@ impl Observed {
 /// Watches a node until the future is dropped.
 pub(super) async fn watch(observer: Observer, store: u64, observed: &Mutex<Observed>) -> Infallible {
     let observed = || observed.lock().unwrap_or_else(PoisonError::into_inner);
-    let now = || turmoil::sim_elapsed().unwrap_or_default();
     let following = observer.follow_transitions(|id| observed().arrive(id, Arrival { store, at: now() }));
     let polling = async {
         loop {

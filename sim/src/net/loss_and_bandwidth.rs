@@ -12,6 +12,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde::{Deserialize, Serialize};
 
 use super::outages::{Outages, Presence};
+use crate::clock::now;
 use crate::scenario::Link;
 
 /// How long a sender waits before it sends a lost segment again: the least of Linux, doubled each time (RFC 6298, section 5.5).
@@ -102,7 +103,7 @@ impl Weather {
 
     /// Whether a link is cut now. Only a simulated host can ask.
     pub(crate) fn is_cut(&self, one: IpAddr, other: IpAddr) -> bool {
-        self.outages().is_cut(one, other, turmoil::sim_elapsed().unwrap_or_default())
+        self.outages().is_cut(one, other, now())
     }
 
     pub(crate) fn is_answering(&self, host: IpAddr) -> bool {

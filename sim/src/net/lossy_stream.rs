@@ -15,6 +15,7 @@ use turmoil::net::TcpStream;
 
 use super::Weather;
 use super::outages::Transmission;
+use crate::clock::now;
 
 /// No more than this waits to be read: then the sender waits.
 const WAITING_MAX: usize = 256;
@@ -51,10 +52,6 @@ pub struct Shaped {
     retransmitting: Option<Retransmitting>,
     sleep: Option<Pin<Box<Sleep>>>,
     has_ended: bool,
-}
-
-fn now() -> Duration {
-    turmoil::sim_elapsed().unwrap_or_default()
 }
 
 impl Shaped {

@@ -190,10 +190,8 @@ fn file_of(cluster: &str, members: &[Member], regions: &[String], warnings: &[St
              [[fault]]\nat = \"{formed_s}s\"\nuntil = \"{repaired_s}s\"\ncut = [\"{region}\", \"others\"]\n"
         );
     }
-    let _ = write!(
-        text,
-        "\n# And by chance up to so many faults of any kind.\n[swarm]\nat_most = 8\nafter = \"{formed_s}s\"\n"
-    );
+    let _ =
+        write!(text, "\n# Each seed adds random faults of any kind.\n[swarm]\nat_most = 8\nafter = \"{formed_s}s\"\n");
     text
 }
 
