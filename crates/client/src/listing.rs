@@ -19,7 +19,7 @@ pub struct ListQuery {
     pub group: Option<String>,
     /// Only those whose status is not in this group, such as `removed`.
     pub except_group: Option<String>,
-    /// Only those whose id or title contains this text, in any letter case.
+    /// Only those whose id or title contains each word of this text, in any letter case.
     pub text: Option<String>,
     /// The order.
     pub order: ListOrder,

@@ -75,6 +75,39 @@ fn the_list_is_a_table_that_finds_groups_and_titles_and_names_other_spellings() 
 }
 
 #[test]
+fn the_search_matches_each_word_in_the_id_or_the_title() {
+    let (node, _data) = node();
+    for (id, title) in [
+        ("pep-0008", "Style Guide for C++"),
+        ("pep-0572", "Assignment Expressions"),
+        ("pep-0636", "Structural Pattern Matching: Tutorial"),
+        ("pep-8000", "支払いの再試行"),
+    ] {
+        set(&node, &[id, "Final", "--title", title]);
+    }
+    for (search, expected) in [
+        ("pep 572", "pep-0572"),
+        ("pep-572", "pep-0572"),
+        ("PEP_572", "pep-0572"),
+        ("PEP 572 – Assignment Expressions", "pep-0572"),
+        ("matching tutorial", "pep-0636"),
+        ("  tutorial,  \"pattern-matching\" 636 ", "pep-0636"),
+        ("再試行\u{3000}支払い", "pep-8000"),
+        ("pep-0008", "pep-0008"),
+        ("c++", "pep-0008"),
+        (":", "pep-0636"),
+        ("pep-72", ""),
+        ("572 tutorial", ""),
+        (".*", ""),
+    ] {
+        let found = run(&node.url, &["list", "--all", "--search", search]).lines();
+        let ids = Vec::from_iter(found.iter().map(|item| item["artifact_id"].as_str().unwrap()));
+        assert_eq!(ids.join(" "), expected, "{search}");
+    }
+    assert_eq!(node.get("/status-groups?text=572%20pep").json()["items"][0]["count"], 1);
+}
+
+#[test]
 fn a_history_fits_100_columns() {
     let (node, _data) = node();
     set(&node, &["spec", &"s".repeat(64)]);

@@ -24,7 +24,7 @@ pub(crate) struct ListArguments {
     /// Only artifacts with exactly this status.
     #[arg(long)]
     status: Option<String>,
-    /// Only artifacts whose id or title contains this text, in any letter case.
+    /// Only artifacts whose id or title contains each word of this text, in any letter case.
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
     /// The order.

@@ -80,7 +80,7 @@ impl<'a> Selector<'a> {
         let title = projection.title.as_ref().map_or("", |title| title.value.as_str());
         self.filter.status.is_none_or(|status| *status == winner.status)
             && self.selects_group_of(&winner.status)
-            && self.filter.text.is_none_or(|text| text.is_in(id) || text.is_in(title))
+            && self.filter.text.is_none_or(|text| text.matches(id, title))
     }
 
     fn selects_group_of(&mut self, status: &Status) -> bool {

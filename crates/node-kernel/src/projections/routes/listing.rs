@@ -60,7 +60,7 @@ parameters! {
 
 parameters! {
     pub(super) struct Text in Query {
-        /// Only artifacts whose id or title contains this text, in any letter case and Unicode form.
+        /// Only artifacts whose id or title contains each word of this text, in any letter case and Unicode form.
         #[param(value_type = Option<String>)]
         text: Option<SearchTerm> = search_term,
     }
