@@ -4,6 +4,7 @@ mod cluster;
 mod dev;
 mod dev_repository;
 mod dev_run;
+mod history;
 mod import;
 mod mirror;
 mod operator_slips;

@@ -9,6 +9,7 @@
 //! - [`clock_history`]: which times are past for sure, though the wall clock may jump.
 //! - [`projection`]: transitions, the facts they become, and the projection folded from them.
 //! - [`documents`]: the status and the title of a text. [`tracking`]: the transitions that its history in git becomes.
+//! - [`changelog`]: what happened to an artifact, as people read it.
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
 //! - [`history`]: the commits of a repository, and which of them contain a change.
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
@@ -17,6 +18,7 @@
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 
 pub mod back_off;
+pub mod changelog;
 pub mod checked_clock;
 pub mod clock;
 pub mod clock_history;

@@ -9,7 +9,7 @@
 //! 4. [`metadata_transition`] brings title and URL up to date.
 
 mod commits;
-mod ids;
+pub(crate) mod ids;
 mod links;
 mod metadata;
 mod plan;

@@ -67,10 +67,10 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
     assert_eq!(remarks, [false, true, false]);
     let history = in_words(&node, &["history", "spec"], "").answers;
     let lines: Vec<&str> = history.lines().collect();
-    assert!(lines[0].ends_with("Z  callback          1 ref  by ci  t-3"), "{history}");
+    assert!(lines[0].ends_with("Z  Linked acme/web#7  by ci  t-3"), "{history}");
     let earlier = [
         "2026-02-01T00:00:00Z  approved          by ci  t-2",
-        "2026-01-01T00:00:00Z  in_review         1 ref  by ci  t-1",
+        "2026-01-01T00:00:00Z  in_review, with acme/web (pending)  by ci  t-1",
     ];
     assert_eq!(lines[1..], earlier);
     let got = in_words(&node, &["get", "spec"], "").answers;

@@ -3,6 +3,7 @@
 mod documents;
 mod project;
 mod refusals;
+mod shown_history;
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

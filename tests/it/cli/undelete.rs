@@ -258,7 +258,10 @@ fn explain_get_and_history_say_who_retired_an_artifact() {
         assert!(missing.code == 5 && missing.remarks.contains(&retired), "{missing:?}");
     }
     let history = in_words(&node, &["history", "my spec", "--retired"], "");
-    assert!(history.answers.ends_with("1 ref  by ci  t-1\n") && history.remarks.contains(&retired), "{history:?}");
+    assert!(
+        history.answers.ends_with("with acme/web (pending)  by ci  t-1\n") && history.remarks.contains(&retired),
+        "{history:?}"
+    );
     assert_eq!(run(&node.url, &["explain", "nothing"]).code, 5);
 }
 

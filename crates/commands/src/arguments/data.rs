@@ -165,7 +165,7 @@ Examples:
     Cursor(CursorArguments),
     /// Show the transitions of an artifact, the one that happened last first
     ///
-    /// A line has the time at which the transition happened, its status or title, its author and its id, cut to 100 columns. JSON has all fields.
+    /// A line says what happened and when, with the author and the id of the transition, cut to 100 columns. JSON has all transitions as they are stored.
     #[command(after_help = "\
 Examples:
   $ plimsoll history spec-login-flow --limit 10

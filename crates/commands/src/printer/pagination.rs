@@ -10,8 +10,6 @@ use crate::options::PageArguments;
 
 /// How items are printed as text.
 pub(crate) enum Layout<Item, const COLUMNS: usize> {
-    /// One line each, as the pages arrive.
-    Lines(fn(&Item) -> String),
     /// A table with this header, after the last page.
     Table([&'static str; COLUMNS], fn(&Item) -> [String; COLUMNS]),
     /// The same without a header.
@@ -44,6 +42,7 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let mut query = PageQuery { limit: pages.limit, page: pages.page.clone() };
+    let (Layout::Table(_, row) | Layout::Rows(row)) = layout;
     let mut rows = Vec::new();
     loop {
         let page = fetch(&query).await?;
@@ -52,10 +51,9 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
         }
         let (items, next) = split(page);
         for item in &items {
-            match layout {
-                Layout::Lines(line) => printer.answer(item, || line(item))?,
-                Layout::Table(_, row) | Layout::Rows(row) if printer.format() == Format::Text => rows.push(row(item)),
-                Layout::Table(..) | Layout::Rows(_) => printer.answer(item, String::new)?,
+            match printer.format() {
+                Format::Text => rows.push(row(item)),
+                Format::Json => printer.answer(item, String::new)?,
             }
         }
         query.page = next;
@@ -69,7 +67,12 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
     if !rows.is_empty() {
         printer.answer(&(), || Lines::of(&table(rows)))?;
     }
-    if let Some(next) = query.page {
+    name_next_page(query.page.as_deref(), printer)
+}
+
+/// Says how to go on, if the list has another page.
+pub(crate) fn name_next_page(next: Option<&str>, printer: &mut Printer) -> Result<(), Failure> {
+    if let Some(next) = next {
         printer.flush()?;
         printer.remark(format!("More items follow: add --all, or --page {next}"));
     }

@@ -1,20 +1,26 @@
-//! `plimsoll history`.
+//! `plimsoll history`. Its text says what happened, and its JSON has the transitions as they are stored.
 
-use plimsoll_client::wire::http::v1::HistoryEntry;
+use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
 use plimsoll_client::{Client, PageQuery, UnixNanos};
+use plimsoll_domain::changelog::{Change, ChangedRef, changes};
+use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::whereabouts::PullRequestName;
 
 use super::arguments::HistoryArguments;
-use super::retired::{self, count_refs, when_and_who};
+use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
 use crate::failure::Failure;
-use crate::printer::pagination::{Layout, print_pages};
+use crate::options::PageArguments;
+use crate::printer::pagination::{Layout, name_next_page, print_pages};
 use crate::printer::table::to_the_second;
-use crate::printer::{Printer, one_line};
+use crate::printer::{Format, Printer, one_line};
 
 const COLUMNS_MAX: usize = 100;
 
 /// A title leaves room for the author.
 const TITLE_COLUMNS_MAX: usize = 50;
+
+const NAMED_REFS_MAX: usize = 2;
 
 pub(crate) async fn history(
     client: &Client,
@@ -44,7 +50,41 @@ async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &
         }
         Ok(page)
     };
-    print_pages(pages, fetch, |page| (page.items, page.next), Layout::<_, 0>::Lines(line), printer).await
+    match printer.format() {
+        Format::Text => print_changes(pages, fetch, printer).await,
+        Format::Json => print_pages(pages, fetch, |page| (page.items, page.next), Layout::Rows(|_| []), printer).await,
+    }
+}
+
+/// A transition that changed nothing has no line, so one page of lines can take several pages of transitions.
+async fn print_changes(
+    pages: &PageArguments,
+    fetch: impl AsyncFn(&PageQuery) -> Result<HistoryPage, Failure>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let mut query = PageQuery { limit: pages.limit, page: pages.page.clone() };
+    let mut entries = Vec::new();
+    loop {
+        let page = fetch(&query).await?;
+        entries.extend(page.items);
+        query.page = page.next;
+        if pages.all && query.page.is_some() {
+            continue;
+        }
+        let mut older = Vec::new();
+        if query.page.is_some() && entries.iter().any(|entry| Change::from(entry).has_metadata()) {
+            older = fetch(&PageQuery { limit: Some(PAGE_ITEMS), page: query.page.clone() }).await?.items;
+        }
+        let found = changes(&entries, &older);
+        let missing = pages.limit.unwrap_or(1).saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
+        if missing == 0 || query.page.is_none() {
+            for change in &found {
+                printer.answer(&(), || line(change))?;
+            }
+            return name_next_page(query.page.as_deref(), printer);
+        }
+        query.limit = pages.limit.map(|_| missing);
+    }
 }
 
 /// The time by which the history is sorted.
@@ -53,20 +93,34 @@ pub(super) fn happened_at(entry: &HistoryEntry) -> &str {
 }
 
 /// The id comes last, because it can be cut.
-fn line(entry: &HistoryEntry) -> String {
-    let what = match (entry.callback, &entry.title, &entry.url) {
-        (false, ..) => entry.status.clone(),
-        (true, Some(title), _) => format!("title: {}", shortened(title, TITLE_COLUMNS_MAX)),
-        (true, None, Some(_)) => "new link".to_owned(),
-        (true, None, None) => "callback".to_owned(),
-    };
-    let notes = [
-        (!entry.produced_refs.is_empty()).then(|| count_refs(entry.produced_refs.len())),
-        entry.author.as_ref().map(|author| format!("by {author}")),
-        Some(entry.transition_id.clone()),
+fn line(change: &Change<'_>) -> String {
+    let restored = if change.is_undelete() { " (restored)" } else { "" };
+    let verb = if change.status.is_some() { "with" } else { "Linked" };
+    let parts = [
+        change.status.map(|status| format!("{status}{restored}")),
+        (!change.refs.is_empty()).then(|| format!("{verb} {}", ref_names(&change.refs))),
+        match (change.status, change.title, change.url) {
+            (None, Some(title), _) => Some(format!("New title: {}", shortened(title, TITLE_COLUMNS_MAX))),
+            (None, None, Some(_)) => Some("New link to the document".to_owned()),
+            _ => None,
+        },
     ];
-    let notes = Vec::from_iter(notes.into_iter().flatten()).join("  ");
-    shortened(&one_line(&format!("{}  {what:<16}  {notes}", to_the_second(happened_at(entry)))), COLUMNS_MAX)
+    let what = Vec::from_iter(parts.into_iter().flatten()).join(", ");
+    let author = change.author.map(|author| format!("by {author}  ")).unwrap_or_default();
+    let time = change.happened_at.to_text();
+    shortened(&one_line(&format!("{}  {what:<16}  {author}{}", to_the_second(&time), change.id)), COLUMNS_MAX)
+}
+
+/// `acme/api#4, acme/web (pending) and 3 more`.
+fn ref_names(refs: &[ChangedRef<'_>]) -> String {
+    let named = Vec::from_iter(refs.iter().take(NAMED_REFS_MAX).map(ref_name)).join(", ");
+    if refs.len() > NAMED_REFS_MAX { format!("{named} and {} more", refs.len() - NAMED_REFS_MAX) } else { named }
+}
+
+fn ref_name(changed: &ChangedRef<'_>) -> String {
+    let Some(url) = changed.url else { return format!("{} (pending)", changed.repository) };
+    let name = PullRequestUrl::parse(url).ok().and_then(|url| PullRequestName::of(&url));
+    name.map_or_else(|| url.to_owned(), |name| name.to_string())
 }
 
 fn shortened(text: &str, columns_max: usize) -> String {

@@ -61,15 +61,15 @@ fn derive(commit: &str, parts: &[&str]) -> String {
     format!("{PREFIX}{commit:.COMMIT_DIGITS$}-{:.DIGEST_DIGITS$}", digest.as_str())
 }
 
-pub(super) fn is_of_track(id: &str) -> bool {
+pub(crate) fn is_of_track(id: &str) -> bool {
     id.starts_with(PREFIX)
 }
 
-pub(super) fn is_of_undelete(id: &str) -> bool {
+pub(crate) fn is_of_undelete(id: &str) -> bool {
     id.starts_with(UNDELETE_PREFIX)
 }
 
-pub(super) fn is_repeat_of_set(id: &str) -> bool {
+pub(crate) fn is_repeat_of_set(id: &str) -> bool {
     id.starts_with(SET_REPEAT_PREFIX)
 }
 

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use plimsoll_domain::changelog;
 use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_domain::projection::{Fact, Transition};
+use plimsoll_domain::projection::{Fact, Place};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
 
@@ -26,20 +27,18 @@ pub struct TenantIndex {
     resolutions: Generations<u64, RESOLUTIONS_MAX>,
     /// The statuses that transitions have set.
     pub(crate) statuses: BTreeSet<Status>,
-    /// The artifacts of the latest transitions and retirements, by stamp.
-    pub changed: BTreeMap<Timestamp, ArtifactId>,
+    /// The artifacts of the latest transitions and retirements, by when those happened.
+    pub changed: BTreeMap<Place, ArtifactId>,
     /// The artifacts that may have a ref with two resolutions, by the stamp of the one that arrived later.
     pub(crate) conflicts: BTreeMap<Timestamp, ArtifactId>,
 }
 
 impl TenantIndex {
     pub(super) fn insert(&mut self, fact: &Fact) {
-        if fact.transition().is_some_and(Transition::has_only_metadata) {
-            return;
-        }
+        let Some(place) = changelog::place_of(fact) else { return };
         let stamp = fact.first;
         let artifact = fact.artifact();
-        insert_newest(&mut self.changed, stamp, artifact);
+        insert_newest(&mut self.changed, place, artifact);
         let Some(transition) = fact.transition() else { return };
         if self.statuses.len() < LIST_MAX {
             self.statuses.extend(transition.status.clone());
@@ -65,8 +64,8 @@ impl TenantIndex {
     }
 }
 
-fn insert_newest(newest: &mut BTreeMap<Timestamp, ArtifactId>, stamp: Timestamp, artifact: &ArtifactId) {
-    newest.insert(stamp, artifact.clone());
+fn insert_newest<Time: Ord>(newest: &mut BTreeMap<Time, ArtifactId>, time: Time, artifact: &ArtifactId) {
+    newest.insert(time, artifact.clone());
     if newest.len() > LIST_MAX {
         newest.pop_first();
     }

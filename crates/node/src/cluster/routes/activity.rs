@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
+use plimsoll_domain::changelog;
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::projection::Transition;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::documented_problems::OfListing;
@@ -18,7 +18,6 @@ use plimsoll_node_kernel::http::page::Limit;
 use plimsoll_node_kernel::http::response::cacheable_json;
 use plimsoll_node_kernel::parameters;
 use plimsoll_node_kernel::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
-use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState};
 
 use crate::cluster::state::Overview;
@@ -83,31 +82,30 @@ async fn of_artifacts(
     };
     let mut items = Vec::new();
     let mut seen = BTreeSet::new();
-    for (stamp, artifact) in changed.await?.into_iter().rev() {
+    for (indexed, artifact) in changed.await?.into_iter().rev() {
         if seen.contains(&artifact) {
             continue;
         }
         let history = app.projections.history(tenant, &artifact, None, HISTORY_ITEMS).await?;
-        let is_change = |past: &Past| !past.fact.transition().is_some_and(Transition::has_only_metadata);
-        let (kind, state, fact) = match history.and_then(|page| page.items.into_iter().find(is_change)) {
-            Some(Past { fact, status }) => (ActivityKind::Artifact, status.to_string(), fact),
+        let facts = history.into_iter().flat_map(|page| page.items).map(|past| past.fact);
+        let summary = app.projections.summary(tenant, &artifact).await?;
+        let (kind, state, fact) = match facts.max_by_key(changelog::place_of).zip(summary.as_ref()) {
+            Some((fact, summary)) => (ActivityKind::Artifact, summary.winner.status.to_string(), fact),
             None => {
                 let Some(retirement) = app.projections.retirement(tenant, &artifact).await? else { continue };
                 (ActivityKind::Retirement, ActivityState::Retired.to_string(), retirement.tombstone)
             }
         };
-        // A late post that changes no status does not move its artifact up.
-        if fact.first < stamp {
-            continue;
-        }
+        // A transition that a repeat has moved back is in the index again, at its earlier place.
+        let Some(place) = changelog::place_of(&fact).filter(|place| *place >= indexed) else { continue };
         seen.insert(artifact.clone());
-        let title = app.projections.summary(tenant, &artifact).await?.and_then(|summary| summary.metadata.title);
         items.push(Activity {
             kind: kind.to_string(),
-            title: title.map(String::from),
+            title: summary.and_then(|summary| summary.metadata.title).map(String::from),
             name: artifact.into(),
             state,
-            at: fact.first.time.to_text(),
+            at: place.time().to_text(),
+            linked: kind == ActivityKind::Artifact && !changelog::sets_status(&fact),
             region: region_of(fact.first.node),
             pr_url: fact.refs().iter().find_map(|produced| Some(produced.resolution.as_ref()?.url.to_string())),
             author: fact.author().map(ToString::to_string),

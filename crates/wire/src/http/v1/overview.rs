@@ -100,6 +100,9 @@ pub struct Activity {
     /// The URL of a resolved ref in the artifact's transition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pr_url: Option<String>,
+    /// Present, and `true`, if the artifact's transition only linked a ref. The artifact had its status before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub linked: bool,
     /// The name of the API token that posted the artifact's transition, or retired it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,

@@ -1,6 +1,8 @@
 //! The JSON of a post, and of the history and the retirement of an artifact.
 
+use plimsoll_domain::changelog::{Change, ChangedRef};
 use plimsoll_domain::projection::{Draft, RefDraft};
+use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -156,6 +158,36 @@ pub struct HistoryEntry {
     /// Present, and `true`, if it was posted without a status.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub callback: bool,
+}
+
+impl<'a> From<&'a HistoryEntry> for Change<'a> {
+    fn from(entry: &'a HistoryEntry) -> Self {
+        let posted_at = entry.stamp.get(..UnixNanos::TEXT_BYTES).and_then(UnixNanos::parse).unwrap_or_default();
+        Self {
+            id: &entry.transition_id,
+            stamp: &entry.stamp,
+            author: entry.author.as_deref(),
+            happened_at: entry.occurred_at.as_deref().and_then(UnixNanos::from_rfc3339).unwrap_or(posted_at),
+            posted_at,
+            status: (!entry.callback).then_some(entry.status.as_str()),
+            title: entry.title.as_deref(),
+            url: entry.url.as_deref(),
+            refs: entry.produced_refs.iter().map(ChangedRef::from).collect(),
+        }
+    }
+}
+
+impl<'a> From<&'a ProducedRef> for ChangedRef<'a> {
+    fn from(produced: &'a ProducedRef) -> Self {
+        match produced {
+            ProducedRef::Pending { target_repo, idempotency_key } => {
+                Self { repository: target_repo, key: idempotency_key, url: None, created_at: None }
+            }
+            ProducedRef::Resolved { target_repo, idempotency_key, url, created_at, .. } => {
+                Self { repository: target_repo, key: idempotency_key, url: Some(url), created_at: Some(created_at) }
+            }
+        }
+    }
 }
 
 /// A page of a history, the transition that happened last first.

@@ -14,25 +14,29 @@ use plimsoll_wire::record::ledger::{PACKAGE_FINALIZED, RecordedEvent};
 /// How many events are read: some milliseconds of work. A package has an event for each file.
 const EVENTS_MAX: usize = 2_000;
 
-/// Up to `limit` changes that are not older than `since`, newest first.
+/// Up to `limit` changes that were not recorded before `since`. The one that happened last comes first.
 pub(super) fn latest(
     ledger: &Ledger,
     tenant: &TenantId,
     since: Option<UnixNanos>,
     limit: usize,
 ) -> Result<Vec<Activity>, LedgerError> {
-    let mut items = Vec::new();
+    let mut items = Vec::<Activity>::new();
     let mut seen = BTreeSet::new();
     for event in ledger.recent_events(tenant).take(EVENTS_MAX) {
         let event = event?;
-        if items.len() == limit || Some(event.origin.created_at) < since {
+        // A change can be recorded long after it happened, but never before.
+        let is_full =
+            items.len() == limit && items.last().is_some_and(|last| last.at >= event.origin.created_at.to_text());
+        if is_full || Some(event.origin.created_at) < since {
             break;
         }
         if may_add(&event, &seen)
             && let Some(item) = activity(ledger, tenant, &event)?
             && seen.insert((item.kind.clone(), item.name.clone(), item.commit.clone(), item.package_id.clone()))
         {
-            items.push(item);
+            items.insert(items.partition_point(|other| other.at >= item.at), item);
+            items.truncate(limit);
         }
     }
     Ok(items)
@@ -55,7 +59,10 @@ fn may_add(event: &RecordedEvent, seen: &BTreeSet<Identity>) -> bool {
 
 fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result<Option<Activity>, LedgerError> {
     let mut region = event.region();
-    let item = match event.event()?.body {
+    let body = event.event()?.body;
+    let recorded_at = event.origin.created_at;
+    let at = reported_time(&body).map_or(recorded_at, |time| time.min(recorded_at));
+    let item = match body {
         EventBody::Directives(event) => of_directive(event),
         EventBody::Validation(event) => of_queue(&event),
         EventBody::Packages(packages::Event::Finalized { package, .. }) => {
@@ -81,7 +88,17 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
         | EventBody::EpochBegun { .. }
         | EventBody::FoundDone { .. } => None,
     };
-    Ok(item.map(|item| Activity { at: event.origin.created_at.to_text(), region: region.map(String::from), ..item }))
+    Ok(item.map(|item| Activity { at: at.to_text(), region: region.map(String::from), ..item }))
+}
+
+/// When a change happened, according to the forge or the deployment tool.
+fn reported_time(body: &EventBody) -> Option<UnixNanos> {
+    match body {
+        EventBody::Directives(directives::Event::PullRequestSeen { report, .. }) => report.updated_at,
+        EventBody::Directives(directives::Event::MergeDescribed(merge)) => Some(merge.merged_at),
+        EventBody::Environments(event) => event.deployed().map(|environment| environment.current.deployed_at),
+        _ => None,
+    }
 }
 
 fn of_directive(event: directives::Event) -> Option<Activity> {
@@ -97,7 +114,8 @@ fn of_directive(event: directives::Event) -> Option<Activity> {
         }
         directives::Event::PullRequestReported { url, state } => (url, state),
         directives::Event::PullRequestSeen { report, is_other_state: true, .. } => (report.url, report.state),
-        directives::Event::PullRequestSeen { .. } | directives::Event::MergeDescribed(_) => return None,
+        directives::Event::PullRequestSeen { .. } => return None,
+        directives::Event::MergeDescribed(merge) => (merge.url, PullRequestState::Merged),
         directives::Event::MergeReported { url, .. } => (url, PullRequestState::Merged),
     };
     Some(new(ActivityKind::PullRequest, url.as_str(), ActivityState::of(state.name())))

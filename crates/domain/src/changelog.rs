@@ -1,0 +1,150 @@
+//! What happened to an artifact, as people read it.
+//!
+//! Some transitions only serve the merge. To link a pull request, `set` has to repeat the status with an old date. `track` dates a title at
+//! the last commit that changed the title or the path. Read literally, those tell of changes that never happened. The API returns them as
+//! they are stored; the console and `plimsoll history` show the result of [`changes`].
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::projection::{Fact, Place};
+use crate::timestamp::UnixNanos;
+use crate::tracking::ids;
+
+/// The commands place a transition this far from another one, to decide which of the two wins.
+const NANOSECOND: Duration = Duration::from_nanos(1);
+
+/// A ref has the time of its writer's clock. Within this margin, the time of the node is more reliable.
+const CLOCK_MARGIN: Duration = Duration::from_secs(60);
+
+/// A transition. After [`changes`], it has only the values that it changed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Change<'a> {
+    pub id: &'a str,
+    pub stamp: &'a str,
+    pub author: Option<&'a str>,
+    pub happened_at: UnixNanos,
+    pub posted_at: UnixNanos,
+    pub status: Option<&'a str>,
+    pub title: Option<&'a str>,
+    pub url: Option<&'a str>,
+    pub refs: Vec<ChangedRef<'a>>,
+}
+
+/// A produced ref. A pending one has neither a URL nor a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ChangedRef<'a> {
+    pub repository: &'a str,
+    pub key: &'a str,
+    pub url: Option<&'a str>,
+    pub created_at: Option<&'a str>,
+}
+
+/// The changes in a part of a history. `older` has the transitions before that part, which tell whether a title or a URL is new.
+/// All lists have the latest first.
+pub fn changes<'a>(
+    transitions: impl IntoIterator<Item = impl Into<Change<'a>>>,
+    older: impl IntoIterator<Item = impl Into<Change<'a>>>,
+) -> Vec<Change<'a>> {
+    let mut changes: Vec<Change<'a>> = transitions.into_iter().map(Into::into).collect();
+    let wanted = changes.len();
+    changes.extend(older.into_iter().map(Into::into));
+    drop_repeated_statuses(&mut changes);
+    drop_unchanged_metadata(&mut changes);
+    changes.truncate(wanted);
+    changes.retain(|change| change.status.is_some() || change.has_metadata() || !change.refs.is_empty());
+    changes.iter_mut().for_each(Change::drop_pending_forms);
+    changes.sort_by_key(|change| Reverse(change.happened_at));
+    changes
+}
+
+/// When a fact set a status, linked a ref or retired its artifact. `None` if it did none of these.
+pub fn place_of(fact: &Fact) -> Option<Place> {
+    match fact.transition() {
+        Some(_) if !sets_status(fact) && fact.refs().is_empty() => None,
+        Some(transition) if only_carries_refs(transition.id.as_str()) => {
+            let created = fact.refs().iter().filter_map(|produced| Some(&*produced.resolution.as_ref()?.created_at));
+            Some(Place::new(Some(linked_at(created, fact.first.time)), fact.first))
+        }
+        _ => Some(fact.place()),
+    }
+}
+
+/// Whether a fact has a status for its own sake.
+pub fn sets_status(fact: &Fact) -> bool {
+    fact.transition()
+        .is_some_and(|transition| transition.status.is_some() && !only_carries_refs(transition.id.as_str()))
+}
+
+fn only_carries_refs(id: &str) -> bool {
+    ids::is_repeat_of_set(id)
+}
+
+/// The refs have the time of `set --at`, and keep their time in an import.
+fn linked_at<'a>(created: impl Iterator<Item = &'a str>, posted_at: UnixNanos) -> UnixNanos {
+    let latest = created.filter_map(UnixNanos::from_rfc3339).max();
+    latest.filter(|time| posted_at.since(*time) > CLOCK_MARGIN).unwrap_or(posted_at)
+}
+
+fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
+    let mut following = None;
+    for change in changes {
+        let Some(status) = change.status else { continue };
+        if only_carries_refs(change.id) {
+            change.status = None;
+            change.title = None;
+            change.url = None;
+            change.happened_at = linked_at(change.refs.iter().filter_map(|one| one.created_at), change.posted_at);
+        } else if ids::is_of_track(change.id) && following == Some((status, change.happened_at.after(NANOSECOND))) {
+            // A run with the whole history has moved the reading of a shallow clone below its own.
+            change.status = None;
+        } else {
+            following = Some((status, change.happened_at));
+        }
+    }
+}
+
+fn drop_unchanged_metadata(changes: &mut [Change<'_>]) {
+    let (mut title, mut url) = (None, None);
+    let mut previous_at = None;
+    for change in changes.iter_mut().rev().filter(|change| change.has_metadata()) {
+        change.title = changed_value(change.id, change.title, &mut title);
+        change.url = changed_value(change.id, change.url, &mut url);
+        let is_correction = previous_at == Some(change.happened_at.before(NANOSECOND));
+        previous_at = Some(change.happened_at);
+        // No commit has caused these, but a run with another remote or of another release.
+        if ids::is_of_track(change.id) && change.status.is_none() && (is_correction || change.title.is_none()) {
+            change.happened_at = change.posted_at;
+        }
+    }
+}
+
+/// Updates the current title or URL, and returns the posted one if it is new. A document has had the first value that `track` posts
+/// for an unknown time.
+fn changed_value<'a>(id: &str, posted: Option<&'a str>, current: &mut Option<&'a str>) -> Option<&'a str> {
+    let posted = posted?;
+    let is_new = match current.replace(posted) {
+        Some(before) => before != posted,
+        None => !ids::is_of_track(id) && !ids::is_of_undelete(id),
+    };
+    is_new.then_some(posted)
+}
+
+impl Change<'_> {
+    /// Whether it brings back a retired artifact.
+    pub fn is_undelete(&self) -> bool {
+        ids::is_of_undelete(self.id)
+    }
+
+    pub const fn has_metadata(&self) -> bool {
+        self.title.is_some() || self.url.is_some()
+    }
+
+    /// A transition can have both forms of one ref.
+    fn drop_pending_forms(&mut self) {
+        let resolved = self.refs.iter().filter(|one| one.url.is_some());
+        let resolved: BTreeSet<_> = resolved.map(|one| (one.repository, one.key)).collect();
+        self.refs.retain(|one| one.url.is_some() || !resolved.contains(&(one.repository, one.key)));
+    }
+}
