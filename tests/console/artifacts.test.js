@@ -35,8 +35,16 @@ after(() => browser.close());
 const follow = (tab, name) => Promise.all([tab.waitForEvent("load"), tab.getByRole("link", { name }).first().click()]);
 const titles = (tab) => tab.locator("tbody th a").allInnerTexts();
 
+test("the first page has the counts and the latest changes, and does not miss the ledger", async () => {
+  const tab = await open(browser, node);
+  await shows(tab, [/All\s+3/, "This is the only node", "Nothing.", "12 h ago Use more queues Draft"]);
+  assert.doesNotMatch(await tab.innerText("body"), /ledger|cannot|Not in use/);
+  await isSound(tab);
+  await tab.close();
+});
+
 test("the list has the newest status first, and each filter keeps the others", async () => {
-  const tab = await open(browser, node, "/console");
+  const tab = await open(browser, node, "/console/artifacts");
   assert.deepEqual(await tab.locator(".top nav a").allInnerTexts(), ["Artifacts", "Cluster"]);
   assert.deepEqual(await titles(tab), ["Use more queues", TITLE, "Use queues"]);
   await shows(tab, [/All\s+3/, /accepted\s+2/, "oldest 2 years", "Last 24 hours", "3 of 3"]);

@@ -22,6 +22,7 @@ test("a region that stops answering is in the headline long before its connectio
   const [eu, , ap] = cluster.nodes;
   const [tab, home] = [await open(browser, eu, "/console/cluster"), await open(browser, eu)];
   await shows(tab, "In contact with all regions", "h1");
+  await shows(home, ["In contact with all regions", /eu\s*This region/, /ap\s*Up to date/], "#contact");
 
   // A stopped process keeps its connections open, as a network that drops packets does.
   ap.process.kill("SIGSTOP");
@@ -31,6 +32,7 @@ test("a region that stops answering is in the headline long before its connectio
   await shows(tab, ["silent for", "2 of 3 voters are in contact", "In ap, if it is running"]);
   await shows(tab, "No contact with ap", "footer");
   await shows(home, "No contact with ap", "#attention");
+  await shows(home, /ap\s*No contact/, "#contact .map");
   await isSound(tab);
 
   ap.process.kill("SIGCONT");

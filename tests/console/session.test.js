@@ -116,6 +116,8 @@ test("a session outlives a restart, and ends with its token", async () => {
 test("open projections need no sign-in, and the rest does", async () => {
   const own = await startNode({ PLIMSOLL_ANON_PROJECTIONS: "acme" });
   const tab = await newTab(browser);
+  await tab.goto(own.url);
+  await shows(tab, [/approved\s+1/, "This is the only node", "Sign in to see what needs attention"]);
   await tab.goto(`${own.url}/console/artifacts`);
   await shows(tab, "spec-login");
   await tab.goto(`${own.url}/console/artifact?id=spec-login`);

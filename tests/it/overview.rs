@@ -180,3 +180,40 @@ fn a_time_of_the_ledger_leads_to_its_event_and_a_single_node_records_no_region()
     assert_eq!(origin("logout", &encoded).status, 404);
     assert_eq!(origin("login", "yesterday").json()["field"], "at");
 }
+
+#[test]
+fn the_activity_has_the_times_at_which_things_happened_even_after_a_large_import() {
+    let (node, _data) = node();
+    let time = |year: u32| format!("{year}-01-01T00:00:00.000000000+00:00");
+    let dated = |id: &str, year| {
+        let mut body = transition(id, id, "final", &[]);
+        body["occurred_at"] = time(year).into();
+        body
+    };
+    node.post(&dated("recent", 2024));
+    let old = Vec::from_iter((0..1_100).map(|number| dated(&format!("old-{number}"), 2001).to_string()));
+    assert_eq!(node.post_batch(&old.join("\n")).status, 200);
+    for (name, year) in [("staging", 2025), ("production", 2023)] {
+        let body = json!({"commit": "acme/web@4f1c2e9", "deployed_at": time(year)});
+        let answer = send(&node, "PUT", &format!("/environments/{name}"), &body);
+        assert!(answer.status < 300, "{}", answer.text);
+    }
+    let expected = [("staging", 2025), ("recent", 2024), ("production", 2023)]
+        .map(|(name, year)| format!("{name} {}", time(year)));
+    for limit in 1..=3 {
+        let latest = node.get(&format!("/activity?limit={limit}")).json();
+        assert_eq!(fields(&latest["items"], &["name", "at"]), expected[..limit]);
+    }
+}
+
+#[test]
+fn the_root_sends_a_browser_to_the_console_and_tells_a_program_where_that_is() {
+    let (node, _data) = node();
+    let browser = [("accept", "text/html,application/xml;q=0.9,*/*;q=0.8"), ("authorization", "")];
+    let answer = node.send("GET", "/", &browser, &[]);
+    assert_eq!((answer.status, answer.header("location")), (307, "/console"));
+    for answer in [node.get("/"), node.send("POST", "/", &browser, &[])] {
+        assert_eq!(answer.problem(), "no-such-route");
+        assert!(answer.text.contains("/console"), "{}", answer.text);
+    }
+}

@@ -9,23 +9,26 @@ use plimsoll_wire::http::v1::{EventOrigin, HistoryEntry, NodeList};
 use crate::api::{Api, Read};
 use crate::form::Form;
 use crate::links::Url;
-use crate::words;
+use crate::{tabs, words};
 
 pub(crate) struct Context {
     pub(crate) api: Api,
     pub(crate) query: Form,
     pub(crate) nodes: NodeList,
     pub(crate) now: UnixNanos,
+    /// The addresses of the sections that have no data.
+    pub(crate) unused: Vec<&'static str>,
 }
 
 impl Context {
     /// `probe` is the parameter of `GET /nodes`.
     pub(crate) async fn read(api: Api, query: Form, probe: &str) -> Read<Self> {
         let nodes: NodeList = api.get(Url::new("/nodes").with("probe", probe)).await?;
-        Ok(Self { api, query, now: parse(&nodes.time), nodes })
+        let unused = tabs::unused(&api).await;
+        Ok(Self { api, query, now: parse(&nodes.time), nodes, unused })
     }
 
-    /// Whether the node was started with `--only projections`. It then has only the pages of artifacts and of the cluster.
+    /// Whether the node was started with `--only projections`. It then has only the first page, and those of artifacts and of the cluster.
     pub(crate) fn has_only_projections(&self) -> bool {
         self.api.console.app.runs_only_projections
     }

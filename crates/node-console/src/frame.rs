@@ -9,9 +9,9 @@ use crate::view::View;
 use crate::{assets, parts, regions};
 
 const SECTIONS: [(&str, View); 6] = [
+    (links::ARTIFACTS, View::Artifacts),
     (links::ENVIRONMENTS, View::Environments),
     (links::TRUNK, View::Trunk),
-    (links::ARTIFACTS, View::Artifacts),
     (links::DIRECTIVES, View::Directives),
     (links::PACKAGES, View::Packages),
     (links::CLUSTER, View::Cluster),
@@ -77,11 +77,21 @@ impl Frame<'_> {
         document.into_string()
     }
 
+    /// The sections that this node serves.
+    fn sections(&self) -> impl Iterator<Item = (&'static str, View)> {
+        let has_only_projections = self.context.is_some_and(Context::has_only_projections);
+        SECTIONS.into_iter().filter(move |(_, view)| !has_only_projections || !view.shows_ledger())
+    }
+
+    /// A section without data is in the footer, unless the visitor is in it.
+    fn has_tab(&self, (path, view): (&str, View)) -> bool {
+        view.section() == self.view.section() || self.context.is_none_or(|context| !context.unused.contains(&path))
+    }
+
     fn header(&self) -> Markup {
         let asked = self.context.filter(|_| self.view == View::Where).map(|context| context.query.trimmed("q"));
-        let has_only_projections = self.context.is_some_and(Context::has_only_projections);
-        let is_home = (self.view == View::Home || asked == Some(None)) && !has_only_projections;
-        let sections = SECTIONS.into_iter().filter(|(_, view)| !has_only_projections || !view.shows_ledger());
+        let is_home = self.view == View::Home || asked == Some(None);
+        let sections = self.sections().filter(|section| self.has_tab(*section));
         html! {
             header.top {
                 a.brand href=(links::HOME) aria-current=[is_home.then_some("page")] { (parts::icon("mark")) "Plimsoll" }
@@ -150,11 +160,18 @@ impl Frame<'_> {
     }
 
     fn footer(&self) -> Markup {
+        let unused: Vec<_> = self.sections().filter(|section| !self.has_tab(*section)).collect();
         html! {
             @if let Some(context @ Context { nodes, .. }) = self.context {
                 p {
                     "Node " code { (format!("{:.8}", nodes.node_id)) }
                     @if !nodes.members.is_empty() { " in " (nodes.region) ". " (regions::freshness(context)) }
+                }
+            }
+            @if !unused.is_empty() {
+                p #unused {
+                    "Not in use: "
+                    @for (place, (path, view)) in unused.iter().enumerate() { @if place > 0 { ", " } a href=(path) { (view.section()) } }
                 }
             }
             @match self.visitor {

@@ -4,8 +4,8 @@
 //! token could not read, and nothing that other programs cannot get. It never writes, except for the trial of
 //! a partition, which only `plimsoll dev` offers.
 //!
-//! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `links` and `words`.
-//! - `visit` turns a request into a page within its `frame`; `live` sends that page again when it has changed.
+//! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `status`, `links` and `words`.
+//! - `visit` turns a request into a page within its `frame`, which has the `tabs`; `live` sends that page again when it has changed.
 //! - `session` has the cookie, and `assets` the stylesheet and the script.
 
 mod api;
@@ -24,6 +24,8 @@ mod parts;
 mod regions;
 mod session;
 mod state;
+mod status;
+mod tabs;
 mod trial_form;
 mod view;
 mod visit;

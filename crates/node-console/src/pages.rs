@@ -11,6 +11,7 @@ pub(crate) mod comparison;
 pub(crate) mod directive;
 pub(crate) mod environment;
 pub(crate) mod environments;
+mod history;
 pub(crate) mod home;
 mod lately;
 pub(crate) mod package;

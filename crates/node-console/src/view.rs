@@ -98,7 +98,6 @@ impl View {
     pub(crate) async fn page(self, context: &Context) -> Read<Page> {
         match self {
             Self::Where if context.query.trimmed("q").is_some() => whereabouts::page(context).await,
-            Self::Home | Self::Where if context.has_only_projections() => artifacts::page(context).await,
             Self::Home | Self::Where => home::page(context).await,
             Self::Environments => environments::page(context).await,
             Self::Environment => environment::page(context).await,

@@ -14,17 +14,21 @@ use std::sync::{Arc, LazyLock};
 use axum::Router;
 use axum::extract::Request;
 use axum::middleware::map_request;
-use http::{Method, Uri};
+use axum::response::Redirect;
+use axum::routing::any;
+use http::{HeaderMap, Method, Uri};
 use plimsoll_domain::id::TenantId;
 use plimsoll_node_console::{Histories, Signal};
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::cors::CorsOrigins;
 use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::extract::accepted;
 use plimsoll_node_kernel::http::middleware::{self, Api, Shortcuts};
 use plimsoll_node_kernel::http::mounted::Mounted;
 use plimsoll_node_kernel::http::{cors, probes};
 use plimsoll_node_kernel::projections::{self, artifact_in_query};
 use plimsoll_node_kernel::tasks::health::{LEDGER, Product};
+use plimsoll_wire::problem::Kind;
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
@@ -154,7 +158,19 @@ fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &C
     let once_joined =
         map_request(move |request: Request| std::future::ready(kernel.require_cluster().map(|()| request)));
     let console = console.route_layer(once_joined).method_not_allowed_fallback(middleware::method_not_allowed);
-    middleware::with_fallbacks(routes.merge(docs::router(openapi_json)), origins, route_hint).merge(console)
+    let routes = routes.merge(docs::router(openapi_json)).route("/", any(root));
+    middleware::with_fallbacks(routes, origins, route_hint).merge(console)
+}
+
+/// Sends a browser to the console. Browsers remember a permanent redirect, even when another program has taken over the port.
+async fn root(method: Method, headers: HeaderMap) -> Result<Redirect, ApiError> {
+    if method.is_safe() && accepted(&headers).first().is_some_and(|range| range == "text/html") {
+        return Ok(Redirect::temporary("/console"));
+    }
+    Err(ApiError::new(
+        Kind::NoSuchRoute,
+        "there is no / here. The console is at /console, and the API is described at /docs",
+    ))
 }
 
 fn route_hint(method: &Method, uri: &Uri) -> Option<String> {

@@ -129,7 +129,7 @@ export function views({ site, red }) {
     "artifact-late": [
       "/console/artifact?id=specs/late",
       "approved for 2 h",
-      /Callback, with acme\/web#30 by ops.*2 h ago.*approved posted .* by ops.*5 h ago.*in_review/,
+      /Linked acme\/web#30 by ops.*2 h ago.*approved posted .* by ops.*5 h ago.*in_review/,
     ],
     "artifact-retired": [
       `/console/artifact?id=${encodeURIComponent(RETIRED)}`,

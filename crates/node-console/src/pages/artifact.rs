@@ -5,20 +5,20 @@ use std::cmp::Reverse;
 use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryEntry, HistoryPage, ProducedRef, Projection, Retirement};
+use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryPage, ProducedRef, Projection, Retirement};
 
+use super::history::{self, produced_ref};
 use super::stays;
 use crate::api::Read;
-use crate::context::{Context, date, happened_at, time_of};
+use crate::context::{Context, date};
 use crate::links::{self, Url};
 use crate::page::Page;
-use crate::{parts, words};
+use crate::{parts, status, words};
 
 const HISTORY_ROWS: usize = 30;
 
 /// The older refs are in the history.
 const REFS_MAX: usize = 10;
-const REFS_IN_ROW_MAX: usize = 3;
 const CONFLICTS_MAX: usize = 10;
 
 pub(super) fn api_url(id: &str) -> Url {
@@ -37,7 +37,7 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     };
     let since = artifact.since.as_ref().unwrap_or(&artifact.updated_at);
     let lead = html! {
-        bdi.status { (artifact.status) } " for " (context.lasting(since)) " " span.soft.nowrap { "since " (date(since)) }
+        (status::chip(&artifact.status)) " for " (context.lasting(since)) " " span.soft.nowrap { "since " (date(since)) }
     };
     let url = artifact.url.as_deref().filter(|_| artifact.status != REMOVED);
     let main = html! {
@@ -47,7 +47,7 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
             @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
             @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
             @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, &artifact.produced_refs)) } }
-            (history_rows(context, id, &history))
+            (history_rows(context, id, &history).await?)
             @if !context.nodes.members.is_empty() {
                 @let replicas = Url::new(links::REPLICAS).with("id", id);
                 li #regions {
@@ -108,14 +108,14 @@ async fn absent(context: &Context, id: &str) -> Read<Page> {
         history => (history?, "It was never posted, or has not arrived"),
     };
     if let Some(history @ HistoryPage { retirement: Some(retirement), .. }) = &history {
-        return Ok(retired(context, retirement, history));
+        return retired(context, retirement, history).await;
     }
     let help =
         html! { (causes) " from another region yet. " a href=(links::ARTIFACTS) { "Look through the artifacts" } };
     Ok(Page::not_found(id, "There is no such artifact at this node.", &help))
 }
 
-fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Page {
+async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Read<Page> {
     let Retirement { artifact_id: id, retired_at, stamp, author, .. } = retirement;
     let main = html! {
         (head(id, history.items.iter().find_map(|entry| entry.title.as_deref()), None, &html! {
@@ -127,11 +127,11 @@ fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) ->
                 li #history { h2.what { "History" } p.fact { "Its transitions are purged. A new transition brings it back." } }
             } @else {
                 li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(&undelete(id), "the command")) } }
-                (history_rows(context, id, history))
+                (history_rows(context, id, history).await?)
             }
         }
     };
-    Page::new(id, main)
+    Ok(Page::new(id, main))
 }
 
 /// The command is pasted into a shell, so the id is one word whatever it contains, and never an option.
@@ -149,7 +149,7 @@ fn refs(context: &Context, all: &[ProducedRef]) -> Markup {
     html! {
         ol.lines {
             @for produced in refs.iter().take(REFS_MAX) {
-                li { (context.when(created_at(produced), None)) span.fact { (produced_ref(produced)) } }
+                li { (context.when(created_at(produced), None)) span.fact { (produced_ref((*produced).into())) } }
             }
             @if all.len() > REFS_MAX { li { span.fact.soft { "and " (all.len() - REFS_MAX) " more, which are in the history" } } }
         }
@@ -163,55 +163,25 @@ fn created_at(produced: &ProducedRef) -> Option<&str> {
     }
 }
 
-fn produced_ref(produced: &ProducedRef) -> Markup {
-    match produced {
-        ProducedRef::Pending { target_repo, .. } => html! { "a pending pull request in " bdi { (target_repo) } },
-        ProducedRef::Resolved { url, .. } => parts::pull_request(url),
-    }
-}
-
 /// A side of a conflict leads to its forge: this node no longer connects the replaced one with a change.
 fn disputed(produced: &ProducedRef) -> Markup {
-    if let ProducedRef::Resolved { url, .. } = produced { parts::at_forge(url) } else { produced_ref(produced) }
+    if let ProducedRef::Resolved { url, .. } = produced { parts::at_forge(url) } else { produced_ref(produced.into()) }
 }
 
-fn history_rows(context: &Context, id: &str, history: &HistoryPage) -> Markup {
-    html! {
+async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<Markup> {
+    let url = api_url(id).path("/transitions").with("retired", page.retirement.is_some());
+    let rows = history::rows(context, url, page).await?;
+    Ok(html! {
         li #history {
             h2.what { "History" }
             ol.lines {
-                @for entry in &history.items { (history_row(context, entry)) }
-                @if let Some(next) = &history.next {
+                (rows)
+                @if let Some(next) = &page.next {
                     li { span.fact { a href=(links::artifact(id).with("page", next)) rel="next" { "Older transitions" } } }
                 }
             }
         }
-    }
-}
-
-fn history_row(context: &Context, entry: &HistoryEntry) -> Markup {
-    let refs = &entry.produced_refs;
-    let posted_at = entry.occurred_at.as_ref().and_then(|_| time_of(&entry.stamp));
-    html! {
-        li data-key=(entry.stamp) {
-            (context.when(happened_at(entry).as_deref(), context.region_of(&entry.stamp)))
-            span.fact {
-                @match (entry.callback, &entry.title, &entry.url) {
-                    (false, title, _) => { b { bdi { (entry.status) } } @if let Some(title) = title { ", titled " q { bdi { (title) } } } },
-                    (true, Some(title), _) => { "New title " q { bdi { (title) } } },
-                    (true, None, Some(_)) => "New link",
-                    (true, None, None) => "Callback",
-                }
-                @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() {
-                    @if place == 0 { ", with " } @else { ", " }
-                    (produced_ref(produced))
-                }
-                @if refs.len() > REFS_IN_ROW_MAX { " and " (refs.len() - REFS_IN_ROW_MAX) " more" }
-                @if let Some(time) = &posted_at { span.soft { " posted " (context.ago(time)) } }
-                (parts::author(entry.author.as_deref()))
-            }
-        }
-    }
+    })
 }
 
 fn conflict_row(context: &Context, conflict: &Conflict) -> Markup {

@@ -27,12 +27,18 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     list(context, Selection::of(&context.query)).await
 }
 
+/// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts. This takes one scan.
+pub(super) async fn counts(context: &Context) -> Read<Option<Markup>> {
+    let groups: StatusGroups = context.api.get(Selection::default().groups_url()).await?;
+    Ok((!groups.items.is_empty()).then(|| groups::tiles(context, None, &groups)))
+}
+
 /// The list for a text from the main search.
 pub(super) async fn search(context: &Context, text: &str) -> Read<Page> {
     list(context, Selection { search: Some(text), ..Selection::default() }).await
 }
 
-/// The first artifacts whose id or title contains a text. Removed documents count only if no others match.
+/// The first artifacts whose id or title contains each word of a text. Removed documents count only if no others match.
 pub(super) async fn matching(context: &Context, text: &str) -> Read<Vec<ProjectionSummary>> {
     let selection = Selection { search: Some(text), ..Selection::default() };
     let present = first_page(context, selection).await?;
@@ -69,7 +75,7 @@ async fn list(context: &Context, mut selection: Selection<'_>) -> Read<Page> {
                 " There are more than 250,000 artifacts here, so the list is ordered by id. Choose a folder to get exact counts and the order by time."
             }
         }
-        @if !groups.items.is_empty() { (groups::tiles(context, &selection, &groups)) }
+        @if !groups.items.is_empty() { (groups::tiles(context, Some(&selection), &groups)) }
         @if page.items.is_empty() { (nothing(&selection, &groups, &page)) } @else { (table::table(context, &selection, &groups, &page.items)) }
         (shown(&selection, &groups, &page))
     };

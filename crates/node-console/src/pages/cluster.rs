@@ -26,7 +26,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     let main = html! {
         header.head {
             p.soft { "Cluster, as this node in " (context.nodes.region) " sees it" }
-            (headline(context, &regions))
+            h1.health { (headline(context, &regions)) }
             p.lead { (lead(context, &regions, ledger.as_ref())) }
             @if let Some(trouble) = status.as_ref().and_then(|status| status.trouble.as_ref()) { p.odd { (words::sentence(trouble)) } }
             @for member in status.iter().flat_map(|status| &status.members) {
@@ -52,20 +52,30 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     Ok(Page::new("Cluster", main))
 }
 
+/// The headline and the picture, for the first page. A single node needs no picture.
+pub(super) fn summary(context: &Context) -> Markup {
+    let regions = regions::of(&context.nodes);
+    html! {
+        header {
+            h2 { "Regions" }
+            a href=(links::CLUSTER) { (headline(context, &regions)) }
+        }
+        @if !regions.is_empty() { (map::figure(context, &regions, None)) }
+    }
+}
+
 fn headline(context: &Context, regions: &[Region<'_>]) -> Markup {
     let own_trouble = regions::node_trouble(&context.nodes).map(|(trouble, _)| html! { (trouble) });
     html! {
-        h1.health {
-            @if let Some(trouble) = own_trouble.or_else(|| regions::headline(context)) {
-                (parts::tinted_icon("odd", "odd")) span { (trouble) }
-            } @else {
-                (parts::tinted_icon("green", "good"))
-                span {
-                    @match regions {
-                        [] => "This is the only node",
-                        [only] if only.name == context.nodes.region => "In contact with all nodes",
-                        _ => "In contact with all regions",
-                    }
+        @if let Some(trouble) = own_trouble.or_else(|| regions::headline(context)) {
+            (parts::tinted_icon("odd", "odd")) span { (trouble) }
+        } @else {
+            (parts::tinted_icon("green", "good"))
+            span {
+                @match regions {
+                    [] => "This is the only node",
+                    [only] if only.name == context.nodes.region => "In contact with all nodes",
+                    _ => "In contact with all regions",
                 }
             }
         }

@@ -1,4 +1,6 @@
-//! The first page: the search field, the environments, what needs attention, and what has happened lately.
+//! The first page: the search, the counts by status, the regions, what needs attention, the environments, and what has happened lately.
+//!
+//! Only the counts read all artifacts. The latest changes come from an index.
 
 use futures_util::join;
 use maud::{Markup, Render, html};
@@ -7,7 +9,7 @@ use plimsoll_wire::http::v1::{
     RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
 };
 
-use super::{artifact, builds, cards, lately};
+use super::{artifact, artifacts, builds, cards, cluster, lately};
 use crate::api::Read;
 use crate::context::Context;
 use crate::links::{self, Url};
@@ -26,23 +28,27 @@ const CONFLICTS_MAX: usize = 5;
 /// A conflict stays in the history, and a list that is never empty is not read.
 const CONFLICT_AGE_MS_MAX: u64 = 7 * 86_400_000;
 
-const FIRST_COMMANDS: [(&str, &str); 3] =
-    [("Artifact", parts::FIRST_POST), ("Directive", parts::FIRST_DIRECTIVE), ("Package", parts::FIRST_PUSH)];
+const ARTIFACT_COMMANDS: [(&str, &str); 2] = [("Documents", parts::FIRST_TRACK), ("Artifact", parts::FIRST_POST)];
+const LEDGER_COMMANDS: [(&str, &str); 2] = [("Directive", parts::FIRST_DIRECTIVE), ("Package", parts::FIRST_PUSH)];
 
 /// A part that cannot be read says so, and leaves the others in place.
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let activity = context.api.get::<ActivityList>(Url::new("/activity").with("limit", LATELY_MAX));
-    let (activity, environments, attention) = join!(activity, environments(context), attention(context));
+    let (activity, counts, environments, attention) =
+        join!(activity, artifacts::counts(context), environments(context), attention(context));
+    // With `anon_projections`, a visitor without a session may read only the artifacts and the regions.
     let activity = match activity {
-        Err(problem) if problem.status == 401 => return Err(problem),
-        activity => activity,
+        Err(problem) if problem.status == 401 => None,
+        activity => Some(activity),
     };
+    let example = activity.iter().flatten().find_map(example);
     let main = html! {
         form.find role="search" action=(links::WHERE) {
             h1 { label for="q" { (TITLE) } }
             p #q-help .soft {
-                "Enter a title, environment, commit, spec, package or pull request"
-                @if let Some(url) = activity.as_ref().ok().and_then(example) { ", such as " (parts::pull_request(url)) }
+                @if context.has_only_projections() { "Enter words from the title or the id of a spec" }
+                @else { "Enter a title, environment, commit, spec, package or pull request" }
+                @if let Some(url) = example { ", such as " (parts::pull_request(url)) }
             }
             div {
                 input #q type="search" name="q" aria-describedby="q-help" aria-keyshortcuts="Control+K Meta+K" autocomplete="off"
@@ -50,26 +56,41 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
                 button.button { "Find" }
             }
         }
-        (environments)
-        section #attention { h2 { "Needs attention" } (attention) }
-        section #lately {
-            @match &activity {
-                Ok(activity) if activity.items.is_empty() => (first_commands()),
-                Ok(activity) => { h2 { "Lately" } ol.rows.close { @for item in &activity.items { (lately::row(context, item)) } } },
-                Err(problem) => { h2 { "Lately" } p.nothing { (parts::detail(&problem.detail)) } },
+        @match &counts {
+            Ok(Some(counts)) => section #statuses { h2 { "Artifacts" } (counts) },
+            Ok(None) => {},
+            Err(problem) => section #statuses { h2 { "Artifacts" } p.nothing { (parts::detail(&problem.detail)) } },
+        }
+        section #contact { (cluster::summary(context)) }
+        @if let Some(activity) = &activity {
+            section #attention { h2 { "Needs attention" } (attention) }
+            (environments)
+            section #lately {
+                @match activity {
+                    Ok(activity) if activity.items.is_empty() && matches!(counts, Ok(None)) => (first_commands(context)),
+                    Ok(activity) => { h2 { "Lately" } ol.rows.close { @for item in &activity.items { (lately::row(context, item)) } } },
+                    Err(problem) => { h2 { "Lately" } p.nothing { (parts::detail(&problem.detail)) } },
+                }
             }
+        } @else {
+            section { p.nothing { a href=(links::SIGN_IN) { "Sign in" } " to see what needs attention, and the latest changes." } }
         }
     };
     Ok(Page::new(TITLE, main))
 }
 
-/// Empty if they cannot be read: the section below says what is wrong with the ledger.
+fn has_ledger(context: &Context) -> bool {
+    !context.has_only_projections() && context.nodes.ledger_state() != Some(LedgerState::None)
+}
+
+/// Empty if they cannot be read: the section above says what is wrong with the ledger.
 async fn environments(context: &Context) -> Markup {
     let list: RolloutEnvironmentList =
         context.api.get(cards::api_url().with("limit", CARDS_MAX)).await.unwrap_or_default();
     html! {
         @if !list.items.is_empty() {
             section #environments {
+                h2 { "Environments" }
                 (cards::list(context, &list.items))
                 @if list.total > CARDS_MAX as u64 { p.after { a href=(links::ENVIRONMENTS) { "All " (list.total) " environments" } } }
             }
@@ -86,12 +107,13 @@ fn example(activity: &ActivityList) -> Option<&str> {
         .map(|item| &*item.name)
 }
 
-fn first_commands() -> Markup {
+fn first_commands(context: &Context) -> Markup {
+    let of_ledger = LEDGER_COMMANDS.into_iter().filter(|_| has_ledger(context));
     html! {
         h2 { "Nothing here yet" }
         p { "Each of these commands adds some data:" }
         ol.rows.commands {
-            @for (what, command) in FIRST_COMMANDS {
+            @for (what, command) in ARTIFACT_COMMANDS.into_iter().chain(of_ledger) {
                 li { span.what { (what) } p.fact.command { (parts::command(command, &format!("the command: {what}"))) } }
             }
         }
@@ -144,7 +166,7 @@ fn cluster_troubles(context: &Context) -> Vec<Markup> {
     let mut rows = Vec::from_iter(
         regions::node_trouble(nodes).map(|(trouble, consequence)| row("Node", &trouble, html! { (consequence) })),
     );
-    let ledger = regions::ledger_trouble(nodes);
+    let ledger = regions::ledger_trouble(nodes).filter(|_| has_ledger(context));
     if regions::is_isolated(nodes)
         && let Some(isolation) = regions::headline(context)
     {
@@ -164,7 +186,7 @@ fn cluster_troubles(context: &Context) -> Vec<Markup> {
 /// Adds their rows, and returns the number of all queues.
 async fn red_queues(context: &Context, rows: &mut Vec<Markup>) -> Read<usize> {
     let (mut queues, mut next) = (Vec::<ValidationQueue>::new(), None);
-    while context.nodes.ledger_state() != Some(LedgerState::None) {
+    while has_ledger(context) {
         let page: ValidationQueuePage =
             context.api.get(Url::new(builds::QUEUES).with("limit", 1_000).with_some("page", next)).await?;
         queues.extend(page.items);
@@ -195,7 +217,7 @@ async fn red_queues(context: &Context, rows: &mut Vec<Markup>) -> Read<usize> {
 
 async fn failing_repositories(context: &Context) -> Read<Vec<Markup>> {
     let (mut failing, mut next) = (Vec::<Repository>::new(), None);
-    while context.nodes.ledger_state() != Some(LedgerState::None) {
+    while has_ledger(context) {
         let page: RepositoryPage =
             context.api.get(Url::new("/repositories").with("limit", 1_000).with_some("page", next)).await?;
         failing.extend(page.items.into_iter().filter(|one| one.state() == RepositoryState::Failing));

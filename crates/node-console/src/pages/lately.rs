@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
 
 use crate::context::Context;
-use crate::{links, parts};
+use crate::{links, parts, status};
 
 pub(super) fn row(context: &Context, item: &Activity) -> Markup {
     let Activity { name, state, .. } = item;
@@ -13,8 +13,14 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
         ActivityKind::Artifact => (
             "Artifact",
             html! {
-                (parts::link(&links::artifact(name), item.title.as_ref().unwrap_or(name))) " " bdi { (state) }
-                @if let Some(url) = &item.pr_url { ", with " (parts::pull_request(url)) }
+                (parts::link(&links::artifact(name), item.title.as_ref().unwrap_or(name)))
+                @if item.linked {
+                    " was linked to "
+                    @if let Some(url) = &item.pr_url { (parts::pull_request(url)) } @else { "a pending pull request" }
+                } @else {
+                    " " (status::chip(state))
+                    @if let Some(url) = &item.pr_url { " with " (parts::pull_request(url)) }
+                }
             },
         ),
         ActivityKind::Retirement => ("Artifact", html! { (parts::link(&links::artifact(name), name)) " was retired" }),

@@ -7,7 +7,8 @@ use plimsoll_domain::projection::status_group;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::HistoryPage;
 
-use crate::context::{Context, happened_at};
+use super::history::statuses_and_links;
+use crate::context::Context;
 use crate::words;
 
 /// The axis has a label at the start of each part, and one at its end.
@@ -46,16 +47,17 @@ pub(super) fn picture(context: &Context, history: &HistoryPage) -> Markup {
 /// The oldest first.
 fn stays(history: &HistoryPage) -> Vec<Stay<'_>> {
     let mut stays: Vec<Stay<'_>> = Vec::new();
-    for entry in history.items.iter().rev().filter(|entry| !entry.callback) {
-        let Some(from) = happened_at(entry).as_deref().and_then(UnixNanos::from_rfc3339) else { continue };
-        let group = status_group(&entry.status);
+    for change in statuses_and_links(&history.items).iter().rev() {
+        let Some(status) = change.status else { continue };
+        let from = change.happened_at;
+        let group = status_group(status);
         match stays.last_mut() {
-            Some(last) if last.group == group => last.status = &entry.status,
+            Some(last) if last.group == group => last.status = status,
             last => {
                 if let Some(last) = last {
                     last.until = Some(from);
                 }
-                stays.push(Stay { group, status: &entry.status, from, until: None });
+                stays.push(Stay { group, status, from, until: None });
             }
         }
     }

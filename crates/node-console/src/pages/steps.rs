@@ -6,9 +6,9 @@ use plimsoll_wire::http::v1::{
     WhereStep, Whereabouts,
 };
 
-use super::{artifact, builds, changes};
+use super::{artifact, builds, changes, history};
 use crate::api::Read;
-use crate::context::{Context, happened_at};
+use crate::context::Context;
 use crate::links::{self, Url};
 use crate::parts::{self, Badge};
 use crate::words;
@@ -131,16 +131,19 @@ async fn asked_for(context: &Context, found: &Whereabouts, step: &WhereStep, pla
     })
 }
 
-/// The name of an artifact, and its latest statuses with the newest first.
+/// The name of an artifact, and its latest statuses and links with the newest first.
 async fn history(context: &Context, step: &WhereStep) -> Read<Markup> {
     let url =
         artifact::api_url(step.name.as_deref().unwrap_or_default()).path("/transitions").with("limit", HISTORY_ROWS);
     let entries = context.api.find::<HistoryPage>(url).await?.map(|page| page.items).unwrap_or_default();
+    let changes = history::statuses_and_links(&entries);
+    let current = changes.iter().position(|change| change.status.is_some());
     Ok(html! {
         li { p.fact { (artifact_link(step)) } }
-        @for (place, entry) in entries.iter().filter(|entry| !entry.callback).enumerate() {
-            li.this[place == 0] data-key=(entry.stamp) {
-                (context.when(happened_at(entry).as_deref(), context.region_of(&entry.stamp))) span.fact { bdi { (entry.status) } }
+        @for (place, change) in changes.iter().enumerate() {
+            li.this[Some(place) == current] data-key=(change.stamp) {
+                (history::when(context, change))
+                span.fact { @if let Some(status) = change.status { bdi { (status) } } @else { "Linked " (history::refs(&change.refs)) } }
             }
         }
     })

@@ -6,7 +6,7 @@ use plimsoll_wire::http::v1::{StatusGroup, StatusGroups};
 
 use super::selection::{Order, Selection};
 use crate::context::Context;
-use crate::{parts, words};
+use crate::{parts, status, words};
 
 /// The largest groups have tiles.
 const TILES_MAX: usize = 6;
@@ -14,26 +14,30 @@ const TILES_MAX: usize = 6;
 /// The most groups in the line below the tiles.
 const OTHERS_MAX: usize = 40;
 
-pub(super) fn tiles(context: &Context, selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
+/// `shown` is the selection of the list below the tiles, if there is one.
+pub(super) fn tiles(context: &Context, shown: Option<&Selection<'_>>, groups: &StatusGroups) -> Markup {
+    let selection = shown.copied().unwrap_or_default();
     let (removed, listed): (Vec<&StatusGroup>, Vec<&StatusGroup>) =
         groups.items.iter().partition(|item| item.group == REMOVED);
     let (largest, others) = listed.split_at(listed.len().min(TILES_MAX));
     let all: u64 = listed.iter().map(|item| item.count).sum();
-    let link = |group| Selection { group, status: None, ..*selection }.link();
-    let current =
-        |group| (selection.group == group && (group.is_some() || selection.status.is_none())).then_some("true");
+    let link = |group| Selection { group, status: None, ..selection }.link();
+    let current = |group| {
+        (shown.is_some() && selection.group == group && (group.is_some() || selection.status.is_none()))
+            .then_some("true")
+    };
     html! {
         nav.groups aria-label="Statuses" {
             ul {
                 li { a href=(link(None)) aria-current=[current(None)] { span { "All" } " " b { (count(all, groups)) } (parts::share(all, all)) } }
                 @for item in largest {
                     @let group = Some(item.group.as_str());
-                    li data-key=(item.group) {
+                    li class=[status::tone(&item.group)] data-key=(item.group) {
                         a href=(link(group)) aria-current=[current(group)] {
                             bdi { (item.group) } " " b { (count(item.count, groups)) } (parts::share(item.count, all))
                         }
                         @if groups.complete {
-                            " " a.oldest href=(Selection { group, status: None, order: Order::OldestFirst, ..*selection }.link()) {
+                            " " a.oldest href=(Selection { group, status: None, order: Order::OldestFirst, ..selection }.link()) {
                                 "oldest " (context.lasting(&item.since))
                             }
                         }

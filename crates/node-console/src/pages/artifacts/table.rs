@@ -8,7 +8,7 @@ use plimsoll_wire::http::v1::{ProjectionSummary, StatusGroups};
 
 use super::selection::{Order, Selection};
 use crate::context::Context;
-use crate::{links, parts, words};
+use crate::{links, parts, status, words};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -19,7 +19,10 @@ pub(super) fn table(
     items: &[ProjectionSummary],
 ) -> Markup {
     let age = |item: &ProjectionSummary| context.since(since(item));
-    let period = |item: &ProjectionSummary| (selection.order == Order::NewestFirst).then(|| period_of(age(item)));
+    // "Earlier" needs something later above it.
+    let has_periods =
+        selection.order == Order::NewestFirst && items.first().is_some_and(|first| age(first) < words::WEEK);
+    let period = |item: &ProjectionSummary| has_periods.then(|| period_of(age(item)));
     let longest = items.first().map(age).filter(|_| selection.order == Order::OldestFirst);
     html! {
         table.documents {
@@ -66,7 +69,7 @@ fn row(context: &Context, item: &ProjectionSummary, longest: Option<Duration>) -
         tr data-key={ "id " (id) } {
             th scope="row" { (parts::link(&links::artifact(id), item.title.as_ref().unwrap_or(id))) }
             td.id { @if item.title.is_some() { bdi { (id) } } }
-            td.is { bdi.status { (item.status) } }
+            td.is { div { span { (status::chip(&item.status)) } (status::progress(&item.status)) } }
             td.since {
                 @if let Some(longest) = longest { (parts::share(context.since(since(item)).as_secs(), longest.as_secs())) }
                 (context.lasting(since(item)))
