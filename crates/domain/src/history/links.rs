@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::clue::{Clue, Key, Link, Number, Target};
+use super::clue::{Clue, Key, Link, Number, Rank, Target};
 use super::graph::{Graph, Vertex};
 use super::message::title_keys;
 use super::numbers::Numbers;
@@ -82,6 +82,7 @@ impl Links {
         linker.link_twins(|vertex| graph.record(vertex).authorship);
         linker.link_twins(|vertex| texts(graph, vertex, |link| link == Link::SameChange).next());
         linker.link_namesakes();
+        linker.link_reverts_of_merged_backports();
         linker.links
     }
 
@@ -142,8 +143,25 @@ impl Links {
             _ => false,
         };
         is_in_time
+            && !self.is_revert_instead_of_copy(graph, link, original, copy)
             && !graph.is_ancestor(copy, original)
             && !(graph.is_ancestor(original, copy) && self.is_in_force(graph, original, copy, 0))
+    }
+
+    /// A revert often repeats the number or the trailers of its target, as in `revert: Log in (#7) (#9)`. It can only be the copy of
+    /// another revert.
+    fn is_revert_instead_of_copy(&self, graph: &Graph, link: Link, original: Vertex, copy: Vertex) -> bool {
+        if !graph.is_revert(copy) || plain_title(graph.summary(copy)) == plain_title(graph.summary(original)) {
+            return false;
+        }
+        let has_target = |commit: Vertex| {
+            graph.brought_in(commit).into_iter().chain([commit]).any(|one| self.reverted.of(one).next().is_some())
+        };
+        if has_target(copy) {
+            return !has_target(original);
+        }
+        // `Fix the undo stack` looks like a revert too. So without a target, only a bare number is distrusted.
+        matches!(link, Link::Merges | Link::Follows) && !graph.is_revert(original)
     }
 
     /// Whether a commit is unreverted at `at`: each of its reverts before `at` was reverted in turn.
@@ -167,7 +185,10 @@ impl Linker<'_> {
         if graph.brought_in(vertex).iter().any(|part| self.all_reverts.contains_key(part)) {
             return;
         }
-        let (named, is_reapplication) = self.named_by_title(vertex);
+        let (named, is_reapplication) = match self.named_by_title_and_number(vertex) {
+            Some(merge) => (vec![(merge, true)], false),
+            None => self.named_by_title(vertex),
+        };
         for &(target, by_number) in &named {
             if !is_reapplication {
                 self.link(Effect::Reverts, target, vertex, by_number);
@@ -193,6 +214,39 @@ impl Linker<'_> {
             let is_fact = clue.link == Link::MayRevert && !by_number && self.all_reverts.contains_key(&target);
             self.link(if is_fact { Effect::Reverts } else { Effect::Doubts }, target, vertex, by_number);
         }
+    }
+
+    /// The pull request that a revert without an id names both by a title and by a number. The number may be in the revert's merge.
+    ///
+    /// GitHub's button writes `Revert "Log in"` on the branch `revert-7-login`. That takes out all of #7, although one of its commits, or a
+    /// later pull request, may have the same title.
+    fn named_by_title_and_number(&self, vertex: Vertex) -> Option<Vertex> {
+        let graph = self.graph;
+        let titles: Vec<Key> = texts(graph, vertex, |link| matches!(link, Link::Reverts(_))).collect();
+        if titles.is_empty() || self.reverted_by_id(vertex).next().is_some() {
+            return None;
+        }
+        let outer = graph.merged_by(vertex);
+        let clues = [vertex].into_iter().chain(outer).flat_map(|one| graph.clues(one));
+        let mut numbered = clues
+            .filter(|clue| matches!((clue.link, clue.target), (Link::Reverts(_), Target::Number { .. })))
+            .filter_map(|clue| self.resolve(vertex, clue))
+            .filter(|merge| graph.is_ancestor(*merge, vertex));
+        let has_title = |commit: Vertex| keys_of(graph, commit).any(|key| titles.contains(&key));
+        // If a merge does not record the title of its pull request, nothing contradicts the number of a revert that was merged alone.
+        let is_untitled = |merge: Vertex| graph.is_merge(merge) && graph.summary(merge) == graph.title(merge);
+        let quotes_title = graph.clues(vertex).iter().any(|clue| clue.link == Link::Reverts(Rank::QuotedTitle));
+        let is_merged_alone = || outer.is_some_and(|outer| graph.brought_in(outer) == [vertex]);
+        numbered.find(|merge| {
+            in_a_row(graph, self.numbers, *merge).into_iter().chain(graph.brought_in(*merge)).any(has_title)
+                || (is_untitled(*merge) && quotes_title && is_merged_alone())
+        })
+    }
+
+    /// The commits that a revert names in `This reverts commit`.
+    fn reverted_by_id(&self, vertex: Vertex) -> impl Iterator<Item = Vertex> {
+        let ids = self.graph.clues(vertex).iter().filter(|clue| clue.link == Link::Reverts(Rank::Id));
+        ids.filter_map(move |clue| self.resolve(vertex, clue))
     }
 
     /// The targets of the best rank that names an ancestor, or else of the best rank that names any commit, and whether they are
@@ -226,7 +280,9 @@ impl Linker<'_> {
             }
             let Some(original) = original else { continue };
             if clue.link == Link::Copies {
-                self.link(Effect::Copies, original, vertex, false);
+                if !self.links.is_revert_instead_of_copy(self.graph, clue.link, original, vertex) {
+                    self.link(Effect::Copies, original, vertex, false);
+                }
             } else if !self.numbers.is_imported(vertex)
                 && self.links.is_backport(self.graph, clue.link, original, vertex)
             {
@@ -250,6 +306,9 @@ impl Linker<'_> {
                 let is_on_its_line = graph.is_ancestor(first, other);
                 let [own, others] = [first, other].map(|one| self.numbers.claimed_by(graph, one).next());
                 if is_on_its_line && own.zip(others).is_some_and(|(own, others)| own != others) {
+                    continue;
+                }
+                if self.links.is_revert_instead_of_copy(graph, Link::SameChange, first, other) {
                     continue;
                 }
                 self.link(Effect::Copies, first, other, false);
@@ -294,6 +353,24 @@ impl Linker<'_> {
         }
     }
 
+    /// Sometimes only the merge of a backport names the original. The revert of its last remaining commit then reverts that merge.
+    fn link_reverts_of_merged_backports(&mut self) {
+        let graph = self.graph;
+        let copies = self.links.originals.linked_from(Vertex(0));
+        for merge in copies.filter(|copy| graph.is_merge(*copy)).collect::<BTreeSet<_>>() {
+            let parts = self.links.parts(graph, merge);
+            let reverts: BTreeSet<_> = parts.iter().flat_map(|part| self.links.reverts.of(*part)).collect();
+            for revert in reverts {
+                let is_gone = |part: &Vertex| {
+                    self.links.reverts.0.contains(&(*part, revert)) || !self.links.is_in_force(graph, *part, revert, 0)
+                };
+                if graph.is_ancestor(merge, revert) && parts.iter().all(is_gone) {
+                    self.link(Effect::Reverts, merge, revert, false);
+                }
+            }
+        }
+    }
+
     /// The commit that a clue names, unless that is the commit with the clue.
     fn resolve(&self, vertex: Vertex, clue: &Clue) -> Option<Vertex> {
         let graph = self.graph;
@@ -306,7 +383,11 @@ impl Linker<'_> {
                 let namesakes = self.by_title.get(&title)?;
                 let older =
                     namesakes[..namesakes.partition_point(|one| *one < vertex)].iter().rev().take(NAMESAKES_MAX);
-                let mut ancestors = older.copied().filter(|one| graph.is_ancestor(*one, vertex)).peekable();
+                // A merge is newer than its commits, so a shared title means the whole pull request, unless an id names one commit.
+                let is_part = |one: Vertex| !graph.is_merge(one) && graph.merged_by(one).is_some();
+                let names_part = self.reverted_by_id(vertex).any(is_part);
+                let candidates = older.copied().filter(|one| !(names_part && graph.is_merge(*one)));
+                let mut ancestors = candidates.filter(|one| graph.is_ancestor(*one, vertex)).peekable();
                 let newest = ancestors.peek().copied();
                 let is_reapplication = matches!(link, Link::Reapplies(_));
                 ancestors.find(|one| self.links.is_in_force(graph, *one, vertex, 0) != is_reapplication).or(newest)
@@ -356,6 +437,12 @@ fn texts(graph: &Graph, vertex: Vertex, is_wanted: fn(Link) -> bool) -> impl Ite
     })
 }
 
+/// Every key under which a revert could quote a commit, or the pull request that the commit has merged.
+fn keys_of(graph: &Graph, vertex: Vertex) -> impl Iterator<Item = Key> {
+    let of_pull_request = graph.is_merge(vertex).then(|| graph.summary(vertex));
+    [graph.title(vertex)].into_iter().chain(of_pull_request).flat_map(title_keys)
+}
+
 fn quoted_titles(graph: &Graph) -> BTreeMap<Key, Vec<Vertex>> {
     let quoted = graph.vertices().flat_map(|vertex| texts(graph, vertex, |link| link != Link::SameChange));
     let mut by_title: BTreeMap<_, _> = quoted.map(|key| (key, Vec::new())).collect();
@@ -363,7 +450,7 @@ fn quoted_titles(graph: &Graph) -> BTreeMap<Key, Vec<Vertex>> {
         return by_title;
     }
     for vertex in graph.vertices() {
-        for key in title_keys(graph.title(vertex)) {
+        for key in keys_of(graph, vertex) {
             if let Some(namesakes) = by_title.get_mut(&key).filter(|namesakes| namesakes.last() != Some(&vertex)) {
                 namesakes.push(vertex);
             }

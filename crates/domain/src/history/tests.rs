@@ -5,6 +5,7 @@ mod comparison;
 mod model;
 mod numbers;
 mod releases;
+mod reverts;
 
 use super::{ChangeStatus, Commits, Containment, History, NewCommit, Number, Presence, Refs, Sign, TagTarget, Vertex};
 use crate::ledger::validation::CommitId;

@@ -10,6 +10,8 @@ pub(crate) fn evidence(history: &History, origin: Vertex, status: ChangeStatus) 
     let (kind, words) = match (status.presence, status.has_original) {
         (Presence::Absent, _) => return None,
         (Presence::Reverted, _) => (EvidenceKind::Revert, "reverted by"),
+        // A partial revert is the cause, but has not brought the change.
+        (Presence::Present, _) if status.doubt == Some(Doubt::PartlyReverted(cause)) => return None,
         (Presence::Present, false) if !history.is_in_default_branch(cause) => (EvidenceKind::Backport, "as backport"),
         (Presence::Present, false) => (EvidenceKind::Copy, "as"),
         (Presence::Present, true) if history.is_ancestor(origin, cause) && status.doubt.is_none() => {
