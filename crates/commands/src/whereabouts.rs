@@ -1,6 +1,9 @@
 //! `plimsoll where`.
 
+mod document;
 mod goal;
+mod older_node;
+mod spec;
 pub(crate) mod subject;
 
 use std::time::Duration;
@@ -10,7 +13,7 @@ use plimsoll_client::wire::http::v1::{StaleHistory, StepKind, StepState, WhereSt
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Cause, Client, Consistency, Error};
 
-use self::goal::Goal;
+use self::goal::{Goal, Shortfall};
 use crate::checkout::resolved;
 use crate::failure::Failure;
 use crate::gate::{self, Gate, parse_timeout};
@@ -26,13 +29,16 @@ const RELEASES_MAX: usize = 5;
 #[derive(Debug, Args)]
 pub(crate) struct WhereArguments {
     /// A pull request as its URL or OWNER/REPO#NUMBER, or as 7, '#7' or '!7' if the node follows one repository. Or a commit or 7 or more
-    /// of its first digits, HEAD, a tag or a branch, also as OWNER/REPO@NAME, an artifact, a directive, or the id, digest or name of a package.
+    /// of its first digits, HEAD, a tag or a branch, also as OWNER/REPO@NAME, an artifact or the path of its document, a directive, or the id, digest or name of a package.
     #[arg(value_name = "CHANGE")]
     of: String,
     /// Wait until the change is green in all queues that have it (green), in one (green:QUEUE), is in a release that is no
     /// pre-release (released), or runs in an environment (running:ENVIRONMENT).
     #[arg(long, value_name = "STEP", value_parser = Goal::parse)]
     pub(crate) wait: Option<Goal>,
+    /// For an artifact, such as a spec: show and wait for only its pull requests in this repository.
+    #[arg(long, value_name = "OWNER/REPO", conflicts_with = "local")]
+    repository: Option<String>,
     /// How long to wait in all, such as 90, 90s, 30m or 2h: up to 7 days. 0 checks once. Without --wait, the timeout of one
     /// attempt, up to 10 seconds.
     // It replaces the global option of the same name, so it needs the same type.
@@ -51,19 +57,35 @@ pub(crate) struct WhereArguments {
     consistency: ConsistencyArguments,
 }
 
+impl WhereArguments {
+    async fn ask(&self, client: &Client, of: &str, consistency: Consistency) -> Result<Whereabouts, Error> {
+        match &self.repository {
+            Some(repository) => client.whereabouts_in(of, repository, consistency).await,
+            None => client.whereabouts(of, consistency).await,
+        }
+    }
+
+    fn failure(&self, of: &str, error: Error) -> Failure {
+        let tried = format!("find {of:?}");
+        if self.repository.is_some() && error.kind() == Some(Kind::BadRequest) {
+            let hint = "--repository needs an artifact, and a node that is newer than 0.1.6.";
+            return Failure::Request { tried, error: Box::new(error), hint: Some(hint.into()) };
+        }
+        if self.wait.is_some() { Failure::request(tried)(error) } else { or_local(tried)(error) }
+    }
+}
+
 pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &mut Printer) -> Result<(), Failure> {
     let WhereArguments { of, wait, timeout, consistency, .. } = arguments;
-    let of = &resolved(of).await?;
+    let of = &document::from_root(client, resolved(of).await?).await;
     let answer = match wait {
-        None => client.whereabouts(of, (*consistency).into()).await.map_err(or_local(format!("find {of:?}")))?,
+        None => arguments.ask(client, of, (*consistency).into()).await.map_err(|error| arguments.failure(of, error))?,
         Some(goal) => {
-            match gate::wait(*timeout, &printer.notices(), async || {
-                check(client, of, arguments.fail_on_red, goal).await
-            })
-            .await?
-            {
+            match gate::wait(*timeout, &printer.notices(), async || check(client, of, arguments, goal).await).await? {
                 Gate::Open(answer) => {
-                    if let Some(doubt) = goal.doubt(&answer) {
+                    let doubt =
+                        if answer.artifact.is_some() { spec::doubt(&answer, goal) } else { goal.doubt(&answer) };
+                    if let Some(doubt) = doubt {
                         let detail = format!("{of} is {goal}, with a doubt: {doubt}");
                         if arguments.strict {
                             return Err(Failure::Doubted { detail });
@@ -92,39 +114,48 @@ pub(crate) fn or_local(tried: impl Into<String>) -> impl FnOnce(Error) -> Failur
 }
 
 /// Each check needs a quorum: a node that is cut off could miss a revert or a rollback.
-async fn check(client: &Client, of: &str, fails_on_red: bool, goal: &Goal) -> Result<Gate<Whereabouts>, Failure> {
+async fn check(
+    client: &Client,
+    of: &str,
+    arguments: &WhereArguments,
+    goal: &Goal,
+) -> Result<Gate<Whereabouts>, Failure> {
     if let Goal::Green(Some(queue)) = goal {
         client
             .validation_queue(queue, Consistency::Local)
             .await
             .map_err(Failure::request(format!("read the queue {queue:?}")))?;
     }
-    let answer = match client.whereabouts(of, Consistency::Latest).await {
+    let answer = match arguments.ask(client, of, Consistency::Latest).await {
         Ok(answer) => answer,
         Err(error) if matches!(error.kind(), Some(Kind::NotFound | Kind::NotReady)) => {
             return Ok(Gate::Closed(error.to_string()));
         }
-        Err(error) => return Err(Failure::request(format!("find {of:?}"))(error)),
+        Err(error) => return Err(arguments.failure(of, error)),
     };
-    if !answer.matches.is_empty() {
+    if answer.refs.is_none()
+        && let Some(reason) = older_node::objection(client, of, &answer, goal).await?
+    {
+        return Ok(Gate::Closed(reason));
+    }
+    if answer.artifact.is_none() && !answer.matches.is_empty() {
         let some: Vec<&str> = answer.matches.iter().take(3).map(|one| one.of.as_str()).collect();
         return Err(Failure::Ambiguous {
             detail: format!("several things match {of:?}: name one, such as {}", some.join(" or ")),
         });
     }
-    if goal.is_reached(&answer) {
-        return Ok(Gate::Open(answer));
-    }
-    let reason = goal.obstacle(&answer);
-    let is_red = fails_on_red && goal.is_red(&answer);
+    let shortfall = match &answer.artifact {
+        Some(artifact) => spec::shortfall(artifact, answer.refs(), goal),
+        None => goal.shortfall(&answer),
+    };
+    let Some(Shortfall { reason, is_withdrawn, is_red }) = shortfall else { return Ok(Gate::Open(answer)) };
     let detail = format!("{of} is not {goal}: {reason}");
-    // A release that has the change can still be deployed, although its branch has reverted it since.
-    let is_deployable = matches!(goal, Goal::Running(_)) && Goal::Released.is_reached(&answer);
+    let lacks_step = answer.artifact.is_none() && goal.steps(&answer).next().is_none();
     match goal {
-        _ if goal::is_withdrawn(&answer) && !is_deployable => Err(Failure::Withdrawn { detail }),
-        _ if is_red => Err(Failure::Red { detail }),
+        _ if is_withdrawn => Err(Failure::Withdrawn { detail }),
+        _ if is_red && arguments.fail_on_red => Err(Failure::Red { detail }),
         // Its first deployment may be on the way.
-        Goal::Running(name) if goal.steps(&answer).next().is_none() && is_unknown(client, name).await => {
+        Goal::Running(name) if lacks_step && is_unknown(client, name).await => {
             Ok(Gate::Closed(format!("there is no environment {name} yet")))
         }
         _ => Ok(Gate::Closed(match &answer.stale_history {
@@ -143,7 +174,9 @@ async fn is_unknown(client: &Client, environment: &str) -> bool {
 pub(crate) fn text(answer: &Whereabouts) -> String {
     let Whereabouts { of, title, steps, waiting_for, matches, staleness_ms, cut_off, .. } = answer;
     let mut lines = Vec::new();
-    if matches.is_empty() {
+    if let Some(artifact) = answer.artifact.as_ref().filter(|_| answer.only_pull_request().is_none()) {
+        lines.extend(spec::lines(artifact, answer.refs()));
+    } else if matches.is_empty() {
         lines.push(one_line(&title.as_ref().map_or_else(|| of.clone(), |title| format!("{title}  {of}"))));
         let row = |step: &WhereStep| {
             [
@@ -162,7 +195,11 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
             .map(|one| [format!("  {}", shell_word(&one.of)), one.kind.replace('_', " "), one.message.clone()]);
         lines.push(table(rows));
     }
-    lines.extend(waiting_for.iter().map(|waiting_for| one_line(&format!("→ waiting for  {}", waiting_for.message))));
+    let awaited = match &answer.artifact {
+        Some(artifact) => artifact.waiting_for.as_ref(),
+        None => waiting_for.as_ref().map(|next| &next.message),
+    };
+    lines.extend(awaited.map(|awaited| one_line(&format!("→ waiting for  {awaited}"))));
     if *cut_off {
         let age = staleness_ms.map_or_else(|| "of any age".to_owned(), |age| format!("{} s old", age.div_ceil(1_000)));
         lines.push(format!("This node is cut off from the quorum: what it shows may be {age}."));

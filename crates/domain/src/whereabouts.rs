@@ -4,6 +4,7 @@
 //! they can learn a new convention without a migration.
 
 mod commit_ref;
+mod document_path;
 mod environment_prefix;
 mod markdown;
 mod pull_request_name;
@@ -11,8 +12,9 @@ mod tag_ref;
 mod version_text;
 
 pub use commit_ref::CommitRef;
+pub use document_path::DocumentPath;
 pub use environment_prefix::EnvironmentPrefix;
 pub use markdown::markdown_text;
-pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName, pasted_url};
+pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName, is_issue_url, pasted_url};
 pub use tag_ref::TagRef;
 pub use version_text::{ImageRef, commit_digits_in, tags_for};

@@ -18,6 +18,7 @@ pub(crate) mod package;
 pub(crate) mod packages;
 pub(crate) mod replicas;
 mod search;
+mod spec;
 mod stays;
 mod steps;
 pub(crate) mod tree;

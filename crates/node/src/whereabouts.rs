@@ -4,6 +4,7 @@
 //!   in the history of a repository. `stack` finds the pull requests that have carried a stacked pull request on.
 //! - The `answer_builder` collects the steps: asked for and tracked from `origin_steps`; merged, validated and released from `branch_steps`
 //!   and `verdict`; packaged and running from `deployment_steps`. `not_found` says why there is no step.
+//! - `artifact_rows` has those steps for each pull request of an artifact, and `row_summary` puts them into a line.
 //! - `comparison` is the same backwards: the changes between two `sides`. `explanation` has the words of both, and
 //!   `source` tells both which commit a package or a deployment names.
 //! - `metrics` measures each environment with such comparisons, which `merge_times` caches.
@@ -14,6 +15,7 @@
 //! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_domain::history`.
 
 mod answer_builder;
+mod artifact_rows;
 mod asked_change;
 mod branch_steps;
 pub(crate) mod comparison;
@@ -30,6 +32,7 @@ mod origin_steps;
 pub(crate) mod reported_merges;
 mod rollout;
 pub(crate) mod routes;
+mod row_summary;
 mod search;
 pub(crate) mod sides;
 mod source;
@@ -42,20 +45,34 @@ mod verdict;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_wire::http::v1::Whereabouts;
 
-use self::answer_builder::{AnswerBuilder, stale};
+use self::answer_builder::AnswerBuilder;
 use self::asked_change::AskedChange;
-use self::located_change::LocatedChange;
 use self::lookup::Lookup;
-use self::search::{MATCHES_MAX, Match, search};
+use self::search::{MATCHES_MAX, Match, all_belong_to, search};
 
-/// The answer for a text, without its age; `None` if nothing matches.
-pub(crate) async fn answer(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, ApiError> {
-    let first = answer_as_fetched(lookup, text).await?;
-    if lookup.fetch_missing().await { answer_as_fetched(lookup, text).await } else { Ok(first) }
+/// The answer for a text, without its age; `None` if nothing matches. `repository` narrows the rows of an artifact.
+pub(crate) async fn answer(
+    lookup: &Lookup<'_>,
+    text: &str,
+    repository: Option<&str>,
+) -> Result<Option<Whereabouts>, ApiError> {
+    let mut found = answer_as_fetched(lookup, text, repository).await?;
+    if lookup.fetch_missing().await {
+        found = answer_as_fetched(lookup, text, repository).await?;
+    }
+    // Clients recognize an older node by the lack of this field.
+    if let Some(found) = &mut found {
+        found.refs.get_or_insert_default();
+    }
+    Ok(found)
 }
 
-async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, ApiError> {
-    let search::Matches { mut known, guessed } = search(lookup, text).await?;
+async fn answer_as_fetched(
+    lookup: &Lookup<'_>,
+    text: &str,
+    repository: Option<&str>,
+) -> Result<Option<Whereabouts>, ApiError> {
+    let search::Matches { mut known, guessed, artifact } = search(lookup, text).await?;
     if let Some(guessed) = guessed {
         let answer = follow(lookup, &guessed).await?;
         if known.is_empty() {
@@ -63,14 +80,19 @@ async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whe
         }
         known.extend(answer.map(|_| guessed));
     }
-    match &known[..] {
-        [] => Ok(None),
-        [only] => follow(lookup, only).await,
+    let without_steps = || Whereabouts { of: text.to_owned(), ..Whereabouts::default() };
+    let mut answer = match &known[..] {
+        [] => None,
+        [only] => follow(lookup, only).await?,
         several => {
             let matches = several.iter().take(MATCHES_MAX).map(Match::to_json).collect();
-            Ok(Some(Whereabouts { of: text.to_owned(), matches, ..Whereabouts::default() }))
+            Some(Whereabouts { matches, ..without_steps() })
         }
+    };
+    if let Some((id, artifact)) = artifact.filter(|(_, artifact)| all_belong_to(&known, artifact)) {
+        artifact_rows::add(lookup, &id, &artifact, repository, answer.get_or_insert_with(without_steps)).await?;
     }
+    Ok(answer)
 }
 
 /// The answer for one match; `None` if it has no step.
@@ -90,11 +112,7 @@ async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts
         }
     };
     origin_steps::add_steps(lookup, &change, &mut answer).await?;
-    let locations = LocatedChange::all_of(lookup, &change).await?;
-    let branches = branch_steps::add_steps(lookup, &change, &locations, &mut answer).await?;
-    deployment_steps::add_steps(lookup, &change, &locations, &branches, &mut answer).await?;
-    answer.stale_history =
-        locations.iter().map(|located| &**located.repository).chain(change.followed(lookup)).find_map(stale);
+    deployment_steps::add_steps_from_merge(lookup, &change, &mut answer).await?;
     let (name, url) = change.pull_request.map_or((None, None), |id| (id.name, id.url));
     Ok(answer.finish(name.map_or_else(|| found.to_json().of, |name| name.to_string()), url))
 }

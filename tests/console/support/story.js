@@ -117,6 +117,13 @@ export function views({ site, red }) {
     "where-red": [`/console/where?q=${red.slice(0, 7)}`, "Red for", "is red: its build failed twice"],
     "where-partly": ["/console/where?q=acme/web%232", "In eu-production, not yet in us-production", "1 commit older"],
     "where-done": [`/console/where?q=${pullRequest(1)}`, "Running in both environments", "Everywhere for", "manual"],
+    "where-spec": [
+      "/console/where?q=specs/watch.md",
+      "Waiting for acme/web#2 to run in us-production",
+      "Running in eu-production; not in us-production",
+      SCRIPT,
+    ],
+    "where-unlinked": [`/console/where?q=artifact:${encodeURIComponent(SCRIPT)}`, "plimsoll set ID --pull-request URL"],
     "where-several": ["/console/where?q=site", "Several things match"],
     "where-nothing": ["/console/where?q=acme/web%23999", "Nothing found"],
     search: ["/console/where?q=quickstart", "Correct the quickstart"],

@@ -24,6 +24,8 @@ export type Retirement = Schemas["Retirement"];
 export type StatusGroups = Schemas["StatusGroups"];
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
+export type WhereArtifact = Schemas["WhereArtifact"];
+export type WhereRef = Schemas["WhereRef"];
 export type WhereStep = Schemas["WhereStep"];
 export type Evidence = Schemas["Evidence"];
 export type StaleHistory = Schemas["StaleHistory"];
@@ -129,9 +131,13 @@ export class Plimsoll {
     return (await this.request(method, path, ...given)).data as Data<M, Path>;
   }
 
-  /** How far a change has come, and what it waits for; `null` if nothing matches. */
-  where(of: string, signal?: AbortSignal): Promise<Whereabouts | null> {
-    return orNull(this.get("/where", { query: { of }, ...(signal && { signal }) }), "not-found");
+  /**
+   * How far a change has come, and what it waits for; `null` if nothing matches. For an artifact, `refs` has a row for
+   * each pull request, or only for those in `repository`.
+   */
+  where(of: string | { of: string; repository?: string }, signal?: AbortSignal): Promise<Whereabouts | null> {
+    const query = typeof of === "object" ? of : { of };
+    return orNull(this.get("/where", { query, ...(signal && { signal }) }), "not-found");
   }
 
   /** All changes that one of two environments, tags, branches or commits contains, and the other does not. */

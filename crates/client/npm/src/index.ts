@@ -22,7 +22,9 @@ export {
   type StaleHistory,
   type StatusGroups,
   type TokenAndTime,
+  type WhereArtifact,
   type Whereabouts,
+  type WhereRef,
   type WhereStep,
 } from "./client.js";
 export { describeFreshness, type Freshness, type FreshnessState, freshnessOf } from "./freshness.js";

@@ -133,6 +133,16 @@ test("a change is followed from its merge to an environment", async () => {
   assert.deepEqual((await plimsoll.get("/environments")).items, []);
 });
 
+test("a spec has a row for each ref, or for those of one repository", async () => {
+  const repositories = ["acme/api", "acme/web"];
+  const produced_refs = repositories.map((target_repo) => ({ kind: "pending", target_repo, idempotency_key: "k" }));
+  const body = { artifact_id: "specs/rows", transition_id: "rows", status: "accepted", produced_refs };
+  await plimsoll.post("/projections/transitions", { body });
+  const names = async (of) => (await plimsoll.where(of)).refs.map(({ name }) => name);
+  assert.deepEqual(await names("specs/rows.md"), repositories);
+  assert.deepEqual(await names({ of: "specs/rows", repository: "acme/web" }), ["acme/web"]);
+});
+
 test("a deployment whose answer is lost is sent again, and does not replace a later one", async () => {
   const path = { name: "staging" };
   let sent = 0;

@@ -28,7 +28,8 @@ pub(crate) enum DataCommand {
     /// Show how far a change has come, and what it waits for
     ///
     /// The steps are: asked for, tracked, merged, green, released, packaged, running. One that is not configured or not known is left
-    /// out. If several things match, the command lists them.
+    /// out. If several things match, the command lists them. An artifact, such as a spec, gets a row for each of its pull requests, and
+    /// --wait needs all of them.
     ///
     /// With --wait, the command keeps waiting while nothing matches, and while no node with a quorum can be reached. The exit code is 0
     /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted, is red with --fail-on-red or is in doubt with
@@ -39,6 +40,7 @@ Examples:
   $ plimsoll where '#7'
   $ plimsoll where --local 7
   $ plimsoll where 4f1c2e9
+  $ plimsoll where docs/adr/0002-queue-jobs.md --wait running:production --repository acme/web
   $ plimsoll where acme/web@v1.4.2
   $ plimsoll where acme/web#7 --wait released --strict
   $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]

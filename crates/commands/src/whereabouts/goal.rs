@@ -16,6 +16,16 @@ pub(crate) enum Goal {
     Running(String),
 }
 
+/// Why a goal is not reached.
+#[derive(Debug, Default)]
+pub(super) struct Shortfall {
+    /// For people.
+    pub(super) reason: String,
+    /// Whether a change was closed or reverted, and so cannot reach the goal.
+    pub(super) is_withdrawn: bool,
+    pub(super) is_red: bool,
+}
+
 impl Goal {
     pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
         match text.split_once(':') {
@@ -29,6 +39,17 @@ impl Goal {
 
     pub(super) fn is_reached(&self, answer: &Whereabouts) -> bool {
         self.steps(answer).next().is_some() && self.steps(answer).all(is_done)
+    }
+
+    /// `None` if one change has reached the goal.
+    pub(super) fn shortfall(&self, answer: &Whereabouts) -> Option<Shortfall> {
+        // A release that has the change can still be deployed, although its branch has reverted it since.
+        let is_deployable = matches!(self, Self::Running(_)) && Self::Released.is_reached(answer);
+        (!self.is_reached(answer)).then(|| Shortfall {
+            reason: self.obstacle(answer),
+            is_withdrawn: is_withdrawn(answer) && !is_deployable,
+            is_red: self.is_red(answer),
+        })
     }
 
     /// The doubts of the steps that count, for people. For a queue, the latest merge on its branch counts too.
@@ -50,7 +71,7 @@ impl Goal {
 
     /// Whether a queue that matters is red: one of those waited for, or for a release or an environment all of them. An environment
     /// with a project goes by that project alone.
-    pub(super) fn is_red(&self, answer: &Whereabouts) -> bool {
+    fn is_red(&self, answer: &Whereabouts) -> bool {
         if let Some(state) = self.steps(answer).find_map(WhereStep::project_state) {
             return state == StepState::Red;
         }
@@ -64,7 +85,7 @@ impl Goal {
     }
 
     /// Why it is not reached, for people.
-    pub(super) fn obstacle(&self, answer: &Whereabouts) -> String {
+    fn obstacle(&self, answer: &Whereabouts) -> String {
         let step = self.steps(answer).find(|step| !is_done(step));
         let comes_first = |kind: WaitKind| match self {
             Self::Green(_) | Self::Released => matches!(kind, WaitKind::PullRequest | WaitKind::Merge),
@@ -126,7 +147,7 @@ fn is_done(step: &WhereStep) -> bool {
 }
 
 /// Whether the pull request was closed, or the change was reverted on every branch.
-pub(super) fn is_withdrawn(answer: &Whereabouts) -> bool {
+fn is_withdrawn(answer: &Whereabouts) -> bool {
     let merges = answer.steps.iter().filter(|step| step.kind() == StepKind::Merged);
     let latest: BTreeMap<_, _> = merges.map(|step| (&step.name, step.state())).collect();
     !latest.is_empty() && latest.values().all(|state| matches!(state, StepState::Closed | StepState::Reverted))

@@ -145,6 +145,11 @@ impl PullRequestId {
     }
 }
 
+/// Whether the URL of a produced ref is that of an issue.
+pub fn is_issue_url(url: &str) -> bool {
+    matches!(url.trim_end_matches('/').rsplit('/').nth(1), Some("issues" | "work_items"))
+}
+
 /// Reads the URL of a pull request, also without the scheme, which browsers hide.
 pub fn pasted_url(text: &str) -> Option<PullRequestUrl> {
     PullRequestUrl::parse_typed(text).ok().or_else(|| {

@@ -2,10 +2,10 @@
 
 use http::StatusCode;
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{MatchKind, Projection, StaleHistory, Whereabouts};
+use plimsoll_wire::http::v1::{MatchKind, StaleHistory, Whereabouts};
 
 use super::steps::{self, Stage};
-use super::{artifact, artifacts, search, waiting};
+use super::{artifacts, search, spec, waiting};
 use crate::api::Read;
 use crate::context::Context;
 use crate::links::{self, Url};
@@ -18,8 +18,7 @@ const NO_MATCH: &str = "nothing at this node matches it. ";
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let text = context.query.trimmed("q").unwrap_or_default();
     match context.api.get::<Whereabouts>(Url::new("/where").with("of", text)).await {
-        Ok(found) if found.matches.is_empty() => change(context, &found).await,
-        Ok(found) => several(context, text, &found).await,
+        Ok(found) => answer(context, text, &found).await,
         Err(problem) if problem.status == 404 => {
             Ok(search::page(context, text).await?.unwrap_or_else(|| nothing(text, &problem.detail)))
         }
@@ -29,6 +28,21 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         },
         // Artifacts are found also while the ledger cannot be read.
         Err(problem) => search::page(context, text).await.ok().flatten().ok_or(problem),
+    }
+}
+
+async fn answer(context: &Context, text: &str, found: &Whereabouts) -> Read<Page> {
+    let is_one_change = found.only_pull_request().is_some_and(|only| only.counts && only.followed);
+    match &found.artifact {
+        Some(artifact) if !is_one_change => {
+            let main = html! {
+                @if let Some(stale) = &found.stale_history { (notice(context, stale)) }
+                (spec::rows(context, artifact, found.refs()))
+            };
+            Ok(Page::new(artifact.title.as_deref().unwrap_or(&artifact.artifact_id), main))
+        }
+        _ if found.matches.is_empty() => change(context, found).await,
+        _ => Ok(several(text, found)),
     }
 }
 
@@ -85,15 +99,7 @@ pub(super) fn notice(context: &Context, stale: &StaleHistory) -> Markup {
     }
 }
 
-/// An artifact with several pull requests has a page that links to each.
-async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Page> {
-    let id = text.strip_prefix("artifact:").unwrap_or(text);
-    if found.matches.iter().all(|one| one.kind() == MatchKind::PullRequest)
-        && let Ok(named) = context.api.get::<Projection>(artifact::api_url(id)).await
-        && named.produced_refs.len() >= found.matches.len()
-    {
-        return artifact::page(context, id).await;
-    }
+fn several(text: &str, found: &Whereabouts) -> Page {
     let main = html! {
         header.head { h1 { bdi { (text) } } p.lead { "Several things match. Choose one:" } }
         ol.rows.close {
@@ -111,7 +117,7 @@ async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Pag
             }
         }
     };
-    Ok(Page::new(text, main))
+    Page::new(text, main)
 }
 
 fn nothing(text: &str, detail: &str) -> Page {

@@ -12,9 +12,9 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 
-use super::answer_builder::{AnswerBuilder, Need};
+use super::answer_builder::{AnswerBuilder, Need, stale};
 use super::asked_change::AskedChange;
-use super::branch_steps::{ChangeOnBranch, project_validation};
+use super::branch_steps::{self, ChangeOnBranch, project_validation};
 use super::explanation::objection;
 use super::located_change::{LocatedChange, add_doubt, miss_if_newer};
 use super::lookup::Lookup;
@@ -66,7 +66,21 @@ impl ProjectGate<'_> {
     }
 }
 
-pub(super) async fn add_steps<'a>(
+/// Adds the steps on branches, and then those of this module. Returns whether a followed repository has the change.
+pub(super) async fn add_steps_from_merge(
+    lookup: &Lookup<'_>,
+    change: &AskedChange,
+    answer: &mut AnswerBuilder,
+) -> Result<bool, LedgerError> {
+    let locations = LocatedChange::all_of(lookup, change).await?;
+    let branches = branch_steps::add_steps(lookup, change, &locations, answer).await?;
+    add_steps(lookup, change, &locations, &branches, answer).await?;
+    answer.stale_history =
+        locations.iter().map(|located| &**located.repository).chain(change.followed(lookup)).find_map(stale);
+    Ok(!locations.is_empty())
+}
+
+async fn add_steps<'a>(
     lookup: &Lookup<'a>,
     change: &AskedChange,
     locations: &[LocatedChange<'a>],
@@ -132,7 +146,7 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
     }
 
     async fn add_environments(&self, answer: &mut AnswerBuilder) -> Result<(), LedgerError> {
-        for environment in &self.lookup.environments.in_order().await? {
+        for environment in self.lookup.deployed().await? {
             if let Some(built) = self.of_deployment(&environment.current) {
                 let gate = if built.has_change() { None } else { self.gate_of(environment).await? };
                 self.add_environment(environment, built, gate.as_ref(), answer)?;

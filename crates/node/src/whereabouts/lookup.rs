@@ -9,13 +9,15 @@ use parking_lot::Mutex;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::projection::ProducedRef;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName};
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, is_issue_url};
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::projections::artifact_index::ArtifactIndex;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::{Projections, Whole};
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::environments::view::Environments;
@@ -41,6 +43,7 @@ pub(crate) struct Lookup<'a> {
     pub(crate) projections: &'a Projections,
     pub(crate) indexes: &'a Indexes,
     pub(crate) environments: Environments<'a>,
+    deployed: OnceCell<Vec<Environment>>,
     /// Until when the request may wait for git.
     deadline: Instant,
     /// The repositories that lack something that the request has looked for.
@@ -56,11 +59,25 @@ impl<'a> Lookup<'a> {
         environments: Environments<'a>,
     ) -> Self {
         let deadline = Instant::now() + WAIT_MAX;
-        Self { tenant, consensus, projections, indexes, environments, deadline, lacking: Mutex::default() }
+        Self {
+            tenant,
+            consensus,
+            projections,
+            indexes,
+            environments,
+            deployed: OnceCell::new(),
+            deadline,
+            lacking: Mutex::default(),
+        }
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
         self.consensus.ledger()
+    }
+
+    /// The environments in their order. They are read once, so all pull requests of an artifact are compared with the same deployments.
+    pub(super) async fn deployed(&self) -> Result<&[Environment], LedgerError> {
+        self.deployed.get_or_try_init(|| self.environments.in_order()).await.map(Vec::as_slice)
     }
 
     pub(super) fn followed(&self) -> &'a [Arc<Followed>] {
@@ -162,7 +179,7 @@ impl<'a> Lookup<'a> {
 /// The pull request of a ref; `None` if the ref is pending, or names an issue.
 pub(super) fn pull_request_of(produced: &ProducedRef) -> Option<PullRequestId> {
     let resolution = produced.resolution.as_ref()?;
-    if matches!(resolution.url.trim_end_matches('/').rsplit('/').nth(1), Some("issues" | "work_items")) {
+    if is_issue_url(&resolution.url) {
         return None;
     }
     let name =

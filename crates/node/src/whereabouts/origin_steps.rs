@@ -42,15 +42,24 @@ pub(super) fn add_draft(directive: &Directive, answer: &mut AnswerBuilder) {
     answer.wait_for(Need::PullRequest, None, "the directive has no pull request yet");
 }
 
-/// Not every artifact leads to a pull request, so the answer waits for a pull request only while a ref is pending.
 pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whole, answer: &mut AnswerBuilder) {
     add_artifact(id, artifact, answer);
-    if let Some(pending) = artifact.refs.iter().find(|produced| produced.resolution.is_none()) {
-        answer.wait_for(Need::PullRequest, None, &format!("its ref in {} is pending", pending.key.target_repo));
-    }
+    let reason = match artifact.refs.iter().find(|produced| produced.resolution.is_none()) {
+        Some(pending) => format!("its ref in {} is pending", pending.key.target_repo),
+        None => format!("none is linked. {}", how_to_link(id)),
+    };
+    answer.wait_for(Need::PullRequest, None, &reason);
 }
 
-fn add_artifact(id: &ArtifactId, Whole { winner, metadata, .. }: &Whole, answer: &mut AnswerBuilder) {
+/// People paste this into a shell, so it has the id only if that needs no quotes.
+pub(super) fn how_to_link(id: &ArtifactId) -> String {
+    let id = id.as_str();
+    let is_plain =
+        !id.starts_with('-') && id.chars().all(|letter| letter.is_alphanumeric() || "/._-:".contains(letter));
+    format!("Link one with `plimsoll set {} --pull-request URL`", if is_plain { id } else { "ID" })
+}
+
+pub(super) fn add_artifact(id: &ArtifactId, Whole { winner, metadata, .. }: &Whole, answer: &mut AnswerBuilder) {
     let message = match &metadata.title {
         Some(title) => format!("{id} ({title}): {}", winner.status),
         None => format!("{id}: {}", winner.status),

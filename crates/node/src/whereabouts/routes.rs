@@ -6,6 +6,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
+use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_node_kernel::http::access::Scope;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
@@ -36,16 +37,19 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<WhereState>> {
 parameters! {
     struct Change in Query {
         /// A pull request as its URL, `owner/repo#7`, `#7` or `7`; a commit or 7 or more of its first digits; a tag or a branch, as
-        /// `owner/repo@v1.4.2`; an artifact; a directive; or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
+        /// `owner/repo@v1.4.2`; an artifact, or the path of its document; a directive; or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
         #[param(value_type = String, min_length = 1, example = "acme/web#7")]
         of: Option<String> = any_text,
+        /// For an artifact: list only its `refs` in this repository.
+        #[param(min_length = 1, example = "acme/web")]
+        repository: Option<String> = any_text,
     }
 }
 
 /// Find out where a change is
 ///
 /// How far a change has come: asked for, tracked, merged, validated, released, packaged, running; and what it waits for. The node answers from its own
-/// data, also while it is cut off. If several things match, the answer lists them.
+/// data, also while it is cut off. If several things match, the answer lists them. For an artifact, `refs` has a row for each pull request.
 #[utoipa::path(
     get,
     path = "/where",
@@ -59,19 +63,26 @@ parameters! {
 )]
 async fn get_where(app: App, State(state): State<Arc<WhereState>>, head: Parts) -> Result<Response, ApiError> {
     let reading = begin(&app, &head).await?;
-    let Query(Change { of }) = Query::of(&head.uri)?;
+    let Query(Change { of, repository }) = Query::of(&head.uri)?;
     let text = of.as_deref().map(str::trim).filter(|text| !text.is_empty()).ok_or_else(|| {
         ApiError::bad_request("of", "must name a pull request, commit, artifact, directive or package")
     })?;
+    if repository.as_deref().is_some_and(|name| RepositoryName::new(name).as_str().is_empty()) {
+        return Err(ApiError::bad_request("repository", "must name a repository, such as acme/web"));
+    }
     let (tenant, consensus) = (&reading.tenant, &reading.ledger);
     let environments = state.environments.of(consensus, tenant)?;
     let lookup = Lookup::new(tenant, consensus, &app.projections, &state.indexes, environments);
-    let Some(mut found) = answer(&lookup, text).await? else {
+    let Some(mut found) = answer(&lookup, text, repository.as_deref()).await? else {
         return Err(reading.aged(not_found::explain(&lookup, text).await?));
     };
+    if repository.is_some() && found.artifact.is_none() && found.matches.is_empty() {
+        return Err(ApiError::bad_request("repository", "is only for an artifact, such as a spec"));
+    }
     found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
     found.cut_off = !matches!(consensus.state(), LedgerState::Ready | LedgerState::None);
-    for step in found.steps.iter_mut().filter(|step| found.cut_off && step.kind() != StepKind::Tracked) {
+    let of_rows = found.refs.iter_mut().flatten().flat_map(|row| &mut row.steps);
+    for step in found.steps.iter_mut().chain(of_rows).filter(|step| found.cut_off && step.kind() != StepKind::Tracked) {
         step.staleness_ms = found.staleness_ms;
     }
     Ok(reading.answer(&found))

@@ -8,10 +8,11 @@ use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, TagRef, pasted_url};
+use plimsoll_domain::projection::REMOVED;
+use plimsoll_domain::whereabouts::{CommitRef, DocumentPath, PullRequestId, PullRequestName, TagRef, pasted_url};
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_store::projection::Whole;
+use plimsoll_store::projection::{ListFilter, PAGE_ROWS_MAX, SCANNED_MAX, Whole};
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
 use super::asked_change::number_of;
@@ -35,6 +36,8 @@ pub(super) struct Matches {
     pub(super) known: Vec<Match>,
     /// A pull request or commit that has no row of its own. It matches if it turns out to have a step.
     pub(super) guessed: Option<Match>,
+    /// The artifact that the text names.
+    pub(super) artifact: Option<(ArtifactId, Whole)>,
 }
 
 pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, ApiError> {
@@ -62,7 +65,43 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, A
     {
         matches.add_merges_of(lookup, name.number, false).await?;
     }
+    if matches.is_empty()
+        && let Some(path) = DocumentPath::parse(text.strip_prefix("artifact:").unwrap_or(text))
+    {
+        matches.add_documents(lookup, path).await?;
+    }
     Ok(matches)
+}
+
+/// The artifacts whose ids end with a path, unless they are removed. It finds none if there are too many ids to read them all.
+async fn ending_with(lookup: &Lookup<'_>, path: DocumentPath<'_>) -> Result<Vec<ArtifactId>, ApiError> {
+    let filter = ListFilter { except_group: Some(REMOVED), ..ListFilter::default() };
+    let mut found = Vec::new();
+    let mut after = None;
+    for _ in 0..SCANNED_MAX / PAGE_ROWS_MAX {
+        let is_wanted = |id: &str| path.is_end_of(id);
+        let page = lookup.projections.list(lookup.tenant, filter, is_wanted, after.as_ref(), MATCHES_MAX).await?;
+        found.extend(page.items.into_iter().map(|summary| summary.artifact));
+        after = page.next;
+        if after.is_none() || found.len() >= MATCHES_MAX {
+            return Ok(found);
+        }
+    }
+    Ok(Vec::new())
+}
+
+fn is_same_pull_request(one: &PullRequestId, other: &PullRequestId) -> bool {
+    one == other || (one.url.is_some() && one.url == other.url)
+}
+
+/// Whether the matches are only an artifact itself, or its pull requests.
+pub(super) fn all_belong_to(matches: &[Match], artifact: &Whole) -> bool {
+    let own: Vec<_> = artifact.refs.iter().filter_map(pull_request_of).collect();
+    matches.iter().all(|found| match found {
+        Match::Artifact(..) => true,
+        Match::PullRequest(id) => own.iter().any(|one| is_same_pull_request(one, id)),
+        Match::Commit(_) | Match::Package(_) | Match::Directive(_) => false,
+    })
 }
 
 impl Matches {
@@ -119,7 +158,7 @@ impl Matches {
 
     /// A directive and an artifact of the same name often have the same pull request.
     fn add_pull_request(&mut self, new: PullRequestId) {
-        let is_same = |known: &Match| matches!(known, Match::PullRequest(id) if *id == new || (id.url.is_some() && id.url == new.url));
+        let is_same = |known: &Match| matches!(known, Match::PullRequest(id) if is_same_pull_request(id, &new));
         if !self.known.iter().any(is_same) {
             self.guessed.take_if(|guessed| matches!(guessed, Match::PullRequest(id) if id.name == new.name));
             self.known.push(Match::PullRequest(new));
@@ -169,10 +208,28 @@ impl Matches {
         let Some(artifact) = lookup.projections.projection(lookup.tenant, &id).await? else { return Ok(()) };
         let mut pull_requests: Vec<PullRequestId> = artifact.refs.iter().filter_map(pull_request_of).collect();
         if pull_requests.is_empty() {
-            self.known.push(Match::Artifact(id, Box::new(artifact)));
+            self.known.push(Match::Artifact(id.clone(), Box::new(artifact.clone())));
         }
+        self.artifact = Some((id, artifact));
         pull_requests.sort_by_key(|id| Reverse(id.name.as_ref().map(|name| name.number)));
         pull_requests.into_iter().take(MATCHES_MAX).for_each(|id| self.add_pull_request(id));
+        Ok(())
+    }
+
+    /// Finds the artifact of a document: the one with its path as the id, or else those that were tracked with a prefix.
+    async fn add_documents(&mut self, lookup: &Lookup<'_>, path: DocumentPath<'_>) -> Result<(), ApiError> {
+        self.add_artifact(lookup, path.stem).await?;
+        if !self.is_empty() {
+            return Ok(());
+        }
+        let ids = ending_with(lookup, path).await?;
+        if let [only] = &ids[..] {
+            return self.add_artifact(lookup, only.as_str()).await;
+        }
+        for id in ids {
+            let artifact = lookup.projections.projection(lookup.tenant, &id).await?;
+            self.known.extend(artifact.map(|artifact| Match::Artifact(id, Box::new(artifact))));
+        }
         Ok(())
     }
 

@@ -65,7 +65,7 @@ use states::typed_fields;
 pub use states::{
     ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,
     FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState,
-    RefReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy,
+    RefKind, RefReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy,
     TokenSource, TokenState, WaitKind,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, TokenPage};
@@ -75,7 +75,9 @@ pub use validation::{
     TakeAttempt, ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
     ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
 };
-pub use whereabouts::{Evidence, StaleHistory, WaitingFor, WhereMatch, WhereStep, Whereabouts};
+pub use whereabouts::{
+    Evidence, StaleHistory, WaitingFor, WhereArtifact, WhereMatch, WhereRef, WhereStep, Whereabouts,
+};
 
 /// A transition with a status, and without a time. `NewTransition` can express every post.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -186,7 +186,7 @@ impl History {
         let Self { tenant, consensus, projections, queues, .. } = self;
         let (repositories, configured) = (Repositories::of_queues(queues), ConfiguredEnvironments::default());
         let environments = Environments::new(consensus, tenant, &configured, &repositories, &[]).unwrap();
-        answer(&Lookup::new(tenant, consensus, projections, indexes, environments), text).await.unwrap()
+        answer(&Lookup::new(tenant, consensus, projections, indexes, environments), text, None).await.unwrap()
     }
 
     pub(super) async fn apply(&mut self, operation: Operation) {

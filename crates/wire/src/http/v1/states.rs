@@ -112,6 +112,10 @@ open_enums! {
         PullRequest = "pull_request", Commit = "commit", Artifact = "artifact", Directive = "directive",
         Package = "package",
     }
+    /// What a produced ref of an artifact stands for.
+    RefKind {
+        Pending = "pending", PullRequest = "pull_request", Issue = "issue",
+    }
     /// The verdict of a commit.
     Colour {
         Green = "green", Red = "red",

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{EvidenceKind, MatchKind, StepKind, StepState, WaitKind, typed_fields};
+use super::states::{EvidenceKind, MatchKind, RefKind, StepKind, StepState, WaitKind, typed_fields};
 
 /// How far a change has come, and what it waits for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -32,6 +32,67 @@ pub struct Whereabouts {
     /// Set while a repository of the answer cannot be read, or is read for the first time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_history: Option<StaleHistory>,
+    /// Set if the text names one artifact, such as a spec, and nothing else. Then `refs` is the answer: `steps` and `matches` leave
+    /// out its pending refs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub artifact: Option<WhereArtifact>,
+    /// Up to 100 rows for `artifact`: its pending refs, then its pull requests, then its issues. It is empty without `artifact`.
+    /// Releases up to 0.1.6 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub refs: Option<Vec<WhereRef>>,
+}
+
+/// The artifact that was asked for.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WhereArtifact {
+    /// Its id.
+    pub artifact_id: String,
+    /// Its title, if it has one.
+    #[schema(required = true)]
+    pub title: Option<String>,
+    /// Its status.
+    pub status: String,
+    /// Since when it has this status.
+    pub since: String,
+    /// Whether it has more refs than `refs` lists. A gate must not pass then.
+    pub truncated: bool,
+    /// One line for people on what it still waits for; `null` if nothing is known to be missing.
+    #[schema(required = true, example = "acme/web#8 (its merge: the pull request is open)")]
+    pub waiting_for: Option<String>,
+}
+
+/// One produced ref of an artifact, and how far it has come.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WhereRef {
+    /// `pending`, `pull_request` or `issue`.
+    #[schema(value_type = RefKind)]
+    pub kind: String,
+    /// Its repository and number. A pending ref has only its repository.
+    #[schema(example = "acme/web#7")]
+    pub name: String,
+    /// Its repository.
+    #[schema(example = "acme/web")]
+    pub repository: String,
+    /// Its URL, as it was posted; `null` while it is pending.
+    #[schema(required = true)]
+    pub url: Option<String>,
+    /// The title of the pull request, if it is known.
+    #[schema(required = true)]
+    pub title: Option<String>,
+    /// Whether the artifact needs it. An issue does not count, nor does a pull request that was closed without a merge.
+    pub counts: bool,
+    /// Whether the node follows its repository. Otherwise its steps may be incomplete.
+    pub followed: bool,
+    /// How far it has come, for people.
+    #[schema(example = "running in staging; not in production")]
+    pub message: String,
+    /// The steps of the pull request, from `merged` on.
+    pub steps: Vec<WhereStep>,
+    /// What has to happen next to the pull request; `null` if nothing is known to.
+    #[schema(required = true)]
+    pub waiting_for: Option<WaitingFor>,
 }
 
 /// A repository whose newest commits may be missing from an answer.
@@ -186,9 +247,25 @@ typed_fields! {
     Evidence.kind: EvidenceKind;
     WaitingFor.kind: WaitKind;
     WhereMatch.kind: MatchKind;
+    WhereRef.kind: RefKind;
 }
 
 impl Whereabouts {
+    /// The field `refs`, which is empty if the node has left it out.
+    #[must_use]
+    pub fn refs(&self) -> &[WhereRef] {
+        self.refs.as_deref().unwrap_or_default()
+    }
+
+    /// The row of an artifact that has one pull request and no other ref. `steps` then describes that pull request.
+    #[must_use]
+    pub fn only_pull_request(&self) -> Option<&WhereRef> {
+        match self.refs() {
+            [only] if only.kind() == RefKind::PullRequest && self.matches.is_empty() => Some(only),
+            _ => None,
+        }
+    }
+
     /// The steps of the releases that have the change, without pre-releases and without releases whose line has reverted it since.
     ///
     /// Nodes of all versions list the tag that reverts a release right after that release. Of `v2.0` (released), `v2.0.1` (reverted)

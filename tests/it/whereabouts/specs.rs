@@ -1,0 +1,266 @@
+//! One answer for a spec with many pull requests.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::thread;
+
+use plimsoll_tests::cli::{Run, command, finish, run, text};
+use plimsoll_tests::trunk::Trunk;
+use serde_json::{Value, json};
+
+use super::repositories::{entry, until_step};
+use super::team::{Team, steps};
+
+/// A node that follows two repositories, once it has read the commits that `fill` makes in `acme/web`. `acme/api` has merged #7.
+fn start(fill: impl FnOnce(&Trunk)) -> Team {
+    let mut trunk = Trunk::empty();
+    trunk.commit("Begin (#1)");
+    fill(&trunk);
+    trunk.git(&["init", "--initial-branch", "main", "../api"]);
+    for title in ["Open the API", "Serve jobs (#7)"] {
+        trunk.git(&["-C", "../api", "commit", "--allow-empty", "--message", title]);
+    }
+    trunk.serve(1, &(entry(&trunk, "acme", "acme/web", "web") + &entry(&trunk, "acme", "acme/api", "api")));
+    let team = Team { trunk };
+    for change in ["acme/web#1", "acme/api#7"] {
+        until_step(&team, change, "merged merged main");
+    }
+    team
+}
+
+fn with_commits(titles: &[&str]) -> Team {
+    start(|trunk| titles.iter().for_each(|title| drop(trunk.commit(title))))
+}
+
+/// Gives a spec refs, each as `web/pull/7`, as `web/issues/3`, or as `web` while it is pending.
+fn link(team: &Team, spec: &str, refs: &[&str]) {
+    let mut produced = Vec::new();
+    for (place, path) in refs.iter().enumerate() {
+        let repository = format!("acme/{}", path.split('/').next().unwrap());
+        let key = format!("{path}-{place}");
+        produced.push(json!({"kind": "pending", "target_repo": repository, "idempotency_key": key}));
+        if let Some((_, number)) = path.rsplit_once('/') {
+            produced.push(json!({
+                "kind": "resolved", "target_repo": repository, "idempotency_key": key, "number": number.parse::<u64>().unwrap(),
+                "url": format!("https://github.com/acme/{path}"), "created_at": "2026-04-22T18:04:11Z",
+            }));
+        }
+    }
+    let transition = json!({"artifact_id": spec, "transition_id": spec.replace('/', "-"), "status": "accepted", "produced_refs": produced});
+    let answer = team.trunk.node().post(&transition);
+    assert_eq!(answer.status, 201, "{}", answer.text);
+}
+
+fn deploy(team: &Team, repository: &str, revision: &str, environment: &str) {
+    let commit = team.trunk.git(&["-C", &format!("../{repository}"), "rev-parse", revision]);
+    team.succeeds(&["deployed", &format!("acme/{repository}@{commit}"), "--to", environment]);
+}
+
+fn wait(team: &Team, arguments: &[&str]) -> Run {
+    wait_at(&team.trunk.node().url, arguments)
+}
+
+fn wait_at(url: &str, arguments: &[&str]) -> Run {
+    run(url, &[&["where", "--wait", "running:production", "--timeout", "0"], arguments].concat())
+}
+
+#[track_caller]
+fn assert_ends(run: &Run, code: i32, remark: &str) {
+    assert!(run.code == code && run.remarks.contains(remark), "{run:?}");
+}
+
+fn rows(answer: &Value) -> Vec<String> {
+    let words = |row: &Value| ["name", "message"].map(|field| row[field].as_str().unwrap()).join(" ");
+    answer["refs"].as_array().unwrap().iter().map(words).collect()
+}
+
+#[test]
+fn each_pull_request_must_run_in_the_environment_of_its_own_repository_at_the_same_time() {
+    let team = with_commits(&["Queue jobs (#7)", "Show jobs (#8)"]);
+    link(&team, "queue", &["web/pull/8", "web/pull/7", "api/pull/7", "web/pull/7"]);
+    deploy(&team, "web", "HEAD", "production");
+    assert_ends(&wait(&team, &["queue"]), 3, "acme/api#7: production runs no known commit of its repository");
+    assert!(team.show("queue").ends_with("→ waiting for  a deployment of acme/api with acme/api#7\n"));
+    assert_eq!(wait(&team, &["queue", "--repository", "web"]).code, 0);
+
+    deploy(&team, "api", "HEAD~", "acme/api/production");
+    assert_ends(&wait(&team, &["queue"]), 3, "acme/api#7: acme/api/production: it runs");
+    deploy(&team, "web", "HEAD~", "production");
+    deploy(&team, "api", "HEAD", "acme/api/production");
+    assert_ends(&wait(&team, &["queue"]), 3, "acme/web#8: production: it runs");
+    let answer = team.find("queue");
+    assert_eq!(
+        rows(&answer),
+        [
+            "acme/api#7 running in acme/api/production",
+            "acme/web#7 running in production",
+            "acme/web#8 merged; not in production"
+        ]
+    );
+    assert_eq!(answer["artifact"]["waiting_for"], "acme/web#8 to run in production");
+    assert_eq!(
+        (answer["matches"].as_array().unwrap().len(), steps(&answer).len()),
+        (3, 0),
+        "as released clients expect"
+    );
+
+    deploy(&team, "web", "HEAD", "production");
+    assert!(wait(&team, &["queue"]).json()["artifact"]["waiting_for"].is_null());
+    assert_eq!(wait(&team, &["queue"]).code, 0);
+}
+
+#[test]
+fn pending_refs_unfollowed_repositories_and_a_truncated_list_block_the_wait() {
+    let team = with_commits(&["Queue jobs (#7)"]);
+    deploy(&team, "web", "HEAD", "production");
+    let issues: Vec<_> = (100..200).map(|number| format!("api/issues/{number}")).collect();
+    for (spec, more, reason, awaited) in [
+        ("pending", vec!["api"], "a pull request in acme/api is pending", "a pending pull request in acme/api"),
+        ("foreign", vec!["app/pull/7"], "acme/app is not followed", "acme/app, which is not followed"),
+        ("unmerged", vec!["api/pull/8"], "acme/api#8: no merge commit", "the merge of acme/api#8"),
+        ("long", issues.iter().map(String::as_str).collect(), "truncated after 100", "truncated list (1 of 101 refs)"),
+    ] {
+        link(&team, spec, &[&["web/pull/7"], &more[..]].concat());
+        assert_ends(&wait(&team, &[spec]), 3, reason);
+        assert!(team.show(spec).contains(awaited), "{}", team.show(spec));
+        assert_eq!(wait(&team, &[spec, "--repository", "https://github.com/Acme/Web.git"]).code, 0, "{spec}");
+    }
+    assert_eq!(team.find("pending")["steps"], team.find("acme/web#7")["steps"], "as released clients expect");
+    assert_ends(&wait(&team, &["pending", "--repository", "acme/wbe"]), 3, "in acme/wbe: none is linked");
+    for (of, repository) in [("acme/web#7", "acme/api"), ("pending", " ")] {
+        assert_eq!(wait(&team, &[of, "--repository", repository]).problem()["field"], "repository");
+    }
+}
+
+// mailpoet/mailpoet#2030, buildo/smooth-release#91
+#[test]
+fn issues_and_closed_pull_requests_do_not_count_and_a_spec_without_others_never_passes() {
+    let team = with_commits(&["Queue jobs (#7)"]);
+    deploy(&team, "web", "HEAD", "production");
+    let report = |state| team.succeeds(&["directives", "report", "https://github.com/acme/web/pull/8", state]);
+    link(&team, "queue", &["app/issues/3", "web/pull/7", "web/pull/8"]);
+    report("open");
+    assert_ends(&wait(&team, &["queue"]), 3, "acme/web#8: the pull request is open");
+    report("closed");
+    assert_eq!(
+        rows(&wait(&team, &["queue"]).json())[1..],
+        ["acme/web#8 closed without a merge; does not count", "acme/app#3 issue; does not count"]
+    );
+    for (spec, refs, code) in [("bare", &[][..], 3), ("issue", &["web/issues/7"], 3), ("closed", &["web/pull/8"], 4)] {
+        link(&team, spec, refs);
+        let advice = format!("plimsoll set {spec} --pull-request URL");
+        assert_ends(&wait(&team, &[spec]), code, &advice);
+        assert!(team.show(spec).contains(&advice), "{spec}");
+    }
+}
+
+#[test]
+fn a_revert_or_a_doubt_of_one_pull_request_is_that_of_the_spec() {
+    let team = with_commits(&["Queue jobs (#7)", "Show jobs (#8)", "Revert #7 (#9)", "Partially revert #8 (#10)"]);
+    deploy(&team, "web", "HEAD", "production");
+    link(&team, "reverted", &["web/pull/1", "web/pull/7"]);
+    assert_ends(&wait(&team, &["reverted"]), 4, "acme/web#7");
+    assert_eq!(rows(&team.find("reverted"))[1], "acme/web#7 reverted; not in production");
+    link(&team, "doubted", &["web/pull/1", "web/pull/8"]);
+    assert_eq!(wait(&team, &["doubted"]).code, 0);
+    assert_ends(&wait(&team, &["doubted", "--strict"]), 4, "acme/web#8: may be reverted by #10");
+}
+
+#[test]
+fn a_spec_is_green_or_released_when_all_its_pull_requests_are() {
+    let team = Team::start(1);
+    team.push("Queue jobs (#7)");
+    team.trunk.git(&["tag", "v1.0.0"]);
+    team.push("Show jobs: buildrunner-fake=build-fail (#8)");
+    link(&team, "queue", &["web/pull/7", "web/pull/8"]);
+    let wait = |options: &[&str]| team.run(&[&["where", "queue", "--wait"], options].concat());
+    assert_ends(&wait(&["green", "--fail-on-red", "--timeout", "2m"]), 4, "acme/web#8");
+    assert_ends(&wait(&["released", "--timeout", "0"]), 3, "acme/web#8: no release has it");
+    team.trunk.commit("Fix the build (#9)");
+    team.trunk.git(&["tag", "v1.1.0"]);
+    team.trunk.ingest();
+    assert_eq!(["green", "released"].map(|goal| wait(&[goal, "--timeout", "2m"]).code), [0, 0]);
+}
+
+#[test]
+fn the_path_of_a_document_finds_its_spec() {
+    let team = with_commits(&[]);
+    for spec in ["docs/queue", "queue", "web/docs/cart", "web/docs/tax", "api/docs/tax"] {
+        link(&team, spec, &[]);
+    }
+    team.trunk.write("web/docs/queue.md", "");
+    let absolute = team.trunk.path("web/docs/queue.md");
+    for (path, id) in [
+        ("docs/queue.md", "docs/queue"),
+        ("queue.md", "docs/queue"),
+        ("../docs/queue.md", "docs/queue"),
+        (text(&absolute), "docs/queue"),
+        ("./docs/cart.rst", "web/docs/cart"),
+    ] {
+        let mut ask = command(&team.trunk.node().url, &["where", path]);
+        ask.current_dir(team.trunk.path("web/docs"));
+        assert_eq!(finish(ask, "").json()["artifact"]["artifact_id"], id, "{path}");
+    }
+    assert_ends(&wait(&team, &["docs/tax.md"]), 5, "artifact:api/docs/tax or artifact:web/docs/tax");
+    assert_eq!(team.run(&["where", "docs/queue.limits"]).problem()["status"], 404);
+}
+
+/// #7 has two commits. The branch `1.x` has picked both, and has then reverted one.
+fn with_partial_revert() -> Team {
+    start(|trunk| {
+        trunk.git(&["branch", "1.x"]);
+        trunk.git(&["switch", "--create", "cart"]);
+        for file in ["cart", "sweep"] {
+            trunk.write(&format!("web/{file}"), file);
+            trunk.commit(&format!("Add {file}"));
+        }
+        trunk.git(&["switch", "1.x"]);
+        trunk.git(&["cherry-pick", "-x", "main..cart"]);
+        trunk.git(&["revert", "--no-edit", "HEAD"]);
+        trunk.git(&["switch", "main"]);
+        trunk.git(&["merge", "--no-ff", "cart", "--message", "Merge pull request #7 from acme/cart"]);
+    })
+}
+
+#[test]
+fn a_partial_revert_is_not_named_as_the_backport() {
+    let team = with_partial_revert();
+    deploy(&team, "web", "1.x", "production");
+    let shown = team.show("acme/web#7");
+    assert!(shown.contains("production (partly reverted by") && !shown.contains("backport"), "{shown}");
+}
+
+/// Serves the node's answers about one name without the fields that 0.1.6 lacks. Returns its URL.
+fn as_older_node(team: &Team, of: &str) -> String {
+    let mut answer = team.find(of);
+    answer.as_object_mut().unwrap().retain(|field, _| field != "artifact" && field != "refs");
+    let projection = team.trunk.node().get(&format!("/projections/{of}")).json();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    thread::spawn(move || {
+        for mut stream in listener.incoming().map_while(Result::ok) {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: String = lines.take_while(|line| !line.is_empty()).collect();
+            let body = if head.starts_with("GET /where") { &answer } else { &projection };
+            let _ = writeln!(stream, "HTTP/1.1 200 \r\nconnection: close\r\n\r\n{body}");
+        }
+    });
+    url
+}
+
+#[test]
+fn a_wait_at_an_older_node_passes_only_for_a_spec_with_one_whole_pull_request() {
+    let team = with_partial_revert();
+    deploy(&team, "web", "1.x", "production");
+    for (spec, refs, code, remark) in [
+        ("one", &["web/pull/1", "web/issues/3"][..], 0, ""),
+        ("none", &[], 3, "--pull-request URL"),
+        ("pending", &["web/pull/1", "api"], 3, "acme/api is pending"),
+        ("two", &["web/pull/1", "api/pull/7"], 5, "upgrade it"),
+        ("partly", &["web/pull/7"], 4, "upgrade it"),
+    ] {
+        link(&team, spec, refs);
+        assert_ends(&wait_at(&as_older_node(&team, spec), &[spec]), code, remark);
+    }
+    assert_eq!(wait(&team, &["partly"]).code, 0);
+}
