@@ -2,35 +2,42 @@
 //!
 //! A false status is worse than none. So the document's own status wins, in this order:
 //!
-//! 1. a field of the front matter, or of the header at the top;
-//! 2. a section *Status*;
-//! 3. a table row near the top;
-//! 4. any other field near the top.
+//! 1. a field of the front matter, or a field or table of the header at the top;
+//! 2. in a `tasks.md`, the progress of its checkboxes;
+//! 3. a section *Status*;
+//! 4. any other table row or field near the top whose value reads as a status.
 //!
 //! `data` has the parsers for YAML, TOML, JSON and XML. Prose is read by lines, because documents mix several kinds of markup, and old
 //! versions are often invalid in all of them. `examples` hides what does not count, and `outline` finds headings and the header.
 
+mod body;
 mod data;
 mod examples;
 mod field_choice;
 mod fields;
 mod format;
+mod languages;
 mod markup;
+mod neighbours;
 mod outline;
 mod section;
 mod tables;
+mod tasks;
 mod templates;
 #[cfg(test)]
 mod tests;
 mod text;
 mod title;
 mod vocabulary;
+mod wording;
 
 use self::data::Entry;
 pub use self::field_choice::FieldSurvey;
 pub use self::fields::Field;
 pub use self::format::Format;
 use self::outline::Outline;
+use self::tasks::TaskList;
+pub(crate) use self::tasks::{task_list_folder, title_at};
 pub use self::templates::is_template;
 pub use self::text::READ_BYTES_MAX;
 use crate::id::{Status, Title};
@@ -49,10 +56,17 @@ impl Document {
     pub fn read(bytes: &[u8], format: Format, field: &Field) -> Self {
         let text = text::decode(bytes);
         let parts = Parts::of(&text, format);
-        let status = parts.status(field);
-        let is_of_single_row =
-            || status == tables::value(parts.prose.top(), field) && !tables::has_pair(parts.prose.top(), field);
-        let is_index = tables::is_index(parts.prose.top(), field) && (status.is_none() || is_of_single_row());
+        let labels = field.labels_in(&text);
+        let status = match &parts.tasks {
+            // The count for a file that was cut would be false.
+            Some(_) if bytes.len() >= READ_BYTES_MAX => parts.declared_status(&labels),
+            Some(tasks) => parts.declared_status(&labels).or_else(|| tasks.progress()),
+            None => parts.status(&labels),
+        };
+        let top = parts.prose.top();
+        let is_of_single_row = |label: &Field| status == tables::value(top, label) && !tables::has_pair(top, label);
+        let is_index =
+            labels.iter().any(|label| tables::is_index(top, label) && (status.is_none() || is_of_single_row(label)));
         let status = status.and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
         let title = title::find(&parts.data, &parts.prose);
         Self { status, title: title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok()), is_index }
@@ -63,30 +77,40 @@ impl Document {
 struct Parts<'a> {
     /// The front matter, or the whole of a file of data.
     data: Vec<Entry>,
+    /// Of a task list, only the text above its tasks.
     prose: Outline<'a>,
+    tasks: Option<TaskList>,
 }
 
 impl<'a> Parts<'a> {
     fn of(text: &'a str, format: Format) -> Self {
         let lines: Vec<&str> = text.lines().collect();
         let (data, prose) = match format {
-            Format::Text | Format::AsciiDoc => data::split_front_matter(&lines),
+            Format::Text | Format::TaskList | Format::AsciiDoc => data::split_front_matter(&lines),
             _ => (data::entries(text, format), &[][..]),
         };
-        Self { data, prose: Outline::of(examples::without_examples(prose, format)) }
+        let tasks = if format == Format::TaskList { TaskList::of(prose) } else { None };
+        let outline = Outline::of(examples::without_examples(prose, format));
+        let prose = if tasks.is_some() { tasks::preface(&outline) } else { outline };
+        Self { data, prose, tasks }
     }
 
-    fn status(&self, field: &Field) -> Option<String> {
-        let least_nested = data::least_nested(&self.data, field);
-        let in_data = least_nested.and_then(Entry::status);
-        if in_data.is_some() && least_nested.is_some_and(|entry| entry.depth == 0) {
-            return in_data;
-        }
-        fields::status_in_header(self.prose.header(), field)
-            .or_else(|| section::status(&self.prose, field))
-            .or_else(|| tables::value(self.prose.top(), field).filter(|value| vocabulary::may_be_status(value)))
-            .or(in_data)
-            .or_else(|| fields::status_anywhere(self.prose.top(), field))
+    /// The status in the front matter or the header.
+    fn declared_status(&self, labels: &[Field]) -> Option<String> {
+        labels.iter().find_map(|label| {
+            let in_data = data::least_nested(&self.data, label).filter(|entry| entry.depth == 0);
+            in_data
+                .and_then(Entry::status)
+                .or_else(|| fields::status_in_header(self.prose.header(), label))
+                .or_else(|| tables::status_in_header(self.prose.header(), label))
+        })
+    }
+
+    fn status(&self, labels: &[Field]) -> Option<String> {
+        self.declared_status(labels)
+            .or_else(|| labels.iter().find_map(|label| section::status(&self.prose, label)))
+            .or_else(|| labels.iter().find_map(|label| body::status(&self.prose, label)))
+            .or_else(|| labels.iter().find_map(|label| data::nested_status(&self.data, label)))
     }
 }
 

@@ -4,6 +4,7 @@ mod documents;
 mod project;
 mod refusals;
 mod shown_history;
+mod specs;
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

@@ -6,11 +6,14 @@ mod arguments;
 mod report;
 mod repository;
 mod store;
+mod task_lists;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_client::Client;
-use plimsoll_domain::tracking::{self, Difference, Force, StatusTransition, Stored, Timeline, Timelines};
+use plimsoll_domain::tracking::{
+    self, Difference, Force, RefTransition, StatusTransition, Stored, Timeline, Timelines,
+};
 
 pub(crate) use self::arguments::TrackArguments;
 use self::report::{Report, Totals};
@@ -32,6 +35,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.read_back().await?;
     let differences = run.settle().await?;
     let titles = run.post_titles().await?;
+    run.post_moved_refs().await?;
     run.name_stale_statuses();
     run.name_leftovers();
     let documents = || timelines.artifacts.iter().filter(|timeline| !timeline.is_former_name);
@@ -67,11 +71,13 @@ impl<'a> Run<'a> {
         if self.arguments.force { Force::Yes } else { Force::No }
     }
 
-    /// Also the ids of templates and of files without a status, which an earlier run may have posted.
+    /// Also the ids of templates, of files without a status and of former names, which an earlier run may have posted.
     fn all_ids(&self) -> Vec<&'a str> {
-        let Timelines { artifacts, templates, without_status, .. } = &self.repository.timelines;
-        let ids = artifacts.iter().map(|timeline| &timeline.artifact).chain(templates).chain(without_status.values());
-        ids.map(String::as_str).collect()
+        let Timelines { artifacts, templates, without_status, gone_without_status, .. } = &self.repository.timelines;
+        let mut ids: BTreeSet<&String> = artifacts.iter().map(|timeline| &timeline.artifact).collect();
+        ids.extend(templates.iter().chain(without_status.values()).chain(gone_without_status));
+        ids.extend(artifacts.iter().flat_map(|timeline| &timeline.former_names).map(|name| &name.artifact));
+        ids.into_iter().map(String::as_str).collect()
     }
 
     async fn post_history(&mut self) -> Result<(), Failure> {
@@ -97,6 +103,10 @@ impl<'a> Run<'a> {
         let needs_more =
             |timeline: &&Timeline| tracking::needs_hidden_history(timeline, &self.stored[&timeline.artifact], links);
         let ids = self.timelines().iter().filter(needs_more).map(|timeline| timeline.artifact.as_str()).collect();
+        self.read_retirements(ids).await
+    }
+
+    async fn read_retirements(&mut self, ids: Vec<&str>) -> Result<(), Failure> {
         for (artifact, retired) in self.store.read_retirements(ids).await? {
             self.stored.entry(artifact).or_default().retired = retired;
         }
@@ -139,36 +149,61 @@ impl<'a> Run<'a> {
         Ok(transitions.len())
     }
 
+    fn moved_refs(&self, timeline: &Timeline) -> Vec<RefTransition> {
+        tracking::moved_refs(timeline, &self.stored, &self.repository.line)
+    }
+
+    /// Gives moved documents the refs of their former names.
+    async fn post_moved_refs(&mut self) -> Result<(), Failure> {
+        let lacking: Vec<&Timeline> =
+            self.timelines().iter().filter(|timeline| !self.moved_refs(timeline).is_empty()).collect();
+        let ids = lacking.iter().map(|timeline| timeline.artifact.as_str()).collect();
+        self.read_retirements(ids).await?;
+        let copies: Vec<RefTransition> = lacking.into_iter().flat_map(|timeline| self.moved_refs(timeline)).collect();
+        if !self.arguments.dry_run {
+            self.store.post_refs(&copies).await?;
+        }
+        for copy in &copies {
+            self.report.moved_ref(copy);
+        }
+        Ok(())
+    }
+
     /// Names the files in which this run finds no status, although an earlier run has posted one.
     fn name_stale_statuses(&mut self) {
-        for (path, id) in &self.repository.timelines.without_status {
-            let stored = &self.stored[id];
-            if stored.is_tracked() && !stored.is_removed() {
-                self.report.lost_status(path);
-            }
+        let Timelines { without_status, gone_without_status, .. } = &self.repository.timelines;
+        let is_stale = |id: &str| self.stored[id].is_tracked() && !self.stored[id].is_removed();
+        for (path, _) in without_status.iter().filter(|(_, id)| is_stale(id)) {
+            self.report.lost_status(path);
         }
+        let ids: Vec<&String> = without_status.values().chain(gone_without_status).filter(|id| is_stale(id)).collect();
+        self.report.stale_statuses(&ids);
     }
 
     /// Names the templates and the former names of moved files that are artifacts in the store.
     fn name_leftovers(&mut self) {
         let former_names = self.timelines().iter().filter(|timeline| timeline.is_former_name && timeline.is_gone());
         let former_names = former_names.map(|timeline| &timeline.artifact).filter(|id| self.stored[*id].is_removed());
+        // A retired artifact would refuse the callback that resolves its ref.
+        let former_names = former_names.filter(|id| !self.stored[*id].has_pending_ref());
         let templates = self.repository.timelines.templates.iter().filter(|id| self.stored[*id].is_tracked());
         self.report.leftovers(&templates.chain(former_names).collect::<Vec<_>>());
     }
 
     /// With `--ack`, repeats the transitions of earlier runs, and the node then waits for their replicas. The plan leaves out corrections,
-    /// titles, and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
+    /// titles, refs, and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
     async fn confirm_stored(&self) -> Result<(), Failure> {
         if self.arguments.replication.ack.is_none() {
             return Ok(());
         }
-        let (mut statuses, mut titles) = (Vec::new(), Vec::new());
+        let (mut statuses, mut titles, mut refs) = (Vec::new(), Vec::new(), Vec::new());
         for own in self.stored.values().map(Stored::own) {
             statuses.extend(own.statuses);
             titles.extend(own.metadata);
+            refs.extend(own.refs);
         }
         self.store.post(&statuses).await?;
+        self.store.post_refs(&refs).await?;
         self.store.post_titles(&titles).await.map(drop)
     }
 

@@ -9,7 +9,10 @@ use saphyr_parser::{Event as YamlEvent, Parser};
 use super::fields::{self, Field};
 use super::format::Format;
 use super::markup::words;
-use super::vocabulary;
+use super::{vocabulary, wording};
+
+/// A file with one of these keys at its top level describes an API or a data model.
+const SCHEMA_KEYS: &str = "$defs asyncapi components definitions openapi paths properties swagger";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Entry {
@@ -29,6 +32,15 @@ impl Entry {
 /// The least nested entry with this key, and of several the first.
 pub(super) fn least_nested<'a>(entries: &'a [Entry], field: &Field) -> Option<&'a Entry> {
     entries.iter().filter(|entry| field.is(&entry.key)).min_by_key(|entry| entry.depth)
+}
+
+/// The status below another key. One level down, that key is a header such as `metadata`. Further down, the value has to be a known
+/// status, and no example in a schema.
+pub(super) fn nested_status(entries: &[Entry], field: &Field) -> Option<String> {
+    let entry = least_nested(entries, field)?;
+    let is_schema = entries.iter().any(|entry| entry.depth == 0 && vocabulary::has(SCHEMA_KEYS, &entry.key));
+    let status = wording::declared_status(&entry.status()?)?;
+    (entry.depth <= 1 || (wording::is_known_status(&status) && !is_schema)).then_some(status)
 }
 
 /// The entries of the front matter, and the lines after it.

@@ -3,6 +3,7 @@
 //! A block of code before the first prose is no example: some projects put their header into a fence or into `<pre>`, or indent it.
 
 use super::format::Format;
+use super::languages::is_status_label;
 use super::markup::without_bullets;
 use super::outline::{Heading, indent, is_rule};
 
@@ -28,7 +29,7 @@ enum Block {
 /// The same lines, with an empty one for each that does not count.
 pub(super) fn without_examples<'a>(lines: &[&'a str], format: Format) -> Vec<&'a str> {
     let is_status_heading =
-        |line: &&str| line.starts_with('#') && line.trim_matches(['#', ' ']).eq_ignore_ascii_case("status");
+        |line: &&str| line.starts_with('#') && is_status_label(&line.trim_matches(['#', ' ']).to_lowercase());
     let has_status_section = lines.iter().any(is_status_heading);
     let mut lines = lines.to_vec();
     let (mut at, mut progress, mut has_heading) = (0, Progress::BeforeTitle, false);

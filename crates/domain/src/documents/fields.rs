@@ -4,13 +4,16 @@ use std::fmt;
 
 use super::markup::{quoted, without_bullets, words};
 use super::outline::{indent, is_rule};
-use super::vocabulary;
+use super::{languages, neighbours, vocabulary, wording};
 
 /// Far more than a status or a title keeps, also with its markup.
 const UNWRAPPED_BYTES_MAX: usize = 2_048;
 
 /// A longer text before a colon is a sentence.
 const NAME_WORDS_MAX: usize = 3;
+
+/// So many lines with the name of a field are looked at. Each costs a look at the lines around it.
+const MENTIONS_MAX: usize = 100;
 
 /// The name under which documents have a value, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,16 +32,38 @@ impl Field {
     }
 
     pub(super) fn named(label: &str) -> Self {
-        Self(words(label).trim_end_matches(':').trim_end().to_lowercase())
+        Self(words(label).trim_end_matches([':', '：']).trim_end().to_lowercase())
     }
 
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
+    /// The names to look for in a text: this one, and for `status` also those of its translations that the text has.
+    pub(super) fn labels_in(&self, text: &str) -> Vec<Self> {
+        let mut labels = vec![self.clone()];
+        if *self == Self::status() {
+            let text = text.to_lowercase();
+            labels.extend(languages::LABELS.split(',').filter(|label| text.contains(label)).map(Self::named));
+        }
+        labels
+    }
+
+    /// The indexes of the lines that may have this name.
+    pub(super) fn mentions(&self, lines: &[&str]) -> Vec<usize> {
+        (0..lines.len()).filter(|index| self.may_be_in(lines[*index])).take(MENTIONS_MAX).collect()
+    }
+
     /// Whether a label is this name, with any markup and letter case.
     pub(super) fn is(&self, label: &str) -> bool {
-        self.may_be_in(label) && Self::named(label) == *self
+        if !self.may_be_in(label) {
+            return false;
+        }
+        let name = Self::named(label);
+        // A label in two languages: `ステータス (Status)`.
+        let parts = || name.0.split(['/', '(', ')', '（', '）']).map(str::trim).filter(|part| !part.is_empty());
+        let is_translated = parts().count() == 2 && parts().all(languages::is_status_label);
+        name == *self || (is_translated && parts().any(|part| part == self.0))
     }
 
     /// A cheap test that rules out most lines.
@@ -76,14 +101,20 @@ pub(super) fn outermost<'a>(lines: &'a [&'a str], field: &Field) -> Option<Found
     all(lines).into_iter().filter(|found| field.is(found.name)).min_by_key(|found| found.indent)
 }
 
-pub(super) fn status_in_header(header: &[&str], field: &Field) -> Option<String> {
-    outermost(header, field)?.status()
+/// The fields with this name and the indexes of their lines, without those of a data model or of another document.
+pub(super) fn named<'a>(lines: &'a [&'a str], field: &Field) -> Vec<(usize, Found<'a>)> {
+    let at = |index: usize| {
+        let found = Found::at(lines[index], &lines[index + 1..])?.or_neighbour(field)?;
+        let is_own =
+            !neighbours::is_in_data_model(lines, index) && !neighbours::is_about_another_document(lines, index);
+        is_own.then_some((index, found))
+    };
+    field.mentions(lines).into_iter().filter_map(at).collect()
 }
 
-/// Outside the header, a number or a name in quotes more likely belongs to the example of a response.
-pub(super) fn status_anywhere(lines: &[&str], field: &Field) -> Option<String> {
-    let found = outermost(lines, field).filter(|found| !found.name.contains('"'))?;
-    found.status().filter(|status| !status.starts_with(char::is_numeric))
+pub(super) fn status_in_header(header: &[&str], field: &Field) -> Option<String> {
+    let (_, found) = named(header, field).into_iter().min_by_key(|(_, found)| found.indent)?;
+    found.status().filter(|status| !found.name.contains('`') || wording::is_known_status(status))
 }
 
 impl<'a> Found<'a> {
@@ -101,11 +132,21 @@ impl<'a> Found<'a> {
         (is_name && !is_code && !is_row).then(|| Self { indent: indent(line), name, rest: rest.trim(), line, below })
     }
 
+    /// The field with this name in its line: `**Date**: today | **Status**: Draft`. A line about another document has none.
+    fn or_neighbour(mut self, field: &Field) -> Option<Self> {
+        let is_of_another = vocabulary::refers_to_another(self.name) || self.name.contains(char::is_numeric);
+        while !field.is(self.name) {
+            let next = neighbours::split_value(self.rest).1.filter(|_| !is_of_another)?;
+            self = Self { indent: self.indent, ..Self::at(next, self.below)? };
+        }
+        Some(self)
+    }
+
     pub(super) fn status(&self) -> Option<String> {
-        let value = words(&self.value());
+        let value = words(neighbours::split_value(&self.value()).0);
         // `Status: Status: Accepted`.
         let status = value.strip_prefix(&format!("{}: ", words(self.name))).unwrap_or(&value);
-        vocabulary::may_be_status(status).then(|| status.to_owned())
+        wording::declared_status(status)
     }
 
     /// The value with its markup, without quotes and comments. It may go on in the lines below, or begin there.

@@ -5,6 +5,8 @@
 pub enum Format {
     /// Markdown, reStructuredText, or anything else.
     Text,
+    /// Markdown in a file `tasks.md`.
+    TaskList,
     AsciiDoc,
     Yaml,
     Toml,
@@ -13,8 +15,11 @@ pub enum Format {
 }
 
 impl Format {
-    /// By the extension of a path.
+    /// By the name and the extension of a file.
     pub fn of(path: &[u8]) -> Self {
+        if path.rsplit(|byte| *byte == b'/').next().is_some_and(|name| name.eq_ignore_ascii_case(b"tasks.md")) {
+            return Self::TaskList;
+        }
         let extension = path.rsplit(|byte| *byte == b'.').next().unwrap_or_default();
         match extension.to_ascii_lowercase().as_slice() {
             b"adoc" | b"asciidoc" | b"asc" => Self::AsciiDoc,

@@ -190,6 +190,11 @@ pub(super) fn without_bullets(line: &str) -> &str {
     line
 }
 
+/// Whether a line begins an item of a list.
+pub(super) fn is_item(line: &str) -> bool {
+    after_bullet(line.trim_start_matches(|character: char| character == '>' || character.is_whitespace())).is_some()
+}
+
 fn after_bullet(line: &str) -> Option<&str> {
     let after_number = line.trim_start_matches(|character: char| character.is_ascii_digit());
     let rest = if after_number.len() < line.len() {
@@ -197,5 +202,5 @@ fn after_bullet(line: &str) -> Option<&str> {
     } else {
         line.strip_prefix(['-', '*', '+', '•'])
     };
-    rest.filter(|rest| rest.starts_with([' ', '\t']))
+    rest.filter(|rest| rest.starts_with(char::is_whitespace))
 }

@@ -1,16 +1,24 @@
 //! The headings of a text, and the header at its top.
 
-use super::fields;
+use super::languages::is_status_label;
 use super::markup::words;
+use super::vocabulary::{has, lower_words};
+use super::{fields, wording};
 
 /// How much of a text is near its top: room for a long list of authors, and for a table of contents.
 const TOP_BYTES: usize = 8 << 10;
 
 /// Headings above the fields of a document.
-const HEADER_NAMES: [&str; 5] = ["preamble", "metadata", "meta", "header", "document info"];
+const HEADER_NAMES: [&str; 7] =
+    ["preamble", "metadata", "meta", "header", "document info", "document information", "document control"];
+
+/// A section with one of these words in its heading is about the software, a part of the work, or other documents.
+const OTHER_SUBJECTS: &str = "also alternative alternatives attributes check checks columns dependencies endpoint endpoints entities \
+    entity errors example examples fields gate gates links milestone milestones model models option options phase phases prerequisites \
+    previous prior questions references related requirement response responses risk risks scenario schema step story supersedes task tasks";
 
 /// Headings that begin a section. So they are no title, even as the first heading.
-const SECTION_NAMES: [&str; 23] = [
+const SECTION_NAMES: [&str; 22] = [
     "abstract",
     "authors",
     "background",
@@ -30,7 +38,6 @@ const SECTION_NAMES: [&str; 23] = [
     "proposal",
     "purpose",
     "rationale",
-    "status",
     "summary",
     "table of contents",
     "title",
@@ -80,6 +87,31 @@ impl<'a> Outline<'a> {
             length += paragraph.len();
         }
         &self.lines[..length]
+    }
+
+    /// The headings of the sections that a line is in, the innermost first. The title and a heading such as *Metadata* begin no section.
+    pub(super) fn sections_around(&self, line: usize) -> Vec<&'a str> {
+        let mut sections = Vec::new();
+        let mut level = usize::MAX;
+        for (number, (index, heading)) in self.headings.iter().enumerate().rev() {
+            if *index > line || heading.level >= level {
+                continue;
+            }
+            level = heading.level;
+            let is_title = number == 0 && !heading.begins_section();
+            if *index < line && !is_title && !heading.introduces_header() {
+                sections.push(heading.text);
+            }
+        }
+        sections
+    }
+
+    /// Whether a line is in a section such as *Related decisions*, *ADR 3*, *Phase 2* or *Data model*.
+    pub(super) fn is_about_something_else(&self, line: usize) -> bool {
+        self.sections_around(line).into_iter().map(words).any(|heading| {
+            wording::document_number(&heading).is_some()
+                || lower_words(&heading).iter().any(|word| has(OTHER_SUBJECTS, word))
+        })
     }
 
     /// The lines after this one, up to the next heading.
@@ -149,7 +181,8 @@ impl<'a> Heading<'a> {
     /// `12. Changelog` is the title of a record, and `1. Summary` a section.
     pub(super) fn begins_section(&self) -> bool {
         let number: String = self.text.chars().filter(char::is_ascii_digit).collect();
-        matches!(number.as_str(), "" | "1") && SECTION_NAMES.contains(&self.name().as_str())
+        let name = self.name();
+        matches!(number.as_str(), "" | "1") && (SECTION_NAMES.contains(&name.as_str()) || is_status_label(&name))
     }
 }
 

@@ -1,9 +1,10 @@
 //! The status in a section of its own, below a heading or a label such as `**Status**`.
 
-use super::fields::{Field, Found};
-use super::markup::{without_bullets, words};
+use super::fields::{Field, Found, is_field};
+use super::markup::{is_item, without_bullets, words};
 use super::outline::{Heading, Outline, is_rule};
 use super::vocabulary::{self, Opening};
+use super::{neighbours, wording};
 
 /// A heading from this level on may well be about something else, such as the status of a response.
 const SUBSECTION_LEVEL: usize = 3;
@@ -17,9 +18,11 @@ pub(super) fn status(outline: &Outline<'_>, field: &Field) -> Option<String> {
     let Some((line, heading)) = named.min_by_key(|(_, heading)| heading.level) else {
         return below_label(outline, field);
     };
-    let status = in_heading(heading, field).or_else(|| choose(&statements(outline.section_below(*line), field)))?;
-    let is_own = heading.level < SUBSECTION_LEVEL || vocabulary::is_surely_status(&status);
-    is_own.then_some(status)
+    if heading.level >= SUBSECTION_LEVEL && outline.is_about_something_else(*line) {
+        return None;
+    }
+    let in_heading = in_heading(heading, field).filter(|status| wording::reads_as_status(status));
+    in_heading.or_else(|| choose(&statements(outline.section_below(*line), field), outline))
 }
 
 fn is_named(heading: &Heading<'_>, field: &Field) -> bool {
@@ -27,7 +30,7 @@ fn is_named(heading: &Heading<'_>, field: &Field) -> bool {
         return false;
     }
     let name = heading.name();
-    name.strip_prefix("current ").unwrap_or(&name) == field.as_str() || in_heading(heading, field).is_some()
+    field.is(name.strip_prefix("current ").unwrap_or(&name)) || in_heading(heading, field).is_some()
 }
 
 /// `## Status: Accepted`. With a single mark, it is more likely a field of YAML that is commented out.
@@ -41,17 +44,20 @@ fn in_heading(heading: &Heading<'_>, field: &Field) -> Option<String> {
 fn below_label(outline: &Outline<'_>, field: &Field) -> Option<String> {
     let is_emphasised = |line: &str| line.starts_with(|first: char| "*_".contains(first) || first.is_uppercase());
     let is_label = |line: &&str| is_emphasised(line.trim()) && !line.contains('[') && field.is(line);
-    let lines = outline.section_below(outline.top().iter().position(is_label)?);
+    let label = outline.top().iter().position(is_label).filter(|label| !outline.is_about_something_else(*label))?;
+    let lines = outline.section_below(label);
     // The next label or field ends it.
     let is_next = |line: &&str| Found::at(line, &[]).is_some() && vocabulary::opening(&words(line)) == Opening::Other;
     let lines = &lines[..lines.iter().position(is_next).unwrap_or(lines.len())];
-    choose(&statements(lines, field)).filter(|status| vocabulary::is_surely_status(status))
+    choose(&statements(lines, field), outline)
 }
 
 /// What a section says: its lines as plain words, with those that wrap joined, and without the help of a template.
 fn statements(lines: &[&str], field: &Field) -> Vec<String> {
     let lines = &lines[..lines.len().min(LINES_MAX)];
-    let before_table = &lines[..lines.iter().position(|line| line.starts_with('|')).unwrap_or(lines.len())];
+    let end = lines.iter().position(|line| line.starts_with('|')).unwrap_or(lines.len());
+    let own = (0..end).filter(|index| !neighbours::is_about_another_document(lines, *index));
+    let before_table: Vec<&str> = own.map(|index| lines[index]).collect();
     let mut statements = Vec::new();
     for paragraph in before_table.split(|line| without_bullets(line).is_empty() || is_rule(line.trim())) {
         if !vocabulary::is_help(&words(
@@ -64,20 +70,21 @@ fn statements(lines: &[&str], field: &Field) -> Vec<String> {
     statements
 }
 
-fn is_item(line: &str) -> bool {
-    without_bullets(line) != line.trim_start_matches(['>', ' ', '\t']).trim_end()
-}
-
 fn unwrapped(paragraph: &[&str]) -> Vec<String> {
     let mut joined: Vec<String> = Vec::new();
     for line in paragraph {
         let text = without_bullets(line);
         match joined.last_mut() {
-            Some(before) if !is_item(line) && vocabulary::goes_on(before, text) => *before = format!("{before} {text}"),
+            Some(before) if !is_item(line) && goes_on(before, text) => *before = format!("{before} {text}"),
             _ => joined.push(text.to_owned()),
         }
     }
     joined
+}
+
+/// A field in the next line is a neighbour, unless the line ends within a phrase.
+fn goes_on(line: &str, next: &str) -> bool {
+    if is_field(next) { vocabulary::is_unfinished(line) } else { vocabulary::goes_on(line, next) }
 }
 
 /// `None` for a line that says nothing about the status: a box that is not ticked, the kind of an alert, or a field such as `Date:`.
@@ -85,33 +92,50 @@ fn statement(line: &str, field: &Field) -> Option<String> {
     if line.starts_with("[ ]") || (line.starts_with("[!") && line.ends_with(']')) {
         return None;
     }
-    let line = line.trim_start_matches("[x]").trim_start_matches("[X]");
-    let text = words(line);
-    match Found::at(line, &[]) {
-        Some(found) if field.is(found.name) || vocabulary::names_status(&words(found.name)) => found.status(),
-        Some(_) if vocabulary::opening(&text) == Opening::Other && !vocabulary::names_successor(&text) => None,
-        _ => Some(text).filter(|text| !text.is_empty()),
+    if let Some(ticked) = line.strip_prefix("[x]").or_else(|| line.strip_prefix("[X]")) {
+        return Some(words(ticked)).filter(|text| wording::is_known_status(text) || !text.contains(' '));
     }
+    let found = Found::at(line, &[]);
+    if let Some(found) = found.filter(|found| field.is(found.name) || vocabulary::names_status(&words(found.name))) {
+        return found.status();
+    }
+    if vocabulary::names_successor(&words(line)) {
+        return Some(words(line));
+    }
+    let own = neighbours::split_value(line).0;
+    let text = words(own);
+    let is_other_field = is_field(own) && vocabulary::opening(&text) == Opening::Other;
+    (!text.is_empty() && !is_other_field).then(|| wording::without_own_subject(&text).to_owned())
 }
 
-fn choose(statements: &[String]) -> Option<String> {
+fn choose(statements: &[String], outline: &Outline<'_>) -> Option<String> {
     if vocabulary::are_choices(statements) {
         return None;
     }
     let usable = || statements.iter().filter(|statement| vocabulary::may_be_status(statement));
+    let own_number = outline.headings.first().and_then(|(_, title)| wording::first_number(title.text));
+    let own = || usable().filter(|statement| !wording::supersedes_another(statement, own_number));
     // adr-tools adds this line at the end of the section.
-    if let Some(successor) = usable().rfind(|statement| vocabulary::names_successor(statement)) {
-        return Some(vocabulary::without_subject(successor).to_owned());
+    if let Some(successor) = own().rfind(|statement| vocabulary::names_successor(statement)) {
+        return Some(neighbours::split_value(vocabulary::without_subject(successor)).0.to_owned());
     }
-    let mut statuses = usable().filter(|statement| vocabulary::opening(statement) == Opening::Status);
+    let mut statuses = own().filter(|statement| wording::is_known_status(statement));
     let first = statements.first()?;
     // A log: `Proposed (2024-01-05)`, and below it `Accepted (2024-02-01)`.
-    if vocabulary::date_in(first).is_some() && vocabulary::opening(first) == Opening::Status {
-        return statuses.max_by_key(|statement| vocabulary::date_in(statement)).cloned();
+    if vocabulary::date_in(first).is_some() && wording::is_known_status(first) {
+        return statuses.max_by_key(|statement| vocabulary::date_in(statement)).or(Some(first)).cloned();
     }
-    match vocabulary::opening(first) {
-        _ if !vocabulary::may_be_status(first) || first.ends_with(':') => statuses.next().cloned(),
-        Opening::Link => statuses.next().or(Some(first)).cloned(),
-        Opening::Status | Opening::Other => Some(first.clone()),
+    if !vocabulary::may_be_status(first) || vocabulary::refers_to_another(first) {
+        return statuses.next().cloned();
     }
+    if vocabulary::opening(first) == Opening::Link {
+        return statuses.next().or(Some(first)).cloned();
+    }
+    let is_only_date = vocabulary::date_in(first).is_some() && !first.contains(char::is_alphabetic);
+    if wording::reads_as_status(first) && !is_only_date {
+        return Some(first.clone());
+    }
+    // After prose, a single status is that of the document. Several are a list that the prose introduces.
+    let names = statements[1..].iter().filter(|statement| wording::reads_as_status(statement));
+    if names.count() == 1 { statuses.next().cloned() } else { None }
 }

@@ -3,8 +3,8 @@
 /// What a template can be for, besides an abbreviation of three letters such as `adr`.
 const KINDS: &str = "decision design document enhancement feature madr proposal record spec yyyymmdd";
 
-/// Words of three letters that are the subject of a document, as in `pod-template.md`.
-const SUBJECTS: &str = "api app bot cli css job log pdf pod sms sql uri url web xml";
+/// Words of three letters that begin the subject of a document, as in `pod-template.md` and `add-templates/tasks.md`.
+const SUBJECTS: &str = "add api app bot cli css fix job log pdf pod sms sql uri url web xml";
 
 /// Whether a file is a template, or is in a folder of templates: `template.md`, `0000-adr-template.md`, `templates/short.md`.
 /// `0101-env-in-pod-template.md` is a document.

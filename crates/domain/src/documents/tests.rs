@@ -1,3 +1,6 @@
+mod false_statuses;
+mod task_lists;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -123,13 +126,14 @@ fn the_header_beats_a_section_which_beats_a_table_which_beats_any_other_field() 
         &[
             "---\nstatus: a\n---\n## Status\nb\n",
             "# Queues\n\n- Status: a\n\n## Status\nb\n",
-            "# Queues\n\n|Status|b|\n\n## Status\na\n",
+            "# Queues\n\n|Status|a|\n\n## Status\nb\n",
             "# Queues\n\nThe node answers with\n\nstatus: b\n\n## Status\na\n",
-            "## Summary\n\nStatus: b\n\n|Status|a|\n",
+            "## Summary\n\n|Status|Draft|\n\n## Status\na\n",
             "---\nreview:\n  status: b\n---\n## Status\na\n",
             "## Design\n\n### Status\n\nb\n\n## Status\na\n",
         ],
     );
+    check(Some("Final"), &["## Summary\n\nStatus: Draft\n\n|Status|Final|\n"]);
 }
 
 #[test]
@@ -352,9 +356,9 @@ fn utf_16_and_latin_1_are_read() {
 proptest! {
     #[test]
     fn any_text_can_be_read_in_any_format(
-        text in r#"(status|Status|status: |title: |## |---|----|```|<!--|-->|<pre>|<tr><td>|\.\. |::|~~|\]\(|    |\n|\n|[ -~\té“”：]){0,40}"#,
+        text in r#"(status|Status|状態|- \[x\] |\|---\||ADR 3|status: |title: |## |---|----|```|<!--|-->|<pre>|<tr><td>|\.\. |::|~~|\]\(|    |\n|\n|[ -~\té“”：]){0,40}"#,
     ) {
-        for path in ["a.md", "a.adoc", "a.yaml", "a.toml", "a.json", "a.xml"] {
+        for path in ["a.md", "tasks.md", "a.adoc", "a.yaml", "a.toml", "a.json", "a.xml"] {
             let status = document(path, &text).status;
             prop_assert!(status.is_none_or(|status| !status.as_str().contains(char::is_control)));
             FieldSurvey::default().add(text.as_bytes(), Format::of(path.as_bytes()));

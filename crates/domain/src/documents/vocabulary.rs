@@ -2,13 +2,33 @@
 //!
 //! A status need not be among them. They tell a status from a list of choices, a sentence of help, or a link to another record.
 
-const STATUSES: &str = "abandoned accepted active adopted amended approved archived cancelled canceled closed complete completed decided \
-    declined deferred delivered deployed deprecated discontinued discussion done draft dropped experimental final finalized implementable \
-    implemented implementing merged obsolete obsoleted open pending planned postponed proposal proposed provisional published ratified \
-    rejected released replaced retired retracted reverted review shipped stable stagnant superceded superseded wip withdrawn";
+use super::{languages, wording};
+
+const STATUSES: &str = "abandoned accepted active adopted agreed amended approved archived blocked cancelled canceled closed complete \
+    completed decided declined deferred delivered deployed deprecated discontinued discussion done draft dropped experimental expired \
+    final finalized finished implementable implemented implementing inactive merged obsolete obsoleted open paused pending planned \
+    planning postponed proposal proposed provisional published ratified ready rejected released replaced resolved retired retracted \
+    returned reverted review reviewed shipped stable stagnant started submitted superceded superseded todo waiting wip withdrawn";
+
+/// Statuses of several words that do not follow from the lists above and below.
+const PHRASES: [&str; 12] = [
+    "en cours",
+    "implementation complete",
+    "in development",
+    "in progress",
+    "last call",
+    "not yet implemented",
+    "on hold",
+    "to be reviewed",
+    "to do",
+    "under consideration",
+    "under development",
+    "work in progress",
+];
 
 /// Words that a status can begin with before its main word: `In review`, `Partially implemented`.
-const MODIFIERS: &str = "awaiting fully in largely mostly needs not partially partly provisionally tentatively under";
+const MODIFIERS: &str =
+    "awaiting conditionally fully in largely mostly needs not partially partly provisionally tentatively under";
 
 /// Words that begin a link to another record: `Supersedes 1. Use files`.
 const LINKS: &str =
@@ -32,7 +52,7 @@ const HELP: [&str; 8] =
 const CHOICES_MIN: usize = 3;
 
 /// A longer text is a sentence.
-const SHORT_WORDS_MAX: usize = 4;
+pub(super) const SHORT_WORDS_MAX: usize = 4;
 
 /// An editor may have wrapped a line of this length.
 const WRAPPED_BYTES_MIN: usize = 64;
@@ -46,11 +66,11 @@ pub(super) enum Opening {
     Other,
 }
 
-fn has(list: &str, word: &str) -> bool {
+pub(super) fn has(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)
 }
 
-fn lower_words(text: &str) -> Vec<String> {
+pub(super) fn lower_words(text: &str) -> Vec<String> {
     let words = text.split(|character: char| !character.is_alphabetic()).filter(|word| !word.is_empty());
     words.map(str::to_lowercase).collect()
 }
@@ -59,33 +79,50 @@ fn count_statuses(words: &[String]) -> usize {
     STATUSES.split(' ').filter(|status| words.iter().any(|word| word == status)).count()
 }
 
+pub(super) fn is_status_word(word: &str) -> bool {
+    has(STATUSES, word) || has(languages::STATUSES, word)
+}
+
+/// How many of the first words are a status. It is 0 if they begin with none.
+pub(super) fn status_length(words: &[String]) -> usize {
+    match words {
+        [first, ..] if is_status_word(first) => 1,
+        [first, second, ..] if has(MODIFIERS, first) && is_status_word(second) => 2,
+        _ => {
+            (2..=words.len().min(3)).find(|length| PHRASES.contains(&words[..*length].join(" ").as_str())).unwrap_or(0)
+        }
+    }
+}
+
 pub(super) fn opening(text: &str) -> Opening {
     let words = lower_words(text);
-    let words: Vec<&str> = words.iter().map(String::as_str).take(2).collect();
-    match words[..] {
-        ["amended" | "clarified" | "extended" | "refined", "by"] => Opening::Link,
+    match &words[..] {
+        [first, second, ..] if has("amended clarified extended refined", first) && second == "by" => Opening::Link,
         [first, ..] if has(LINKS, first) => Opening::Link,
-        [first, ..] if has(STATUSES, first) => Opening::Status,
-        [first, second] if has(MODIFIERS, first) && has(STATUSES, second) => Opening::Status,
+        _ if status_length(&words) > 0 => Opening::Status,
         _ => Opening::Other,
     }
 }
 
+/// `Supersedes ADR 1` and `See ADR 5` say nothing about the status of this record. `Amended by ADR 5` does.
+pub(super) fn refers_to_another(text: &str) -> bool {
+    lower_words(text).first().is_some_and(|first| has(LINKS, first))
+}
+
 /// Whether a field within the section has the status: `Current state: Accepted`.
 pub(super) fn names_status(name: &str) -> bool {
-    lower_words(name).last().is_some_and(|word| has("state status", word))
+    let words = lower_words(name);
+    let is_of_another =
+        name.contains(char::is_numeric) || words.iter().any(|word| has("http old parent previous related", word));
+    !is_of_another && words.last().is_some_and(|word| has("state status", word))
 }
 
-/// `false` for nothing, a placeholder such as `{status}`, a list of choices, and a sentence of help.
+/// `false` for nothing, a placeholder such as `{status}`, a type, a code of HTTP, a list of choices, and a sentence of help.
 pub(super) fn may_be_status(text: &str) -> bool {
     let is_placeholder = text.starts_with('{') || (text.starts_with('<') && text.ends_with('>'));
-    !matches!(text, "" | "~" | "null" | "-" | "…" | "...") && !is_placeholder && !is_choice(text) && !is_help(text)
-}
-
-/// For places where other things are written too: `Accepted` and `Angenommen`, but not `The controller sets it when a pod starts.`
-pub(super) fn is_surely_status(text: &str) -> bool {
-    let is_short = text.split_whitespace().count() <= SHORT_WORDS_MAX && !text.starts_with(char::is_numeric);
-    is_short || opening(text) == Opening::Status || names_successor(text)
+    let is_nothing = matches!(text, "" | "~" | "null" | "-" | "…" | "...");
+    let is_of_software = wording::is_type(text) || wording::is_http_code(text);
+    !is_nothing && !is_placeholder && !is_of_software && !is_choice(text) && !is_help(text)
 }
 
 /// `provisional|implementable`, `Proposed / Accepted`, `Proposed, Accepted or Rejected`. But `Accepted | 2024-05-01` is a status, and
@@ -100,12 +137,14 @@ fn is_choice(text: &str) -> bool {
     is_list || is_alternative || count(&['|']) >= CHOICES_MIN || (text.matches('|').count() >= 2 && has_words_only)
 }
 
-/// Whether the lines of a section are a list of choices, one to a line.
+/// Whether the lines of a section are a list of choices, one to a line, or explain several: `pending: no worker has it yet`.
 pub(super) fn are_choices(lines: &[String]) -> bool {
-    let is_bare = |line: &&String| {
-        !line.contains(char::is_numeric) && matches!(&lower_words(line)[..], [word] if has(STATUSES, word))
+    let is_word = |text: &str| !text.trim().contains(' ') && text.contains(char::is_alphabetic);
+    let undated = || lines.iter().take_while(|line| !line.contains(char::is_numeric));
+    let is_explained = |line: &&String| {
+        [": ", " - ", " – ", " — "].iter().any(|mark| line.split_once(mark).is_some_and(|(name, _)| is_word(name)))
     };
-    lines.iter().take_while(is_bare).count() >= CHOICES_MIN
+    undated().take_while(|line| is_word(line)).count() >= CHOICES_MIN || undated().take_while(is_explained).count() >= 2
 }
 
 /// `What is the status, such as proposed or accepted?`, and `A decision may be "proposed", "accepted" or "superseded".`

@@ -4,6 +4,7 @@
 
 use super::commits::Line;
 use super::stored::StatusTransition;
+use crate::projection::{RefKey, Resolution};
 use crate::timestamp::UnixNanos;
 
 const PREFIX: &str = "track-";
@@ -13,6 +14,9 @@ pub const UNDELETE_PREFIX: &str = "undelete-";
 
 /// What the ids begin with when `plimsoll set` repeats the status just below the winner, as it must to add a ref.
 pub const SET_REPEAT_PREFIX: &str = "set-repeat-";
+
+/// The copy of a ref is such a repeat too, and earlier releases treat it as one.
+const MOVED_REF_PREFIX: &str = "set-repeat-moved-";
 
 /// Enough for a reader of a history to find the commit.
 const COMMIT_DIGITS: usize = 12;
@@ -56,9 +60,29 @@ pub(super) fn of_metadata(artifact: &str, commit: &str, [title, url]: [Option<&s
     derive(commit, &[artifact, commit, title.unwrap_or_default(), url.unwrap_or_default(), &time.to_text()])
 }
 
+/// The winner counts, because the copy repeats its status.
+pub(super) fn of_moved_ref(winner: &StatusTransition, key: &RefKey, resolution: Option<&Resolution>) -> String {
+    let resolution = resolution.map(|Resolution { number, url, created_at }| format!("{number} {url} {created_at}"));
+    let resolution = resolution.unwrap_or_default();
+    let digest = digest(&[&winner.artifact, &winner.id, &key.target_repo, &key.idempotency_key, &resolution]);
+    format!("{MOVED_REF_PREFIX}{digest}")
+}
+
+/// The idempotency key for the copy of a ref whose own key is taken.
+pub(super) fn key_of_moved_ref(resolution: &Resolution) -> String {
+    format!("moved-{}", digest(&[&resolution.number.to_string(), &resolution.url]))
+}
+
 fn derive(commit: &str, parts: &[&str]) -> String {
-    let digest = blake3::hash(parts.join("\0").as_bytes()).to_hex();
-    format!("{PREFIX}{commit:.COMMIT_DIGITS$}-{:.DIGEST_DIGITS$}", digest.as_str())
+    format!("{PREFIX}{commit:.COMMIT_DIGITS$}-{}", digest(parts))
+}
+
+fn digest(parts: &[&str]) -> String {
+    blake3::hash(parts.join("\0").as_bytes()).to_hex()[..DIGEST_DIGITS].to_owned()
+}
+
+pub(super) fn is_of_moved_ref(id: &str) -> bool {
+    id.starts_with(MOVED_REF_PREFIX)
 }
 
 pub(crate) fn is_of_track(id: &str) -> bool {

@@ -7,7 +7,7 @@ use super::ids;
 use super::links::Links;
 use super::plan::{Force, NANOSECOND};
 use super::stored::{MetadataTransition, Stored};
-use super::timeline::{Date, Revision, Timeline};
+use super::timeline::{Revision, Timeline};
 use crate::timestamp::UnixNanos;
 
 /// Reads the title or the URL of a transition.
@@ -46,15 +46,8 @@ pub fn needs_hidden_history(timeline: &Timeline, stored: &Stored, links: Option<
     let lacks = |value: Value| !stored.visible.metadata.iter().any(|transition| value(transition).is_some());
     timeline.file.as_ref().is_some_and(|file| {
         let is_missing = (file.title.is_some() && lacks(TITLE)) || (links.is_some() && lacks(URL));
-        is_missing && time_of(&file.named_by) < oldest.time
+        is_missing && file.named_by.time() < oldest.time
     })
-}
-
-fn time_of(revision: &Revision) -> UnixNanos {
-    match revision.date {
-        Date::Past(time) => time,
-        Date::Future { after } => after.after(NANOSECOND),
-    }
 }
 
 /// Decides whether a value from git beats the one in the store.
@@ -80,7 +73,7 @@ impl Contest<'_> {
             }
             Some(_) => return None,
         };
-        let own = time_of(self.revision);
+        let own = self.revision.time();
         Some((in_git, to_beat.map_or(own, |time| own.max(time.after(NANOSECOND)))))
     }
 
@@ -92,7 +85,7 @@ impl Contest<'_> {
     }
 
     fn may_override(&self, standing: &MetadataTransition) -> bool {
-        let is_older = standing.time < time_of(self.revision);
+        let is_older = standing.time < self.revision.time();
         match ids::commit_digits(&standing.id) {
             Some(digits) => is_older || self.line.find(digits).is_some() || self.force == Force::Yes,
             // Another writer. The first commit of a shallow clone does not tell when the title was changed.

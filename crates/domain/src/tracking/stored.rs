@@ -1,7 +1,9 @@
 //! What a node has of an artifact, as its API shows it.
 
+use std::collections::BTreeMap;
+
 use super::ids;
-use crate::projection::REMOVED;
+use crate::projection::{REMOVED, RefKey, Resolution};
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,11 +25,33 @@ pub struct MetadataTransition {
     pub time: UnixNanos,
 }
 
-/// Transitions, the latest first. One with a status and a title is in both lists.
+/// A transition with one of its produced refs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RefTransition {
+    pub transition: StatusTransition,
+    pub key: RefKey,
+    /// `None` for a pending ref.
+    pub resolution: Option<Resolution>,
+}
+
+/// Each ref with its latest resolution. `mentions` begins with the latest.
+pub(super) fn fold_refs(mentions: &[RefTransition]) -> BTreeMap<RefKey, Option<Resolution>> {
+    let mut refs: BTreeMap<RefKey, Option<Resolution>> = BTreeMap::new();
+    for mention in mentions {
+        let resolution = refs.entry(mention.key.clone()).or_default();
+        if resolution.is_none() {
+            resolution.clone_from(&mention.resolution);
+        }
+    }
+    refs
+}
+
+/// Transitions, the latest first. One can be in several lists.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     pub statuses: Vec<StatusTransition>,
     pub metadata: Vec<MetadataTransition>,
+    pub refs: Vec<RefTransition>,
 }
 
 /// The latest retirement of an artifact.
@@ -41,7 +65,7 @@ pub struct Retired {
 #[derive(Debug, Clone, Default)]
 pub struct Stored {
     pub visible: History,
-    /// For an artifact that has come back, it is only read if [`needs_hidden_history`](super::needs_hidden_history) says so.
+    /// For an artifact that has come back, it is only read if [`needs_hidden_history`](super::needs_hidden_history) says so, or to copy refs.
     pub retired: Option<Retired>,
 }
 
@@ -60,6 +84,10 @@ impl Stored {
         self.winner().is_some_and(|winner| winner.status == REMOVED)
     }
 
+    pub fn has_pending_ref(&self) -> bool {
+        fold_refs(&self.visible.refs).values().any(Option::is_none)
+    }
+
     pub(super) fn is_retired(&self) -> bool {
         self.retired.is_some() && self.winner().is_none()
     }
@@ -69,6 +97,7 @@ impl Stored {
         let mut own = self.visible.clone();
         own.statuses.retain(|transition| ids::is_of_track(&transition.id));
         own.metadata.retain(|transition| ids::is_of_track(&transition.id));
+        own.refs.retain(|copy| ids::is_of_moved_ref(&copy.transition.id));
         own
     }
 

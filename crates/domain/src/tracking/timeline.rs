@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::commits::{BlobId, FileChange, FileCommit};
-use crate::documents::{Document, Format, is_template};
+use super::former_names::{FormerName, MoveLog, moves_of};
+use crate::documents::{Document, Format, is_template, title_at};
 use crate::id::{ArtifactId, Title};
 use crate::projection::REMOVED;
 use crate::timestamp::UnixNanos;
@@ -28,6 +29,8 @@ pub struct Timelines {
     pub templates: Vec<String>,
     /// The files of the newest commit that have never had a status, each with the id that it would have.
     pub without_status: BTreeMap<String, String>,
+    /// The ids that deleted and moved files would have, if they have never had a status.
+    pub gone_without_status: Vec<String>,
     /// The files of the newest commit that had a status, and have none now.
     pub lost_status: Vec<String>,
     /// The files of the newest commit that cannot be artifacts.
@@ -44,6 +47,8 @@ pub struct Timeline {
     pub(super) is_shallow: bool,
     /// Whether its file has moved to another name. It is then no artifact, unless the store has it already.
     pub is_former_name: bool,
+    /// The ids that its file had before its moves, the latest first.
+    pub former_names: Vec<FormerName>,
     /// `None` if it is deleted or has moved.
     pub(super) file: Option<File>,
     /// The commit that moved its file here, if no change has come since.
@@ -91,6 +96,15 @@ pub struct Skipped {
     pub reason: String,
 }
 
+impl Revision {
+    pub(super) fn time(&self) -> UnixNanos {
+        match self.date {
+            Date::Past(time) => time,
+            Date::Future { after } => after.after(Duration::from_nanos(1)),
+        }
+    }
+}
+
 impl Naming<'_> {
     /// A template is no document, unless a pathspec names it without a wildcard.
     pub fn is_document(&self, path: &[u8]) -> bool {
@@ -133,6 +147,11 @@ impl Timeline {
         self.file.is_none()
     }
 
+    /// Whether its file exists and has a status.
+    pub fn has_status(&self) -> bool {
+        self.file.as_ref().is_some_and(|file| file.has_status)
+    }
+
     /// Whether the transitions to post depend on what the node has.
     pub const fn depends_on_store(&self) -> bool {
         self.is_shallow || self.is_former_name || self.is_gone()
@@ -147,7 +166,7 @@ impl Timelines {
     /// `commits` begins with the oldest.
     pub fn of(commits: &[FileCommit], documents: &Documents, naming: Naming<'_>, now: UnixNanos) -> Self {
         let is_shallow = commits.first().is_some_and(|commit| commit.is_cut_off);
-        let mut replay = Replay { documents, naming, is_shallow, names: BTreeMap::new() };
+        let mut replay = Replay { documents, naming, is_shallow, names: BTreeMap::new(), moves: MoveLog::default() };
         let mut last_past = UnixNanos::default();
         for commit in commits {
             let time = UnixNanos::default().after(Duration::from_secs(commit.committed_at_s));
@@ -162,7 +181,10 @@ impl Timelines {
         let mut timelines = Self::default();
         for (name, files) in replay.names {
             match name {
-                Name::Document(stem) => timelines.add(naming.artifact_id(stem, files.present.len()), files, is_shallow),
+                Name::Document(stem) => {
+                    let former_names = replay.moves.former_names(stem, |former| naming.artifact_id(former, 1).ok());
+                    timelines.add(naming.artifact_id(stem, files.present.len()), files, former_names, is_shallow);
+                }
                 Name::Template(path) => timelines.templates.extend(naming.artifact_id(stem(path), 1)),
                 Name::Elsewhere(_) => {}
             }
@@ -170,7 +192,13 @@ impl Timelines {
         timelines
     }
 
-    fn add(&mut self, artifact: Result<String, String>, files: Files<'_>, is_shallow: bool) {
+    fn add(
+        &mut self,
+        artifact: Result<String, String>,
+        files: Files<'_>,
+        former_names: Vec<FormerName>,
+        is_shallow: bool,
+    ) {
         let Files { present, changes, is_former_name, file, arrival } = files;
         let paths = present.keys().map(|path| String::from_utf8_lossy(path).into_owned());
         let artifact = match artifact {
@@ -185,7 +213,17 @@ impl Timelines {
             }
         }
         if !changes.is_empty() {
-            self.artifacts.push(Timeline { artifact, changes, is_shallow, is_former_name, file, arrival });
+            self.artifacts.push(Timeline {
+                artifact,
+                changes,
+                is_shallow,
+                is_former_name,
+                former_names,
+                file,
+                arrival,
+            });
+        } else if file.is_none() {
+            self.gone_without_status.push(artifact);
         }
     }
 }
@@ -198,6 +236,15 @@ enum Name<'a> {
     Template(&'a [u8]),
     /// A path that the pathspecs do not match. Its history goes with its file.
     Elsewhere(&'a [u8]),
+}
+
+impl<'a> Name<'a> {
+    fn stem(self) -> &'a [u8] {
+        match self {
+            Self::Document(stem) => stem,
+            Self::Template(path) | Self::Elsewhere(path) => stem(path),
+        }
+    }
 }
 
 /// The files that have one name.
@@ -215,6 +262,7 @@ struct Replay<'a> {
     naming: Naming<'a>,
     is_shallow: bool,
     names: BTreeMap<Name<'a>, Files<'a>>,
+    moves: MoveLog<'a>,
 }
 
 impl<'a> Replay<'a> {
@@ -230,9 +278,9 @@ impl<'a> Replay<'a> {
                 None => present.remove(&*change.path),
             };
         }
-        for change in &commit.changes {
-            if let Some(from) = change.moved_from.as_deref().and_then(|path| names.get(path)) {
-                self.move_history(*from, names[&*change.path], revision);
+        for (to, from) in moves_of(commit) {
+            if let Some(from) = names.get(from) {
+                self.move_history(*from, names[to], revision);
             }
         }
         // Only after the whole commit: a file that gets another extension is neither removed nor there twice.
@@ -242,6 +290,9 @@ impl<'a> Replay<'a> {
                 files.changes.clear();
             }
             files.note(revision);
+            if let Some(last) = files.changes.last().filter(|_| !files.is_former_name && files.file.is_some()) {
+                self.moves.note_document(name.stem(), last.revision.time());
+            }
         }
     }
 
@@ -259,6 +310,7 @@ impl<'a> Replay<'a> {
     fn move_history(&mut self, from: Name<'a>, to: Name<'a>, revision: &Revision) {
         let Some(source) = self.names.get_mut(&from).filter(|source| source.present.is_empty()) else { return };
         source.is_former_name = true;
+        self.moves.note_move(from.stem(), to.stem(), revision.time());
         let changes = source.changes.clone();
         let target = self.names.entry(to).or_default();
         if !self.is_shallow && (target.changes.is_empty() || target.is_former_name) {
@@ -290,6 +342,7 @@ impl Files<'_> {
     /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
     fn note_file(&mut self, path: &[u8], document: Document, revision: &Revision) -> Option<String> {
         let Document { mut status, title, is_index } = document;
+        let title = title_at(path, title);
         // While an index had a single row, that row may have looked like its own status.
         if is_index && is_front_page(path) {
             self.changes.clear();

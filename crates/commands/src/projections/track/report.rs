@@ -2,7 +2,9 @@
 
 use indicatif::ProgressBar;
 use plimsoll_domain::documents::Field;
-use plimsoll_domain::tracking::{Cause, Difference, MetadataTransition, Skipped, StatusTransition, Timelines};
+use plimsoll_domain::tracking::{
+    Cause, Difference, MetadataTransition, RefTransition, Skipped, StatusTransition, Timelines,
+};
 use serde::Serialize;
 use serde_json::json;
 
@@ -76,6 +78,12 @@ impl<'a> Report<'a> {
         });
     }
 
+    pub(super) fn task_lists(&mut self, pathspec: &str) {
+        self.printer.remark_or(&json!({"kind": "task_lists", "pathspec": pathspec}), || {
+            format!("Task lists are beside these documents. For their progress, track {}", shell_word(pathspec))
+        });
+    }
+
     pub(super) fn off_the_default_branch(&mut self, default_branch: &str) {
         self.printer.remark_or(&json!({"kind": "other_branch", "default_branch": default_branch}), || {
             let option = shell_word(default_branch);
@@ -94,13 +102,37 @@ impl<'a> Report<'a> {
         if ids.is_empty() {
             return;
         }
-        let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
-        let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
-        let command = format!("plimsoll artifacts delete {end_of_options}{}", words.join(" "));
+        let command = command_to_retire(ids);
         self.printer.remark_or(&json!({"kind": "leftovers", "artifact_ids": ids, "command": command}), || {
             let lead = "The store has templates, or former names of files that have moved. To retire them:";
             Lines::from_iter([lead.to_owned(), format!("  {command}")])
         });
+    }
+
+    /// Names artifacts with a status that this run finds in no version of their files.
+    pub(super) fn stale_statuses(&mut self, ids: &[&String]) {
+        if ids.is_empty() {
+            return;
+        }
+        let command = command_to_retire(ids);
+        self.printer.remark_or(&json!({"kind": "stale_statuses", "artifact_ids": ids, "command": command}), || {
+            let lead =
+                "An earlier run has posted statuses that this run does not find. If they are false, retire them:";
+            Lines::from_iter([lead.to_owned(), format!("  {command}")])
+        });
+    }
+
+    pub(super) fn moved_ref(&mut self, RefTransition { transition, key, resolution }: &RefTransition) {
+        let number = resolution.as_ref().map(|resolution| resolution.number);
+        let value = json!({
+            "kind": "moved_ref", "artifact_id": transition.artifact, "transition_id": transition.id,
+            "target_repo": key.target_repo, "idempotency_key": key.idempotency_key, "number": number,
+        });
+        let name = match number {
+            Some(number) => format!("{}#{number}", key.target_repo),
+            None => format!("a pending ref in {}", key.target_repo),
+        };
+        self.printer.remark_or(&value, || format!("{}: gets {name} from its former name", transition.artifact));
     }
 
     pub(super) fn lost_status(&mut self, path: &str) {
@@ -188,6 +220,12 @@ impl<'a> Report<'a> {
             )
         })
     }
+}
+
+fn command_to_retire(ids: &[&String]) -> String {
+    let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
+    let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
+    format!("plimsoll artifacts delete {end_of_options}{}", words.join(" "))
 }
 
 impl Progress {

@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX};
-use plimsoll_domain::tracking::{BlobId, Documents, FileCommit, Line, Links, Naming, Timelines, current_files};
+use plimsoll_domain::tracking::{
+    BlobId, Documents, FileCommit, Line, Links, Naming, Timeline, Timelines, current_files,
+};
 use plimsoll_node::platform::system_time;
 use plimsoll_scm::{FileLog, Origin, ScmError};
 
 use super::arguments::TrackArguments;
 use super::report::{Progress, Report};
+use super::task_lists;
 use crate::failure::Failure;
 use crate::printer::shell_word;
 
@@ -56,6 +59,13 @@ impl Repository {
         let timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
         if timelines.artifacts.is_empty() {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
+        }
+        // This is only advice, so a clone that lacks those files does not fail the run.
+        if !timelines.artifacts.iter().any(Timeline::has_status)
+            && let Ok(paths) = task_lists::beside(&reader.log, &line, &reader.commits).await
+            && let Some(pathspec) = task_lists::pathspec(&paths, &arguments.repository)
+        {
+            report.task_lists(&pathspec);
         }
         let origin = reader.log.origin(arguments.branch.as_deref()).await;
         if let Some(default_branch) = &origin.differs_from {

@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use plimsoll_client::wire::http::v1::{BatchBody, HistoryEntry, NewTransition, Retirement};
+use plimsoll_client::wire::http::v1::{BatchBody, HistoryEntry, NewTransition, ProducedRef, Retirement};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
-use plimsoll_domain::tracking::{History, MetadataTransition, Retired, StatusTransition, Stored};
+use plimsoll_domain::projection::{RefKey, Resolution};
+use plimsoll_domain::tracking::{History, MetadataTransition, RefTransition, Retired, StatusTransition, Stored};
 
 use super::report::Progress;
 use crate::failure::Failure;
 use crate::projections::history::happened_at;
+use crate::projections::retired::key_of;
 
 /// Few enough for progress to show, and enough to hide the round trips.
 const BATCH_LINES: usize = 2_000;
@@ -106,12 +108,16 @@ impl Store<'_> {
 
     /// Returns for each transition whether it is new, or fails at the first that is refused.
     pub(super) async fn post(&self, transitions: &[StatusTransition]) -> Result<Vec<bool>, Failure> {
-        let body = |StatusTransition { artifact, id, status, time }: &StatusTransition| {
-            NewTransition::new(artifact, id, status).occurred_at(time.to_text())
-        };
-        match self.post_batches(&transitions.iter().map(body).collect::<Vec<_>>()).await {
+        match self.post_batches(&transitions.iter().map(with_status).collect::<Vec<_>>()).await {
             Ok(are_new) => Ok(are_new),
             Err(stop) => Err(self.failure("status", stop).await),
+        }
+    }
+
+    pub(super) async fn post_refs(&self, transitions: &[RefTransition]) -> Result<(), Failure> {
+        match self.post_batches(&transitions.iter().map(with_ref).collect::<Vec<_>>()).await {
+            Ok(_) => Ok(()),
+            Err(stop) => Err(self.failure("refs", stop).await),
         }
     }
 
@@ -153,7 +159,7 @@ impl Store<'_> {
         Ok(are_new)
     }
 
-    /// `what` is the status or the title.
+    /// `what` is the status, the title or the refs.
     async fn failure(&self, what: &str, stop: Stop) -> Failure {
         match stop {
             Stop::Request(error) => {
@@ -186,11 +192,43 @@ impl Store<'_> {
     }
 }
 
+fn with_status(StatusTransition { artifact, id, status, time }: &StatusTransition) -> NewTransition {
+    NewTransition::new(artifact, id, status).occurred_at(time.to_text())
+}
+
+/// A node takes a resolved ref only with its pending form.
+fn with_ref(RefTransition { transition, key, resolution }: &RefTransition) -> NewTransition {
+    let (target_repo, idempotency_key) = (key.target_repo.to_string(), key.idempotency_key.to_string());
+    let mut refs =
+        vec![ProducedRef::Pending { target_repo: target_repo.clone(), idempotency_key: idempotency_key.clone() }];
+    if let Some(Resolution { number, url, created_at }) = resolution {
+        let (url, created_at) = (url.to_string(), created_at.to_string());
+        refs.push(ProducedRef::Resolved { target_repo, idempotency_key, number: *number, url, created_at });
+    }
+    with_status(transition).with_refs(refs)
+}
+
+/// One for each key, also if the transition has both forms of a ref.
+fn refs_of(transition: &StatusTransition, produced_refs: Vec<ProducedRef>) -> Vec<RefTransition> {
+    let mut refs: BTreeMap<RefKey, Option<Resolution>> = BTreeMap::new();
+    for produced in produced_refs {
+        let (target_repo, idempotency_key) = key_of(&produced);
+        let key = RefKey { target_repo: target_repo.into(), idempotency_key: idempotency_key.into() };
+        let resolution = refs.entry(key).or_default();
+        if let ProducedRef::Resolved { number, url, created_at, .. } = produced {
+            *resolution = Some(Resolution { number, url: url.into(), created_at: created_at.into() });
+        }
+    }
+    refs.into_iter()
+        .map(|(key, resolution)| RefTransition { transition: transition.clone(), key, resolution })
+        .collect()
+}
+
 fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
     let mut history = History::default();
     for entry in entries {
         let time = UnixNanos::from_rfc3339(happened_at(&entry)).unwrap_or_default();
-        let HistoryEntry { transition_id: id, status, title, url, callback, .. } = entry;
+        let HistoryEntry { transition_id: id, status, title, url, callback, produced_refs, .. } = entry;
         if title.is_some() || url.is_some() {
             history.metadata.push(MetadataTransition {
                 artifact: artifact.to_owned(),
@@ -200,8 +238,10 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
                 time,
             });
         }
+        let transition = StatusTransition { artifact: artifact.to_owned(), id, status, time };
+        history.refs.extend(refs_of(&transition, produced_refs));
         if !callback {
-            history.statuses.push(StatusTransition { artifact: artifact.to_owned(), id, status, time });
+            history.statuses.push(transition);
         }
     }
     history

@@ -1,0 +1,95 @@
+//! Users of Kiro, OpenSpec and spec-kit have reported most of these miscounts.
+
+use super::{check_in, document};
+use crate::documents::{READ_BYTES_MAX, title_at};
+
+const PATH: &str = "specs/add-queue/tasks.md";
+
+#[track_caller]
+fn check(expected: &str, texts: &[&str]) {
+    check_in(PATH, Some(expected), texts);
+}
+
+#[test]
+fn only_the_boxes_of_a_task_list_give_progress() {
+    check("Not started (0/2)", &["- [ ] a\n- [ ] b\n"]);
+    check("In progress (1/2)", &["- [x] a\r\n- [ ] b\r\n"]);
+    check("Done (2/2)", &["- [x] a\n- [X] b"]);
+    check_in("specs/subtasks.md", None, &["- [x] a\n"]);
+    check_in(PATH, None, &["# Tasks\n\n1. a\n- b\n"]);
+}
+
+#[test]
+fn an_open_task_counts_with_any_bullet_and_any_mark() {
+    for open in ["* [ ]", "+ [ ]", "1. [ ]", "2) [ ]", "-[ ]", "- []", "- [-]", "- [~]", "-\u{a0}[\u{a0}]", " - [ ]"] {
+        check("In progress (1/2)", &[&format!("- [x] a\n{open} b\n")]);
+    }
+}
+
+#[test]
+fn a_box_with_boxes_below_it_does_not_count() {
+    check(
+        "In progress (1/2)",
+        &[
+            "- [x] a\n  - [x] b\n  - [ ] c\n",
+            "- [ ] a\n\n\t- [ ] b\n\t\t- [x] c\n- [ ] d\n",
+            "- [x] a\nwrapped\n  - Steps\n\n    - [x] b\n    - [ ] c\n",
+            "- [x] a\n- Group\n  - [ ] b\n",
+            "- [x] a\n## Group\n  - [ ] b\n",
+        ],
+    );
+}
+
+#[test]
+fn an_optional_task_counts_only_once_it_is_ticked() {
+    check("Done (2/2)", &["- [x] a\n- [x]* b\n- [ ]* c\n- [ ]\\* d\n"]);
+    check("In progress (1/3)", &["- [x] a\n- [ ]**b**\n- [ ] Add an optional field\n"]);
+    check_in(PATH, None, &["- [ ]* a\n"]);
+}
+
+#[test]
+fn boxes_in_examples_and_comments_do_not_count() {
+    for example in [
+        "```\n- [ ] a\n```",
+        "  ~~~md\n- [ ] a\n  ~~~",
+        "````\n```\n- [ ] a\n```\n````",
+        "<!-- - [ ] a -->",
+        "<!--\n- [ ] a\n-->",
+        "<pre>\n- [ ] a\n</pre>",
+        "Like this:\n\n    - [ ] a",
+        "- `- [ ]` is a task\n- [P] can run in parallel\n- [x](x.md)",
+    ] {
+        check("Done (1/1)", &[&format!("# Tasks\n\n{example}\n\n- [x] b\n")]);
+    }
+}
+
+#[test]
+fn a_list_is_never_done_because_its_end_was_not_read() {
+    check("In progress (1/2)", &["- [x] a\n  ```\n- [ ] b\n", "- [x] Strip <!--\n- [ ] b\n"]);
+    check_in(PATH, None, &[&format!("- [x] a\n{}\n- [ ] b\n", "a".repeat(READ_BYTES_MAX))]);
+}
+
+#[test]
+fn only_a_status_in_the_front_matter_or_the_header_beats_the_progress() {
+    check("Blocked", &["---\nstatus: Blocked\n---\n- [ ] a\n", "# Tasks\n\n**Status**: Blocked\n\n- [ ] a\n"]);
+    check(
+        "Not started (0/1)",
+        &[
+            "- [ ] a\n  - Status: Blocked\n",
+            "## Setup\nStatus: Done\n\n- [ ] a\n",
+            "# Tasks\n\n## Status\n\nDraft\n\n- [ ] a\n",
+        ],
+    );
+}
+
+#[test]
+fn the_folder_is_the_title_unless_the_heading_says_more() {
+    let title = |path: &str, heading: &str| {
+        title_at(path.as_bytes(), document(path, &format!("{heading}\n\n- [ ] a\n")).title).unwrap().to_string()
+    };
+    for heading in ["", "# Tasks", "# Implementation Plan", "## 1. Setup", "# 実装計画"] {
+        assert_eq!(title(PATH, heading), "add-queue", "{heading}");
+    }
+    assert_eq!(title(PATH, "# Tasks: Queue jobs"), "Tasks: Queue jobs");
+    assert_eq!(title("tasks.md", "# Tasks"), "Tasks");
+}
