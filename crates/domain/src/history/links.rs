@@ -142,10 +142,11 @@ impl Links {
             Link::Merges | Link::Follows => (is_later() && !graph.are_strangers(original, copy)) || has_its_title(),
             _ => false,
         };
+        let has_original = || graph.is_ancestor(original, copy) && self.is_in_force(graph, original, copy, 0);
         is_in_time
             && !self.is_revert_instead_of_copy(graph, link, original, copy)
             && !graph.is_ancestor(copy, original)
-            && !(graph.is_ancestor(original, copy) && self.is_in_force(graph, original, copy, 0))
+            && !has_original()
     }
 
     /// A revert often repeats the number or the trailers of its target, as in `revert: Log in (#7) (#9)`. It can only be the copy of
@@ -185,10 +186,13 @@ impl Linker<'_> {
         if graph.brought_in(vertex).iter().any(|part| self.all_reverts.contains_key(part)) {
             return;
         }
-        let (named, is_reapplication) = match self.named_by_title_and_number(vertex) {
-            Some(merge) => (vec![(merge, true)], false),
+        let (mut named, is_reapplication) = match self.named_by_title_and_number(vertex) {
+            Some(merges) => (merges.into_iter().map(|merge| (merge, true)).collect(), false),
             None => self.named_by_title(vertex),
         };
+        if named.is_empty() {
+            named.extend(self.named_at_end_of_title(vertex).map(|merge| (merge, true)));
+        }
         for &(target, by_number) in &named {
             if !is_reapplication {
                 self.link(Effect::Reverts, target, vertex, by_number);
@@ -216,11 +220,11 @@ impl Linker<'_> {
         }
     }
 
-    /// The pull request that a revert without an id names both by a title and by a number. The number may be in the revert's merge.
+    /// The pull requests that a revert without an id names by number, if it also has the title of one. The numbers may be in the revert's merge.
     ///
     /// GitHub's button writes `Revert "Log in"` on the branch `revert-7-login`. That takes out all of #7, although one of its commits, or a
     /// later pull request, may have the same title.
-    fn named_by_title_and_number(&self, vertex: Vertex) -> Option<Vertex> {
+    fn named_by_title_and_number(&self, vertex: Vertex) -> Option<Vec<Vertex>> {
         let graph = self.graph;
         let titles: Vec<Key> = texts(graph, vertex, |link| matches!(link, Link::Reverts(_))).collect();
         if titles.is_empty() || self.reverted_by_id(vertex).next().is_some() {
@@ -228,19 +232,33 @@ impl Linker<'_> {
         }
         let outer = graph.merged_by(vertex);
         let clues = [vertex].into_iter().chain(outer).flat_map(|one| graph.clues(one));
-        let mut numbered = clues
+        let numbered: Vec<Vertex> = clues
             .filter(|clue| matches!((clue.link, clue.target), (Link::Reverts(_), Target::Number { .. })))
             .filter_map(|clue| self.resolve(vertex, clue))
-            .filter(|merge| graph.is_ancestor(*merge, vertex));
+            .filter(|merge| graph.is_ancestor(*merge, vertex))
+            .collect();
         let has_title = |commit: Vertex| keys_of(graph, commit).any(|key| titles.contains(&key));
         // If a merge does not record the title of its pull request, nothing contradicts the number of a revert that was merged alone.
         let is_untitled = |merge: Vertex| graph.is_merge(merge) && graph.summary(merge) == graph.title(merge);
         let quotes_title = graph.clues(vertex).iter().any(|clue| clue.link == Link::Reverts(Rank::QuotedTitle));
         let is_merged_alone = || outer.is_some_and(|outer| graph.brought_in(outer) == [vertex]);
-        numbered.find(|merge| {
+        let titled = numbered.iter().copied().find(|merge| {
             in_a_row(graph, self.numbers, *merge).into_iter().chain(graph.brought_in(*merge)).any(has_title)
                 || (is_untitled(*merge) && quotes_title && is_merged_alone())
-        })
+        })?;
+        // In a merge of several commits, the other numbers belong to the other commits.
+        Some(if outer.is_none() || is_merged_alone() { numbered } else { vec![titled] })
+    }
+
+    /// #7 for `Revert the new login (#7) (#9)`. If #7 is a revert itself, that is the title of its backport.
+    fn named_at_end_of_title(&self, vertex: Vertex) -> Option<Vertex> {
+        let graph = self.graph;
+        if !graph.is_revert(vertex) || !graph.title(vertex).to_ascii_lowercase().starts_with("revert") {
+            return None;
+        }
+        let numbers = graph.clues(vertex).iter().filter(|clue| clue.link == Link::Follows);
+        let mut merges = numbers.filter_map(|clue| self.resolve(vertex, clue));
+        merges.find(|merge| graph.is_ancestor(*merge, vertex) && !graph.is_revert(*merge))
     }
 
     /// The commits that a revert names in `This reverts commit`.
@@ -362,7 +380,9 @@ impl Linker<'_> {
             let reverts: BTreeSet<_> = parts.iter().flat_map(|part| self.links.reverts.of(*part)).collect();
             for revert in reverts {
                 let is_gone = |part: &Vertex| {
-                    self.links.reverts.0.contains(&(*part, revert)) || !self.links.is_in_force(graph, *part, revert, 0)
+                    let may_be_back = self.links.copies.of(*part).any(|copy| graph.is_ancestor(copy, revert));
+                    let was_gone = !self.links.is_in_force(graph, *part, revert, 0) && !may_be_back;
+                    was_gone || self.links.reverts.0.contains(&(*part, revert))
                 };
                 if graph.is_ancestor(merge, revert) && parts.iter().all(is_gone) {
                     self.link(Effect::Reverts, merge, revert, false);

@@ -38,7 +38,10 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
 pub(super) fn title_in_body(message: &str) -> Option<&str> {
     let (title, body) = first_line(message);
     let has_none = Wrapper::of(title, References(None))?.title.is_none();
-    Some(first_line(body).0).filter(|line| has_none && !line.is_empty() && !line.starts_with(['#', '*']))
+    let line = first_line(body).0;
+    // `# Conflicts:` is a comment of git, and `#12 Log in` a title.
+    let is_comment = line.strip_prefix('#').is_some_and(|rest| !rest.starts_with(char::is_numeric));
+    (has_none && !line.is_empty() && !is_comment && !line.starts_with('*')).then_some(line)
 }
 
 /// The title without a forge's words around it, and without `(#7)` after it.
@@ -176,9 +179,9 @@ impl<'a> Undoing<'a> {
         });
         // The first word counts, and of two words at one place the longer: `revert^2` is a reapply.
         let ((before, after), is_reapply) = found.min_by_key(|((before, after), _)| (before.len(), after.len()))?;
-        // The form `back out "` ends in the quote that opens the title.
-        let opens_quote = text[..text.len() - after.len()].ends_with('"');
-        let after = if opens_quote { &text[text.len() - after.len() - 1..] } else { after };
+        // The form `back out "` ends in the quote that opens the title, and `roll back #` in the sign of the number.
+        let opens_target = text[..text.len() - after.len()].ends_with(['"', '#']);
+        let after = if opens_target { &text[text.len() - after.len() - 1..] } else { after };
         // This drops the ending of `reverted` or `reverting`.
         let after = after.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
         let previous = before.trim_end_matches([' ', '-', '_']).rsplit([' ', '-', '_', '/', '(', '[', ':']).next();

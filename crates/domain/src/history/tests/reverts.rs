@@ -115,3 +115,44 @@ fn the_merge_of_a_revert_does_not_bring_back_the_number_in_its_title() {
     let revert = merge(&mut repository, "main", &[&message], "revert(cart): Forget it sooner (#7) (#9)");
     assert_eq!(presence(&repository, 7, revert), Reverted);
 }
+
+#[test]
+fn a_revert_with_one_title_and_two_numbers_takes_out_both() {
+    let mut repository = with_cart(TITLED);
+    repository.commit("main", "Show the cart (#8)");
+    let revert = repository.commit("main", &format!("{REVERT} (#9)\n\nReverts #7 and #8"));
+    assert_eq!([7, 8].map(|number| presence(&repository, number, revert)), [Reverted; 2]);
+}
+
+#[test]
+fn a_revert_in_the_words_of_its_author_is_found_by_its_number() {
+    for (title, expected) in [
+        ("Revert the longer life of carts (#7) (#9)", Reverted),
+        ("Roll back #7 (#9)", Reverted),
+        ("Fix the undo button of carts (#7) (#9)", Present),
+        ("Add a rollback (#7) (#9)", Present),
+    ] {
+        let mut repository = with_cart(TITLED);
+        let last = repository.commit("main", title);
+        assert_eq!(presence(&repository, 7, last), expected, "{title}");
+    }
+}
+
+#[test]
+fn the_title_of_a_pull_request_may_begin_with_the_number_of_an_issue() {
+    let mut repository = Repository::new();
+    merge(&mut repository, "main", &["#12 Keep the cart", COMMITS[1]], &format!("{UNTITLED}\n\n#12 Keep the cart"));
+    let revert = repository.commit("main", "Revert \"#12 Keep the cart\" (#9)");
+    assert_eq!(presence(&repository, 7, revert), Reverted);
+}
+
+#[test]
+fn a_backport_stays_while_one_of_its_reverted_commits_is_picked_again() {
+    let mut repository = with_cart(TITLED);
+    let backport = merge(&mut repository, "1.x", &["Port", "Adapt"], "Merge pull request #8 from acme/backport-7");
+    repository.revert("1.x", backport - 1);
+    repository.pick("1.x", backport - 1);
+    let last = repository.revert("1.x", backport - 2);
+    let history = repository.history();
+    assert_eq!(status(&history, &follow(&history, 8), last).presence, Present);
+}
