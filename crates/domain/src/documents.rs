@@ -57,10 +57,11 @@ impl Document {
         let text = text::decode(bytes);
         let parts = Parts::of(&text, format);
         let labels = field.labels_in(&text);
+        let declared = || labels.iter().find_map(|label| parts.declared_status(label));
         let status = match &parts.tasks {
             // The count for a file that was cut would be false.
-            Some(_) if bytes.len() >= READ_BYTES_MAX => parts.declared_status(&labels),
-            Some(tasks) => parts.declared_status(&labels).or_else(|| tasks.progress()),
+            Some(_) if bytes.len() >= READ_BYTES_MAX => declared(),
+            Some(tasks) => declared().or_else(|| tasks.progress()),
             None => parts.status(&labels),
         };
         let top = parts.prose.top();
@@ -96,19 +97,18 @@ impl<'a> Parts<'a> {
     }
 
     /// The status in the front matter or the header.
-    fn declared_status(&self, labels: &[Field]) -> Option<String> {
-        labels.iter().find_map(|label| {
-            let in_data = data::least_nested(&self.data, label).filter(|entry| entry.depth == 0);
-            in_data
-                .and_then(Entry::status)
-                .or_else(|| fields::status_in_header(self.prose.header(), label))
-                .or_else(|| tables::status_in_header(self.prose.header(), label))
-        })
+    fn declared_status(&self, label: &Field) -> Option<String> {
+        let in_data = data::least_nested(&self.data, label).filter(|entry| entry.depth == 0);
+        in_data
+            .and_then(Entry::status)
+            .or_else(|| fields::status_in_header(self.prose.header(), label))
+            .or_else(|| tables::status_in_header(self.prose.header(), label))
     }
 
     fn status(&self, labels: &[Field]) -> Option<String> {
-        self.declared_status(labels)
-            .or_else(|| labels.iter().find_map(|label| section::status(&self.prose, label)))
+        labels
+            .iter()
+            .find_map(|label| self.declared_status(label).or_else(|| section::status(&self.prose, label)))
             .or_else(|| labels.iter().find_map(|label| body::status(&self.prose, label)))
             .or_else(|| labels.iter().find_map(|label| data::nested_status(&self.data, label)))
     }

@@ -113,7 +113,9 @@ pub(super) fn named<'a>(lines: &'a [&'a str], field: &Field) -> Vec<(usize, Foun
 }
 
 pub(super) fn status_in_header(header: &[&str], field: &Field) -> Option<String> {
-    let (_, found) = named(header, field).into_iter().min_by_key(|(_, found)| found.indent)?;
+    let follows_another = |index: usize| Found::at(header[index], &[]).is_some_and(|first| !field.is(first.name));
+    let candidates = named(header, field).into_iter();
+    let (_, found) = candidates.min_by_key(|(index, found)| (follows_another(*index), found.indent))?;
     found.status().filter(|status| !found.name.contains('`') || wording::is_known_status(status))
 }
 
@@ -134,7 +136,9 @@ impl<'a> Found<'a> {
 
     /// The field with this name in its line: `**Date**: today | **Status**: Draft`. A line about another document has none.
     fn or_neighbour(mut self, field: &Field) -> Option<Self> {
-        let is_of_another = vocabulary::refers_to_another(self.name) || self.name.contains(char::is_numeric);
+        let is_of_another = vocabulary::refers_to_another(self.name)
+            || self.name.contains(char::is_numeric)
+            || vocabulary::names_other_thing(self.name);
         while !field.is(self.name) {
             let next = neighbours::split_value(self.rest).1.filter(|_| !is_of_another)?;
             self = Self { indent: self.indent, ..Self::at(next, self.below)? };

@@ -4,7 +4,7 @@ use super::fields::{Field, Found, is_field};
 use super::markup::{is_item, without_bullets, words};
 use super::outline::{Heading, Outline, is_rule};
 use super::vocabulary::{self, Opening};
-use super::{neighbours, wording};
+use super::{languages, neighbours, wording};
 
 /// A heading from this level on may well be about something else, such as the status of a response.
 const SUBSECTION_LEVEL: usize = 3;
@@ -22,7 +22,11 @@ pub(super) fn status(outline: &Outline<'_>, field: &Field) -> Option<String> {
         return None;
     }
     let in_heading = in_heading(heading, field).filter(|status| wording::reads_as_status(status));
-    in_heading.or_else(|| choose(&statements(outline.section_below(*line), field), outline))
+    let status = in_heading.or_else(|| choose(&statements(outline.section_below(*line), field), outline))?;
+    // In many languages, the same word heads a section on the state of a program.
+    let is_translated = *field != Field::status() && languages::is_status_label(field.as_str());
+    let is_sentence = status.ends_with(['.', '。']) && status.contains(' ') && !wording::is_known_status(&status);
+    if is_translated && is_sentence { None } else { Some(status) }
 }
 
 fn is_named(heading: &Heading<'_>, field: &Field) -> bool {
@@ -55,7 +59,8 @@ fn below_label(outline: &Outline<'_>, field: &Field) -> Option<String> {
 /// What a section says: its lines as plain words, with those that wrap joined, and without the help of a template.
 fn statements(lines: &[&str], field: &Field) -> Vec<String> {
     let lines = &lines[..lines.len().min(LINES_MAX)];
-    let end = lines.iter().position(|line| line.starts_with('|')).unwrap_or(lines.len());
+    let begins_other_list = |line: &str| words(line).strip_suffix(':').is_some_and(neighbours::is_document_field);
+    let end = lines.iter().position(|line| line.starts_with('|') || begins_other_list(line)).unwrap_or(lines.len());
     let own = (0..end).filter(|index| !neighbours::is_about_another_document(lines, *index));
     let before_table: Vec<&str> = own.map(|index| lines[index]).collect();
     let mut statements = Vec::new();

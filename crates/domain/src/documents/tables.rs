@@ -3,7 +3,7 @@
 use super::fields::Field;
 use super::markup::words;
 use super::outline::is_rule;
-use super::vocabulary::{has, lower_words};
+use super::vocabulary::{has, lower_words, names_other_thing};
 use super::{neighbours, wording};
 
 /// A table with such a column describes data.
@@ -56,6 +56,7 @@ pub(super) fn status_at(lines: &[&str], index: usize, field: &Field) -> Option<S
         let links_another = rows(below).first().is_some_and(|row| cells(row)[0].contains(".md)"));
         match cells(lines[index])[..] {
             [first, second, ..] if field.is(first) => !is_one_of("condition definition meaning when", second),
+            [first, ..] if names_other_thing(first) => false,
             _ => !links_another,
         }
     } else {

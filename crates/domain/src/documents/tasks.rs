@@ -1,6 +1,6 @@
 //! The progress of a `tasks.md`, as Kiro, OpenSpec and spec-kit write it.
 //!
-//! An open task that is overlooked gives a false *Done*. So an unknown mark counts as open, and a fence or a comment that is never closed
+//! An open task that is overlooked gives a false *Done*. So an unknown symbol counts as open, and a fence or a comment that is never closed
 //! hides nothing. `examples` does not serve here: it keeps a fence below the title, and knows the markup of other formats.
 
 use super::format::Format;
@@ -28,6 +28,8 @@ enum Checkbox {
     Optional,
     /// It has boxes below it, which count in its place.
     Parent,
+    /// It is open, and all boxes below it are optional.
+    OpenParent,
 }
 
 /// The checkboxes of a file.
@@ -61,10 +63,13 @@ impl TaskList {
                 items.retain(|item| item.indent + NESTED_INDENT <= indent);
             }
             is_in_paragraph = !is_heading;
-            if checkbox.is_some()
+            if let Some(child) = checkbox
                 && let Some(parent) = items.iter().rev().find_map(|item| item.checkbox)
             {
-                boxes[parent] = Checkbox::Parent;
+                boxes[parent] = match (boxes[parent], child) {
+                    (Checkbox::Open | Checkbox::OpenParent, Checkbox::Optional) => Checkbox::OpenParent,
+                    _ => Checkbox::Parent,
+                };
             }
             if begins_item {
                 items.push(Item { indent, checkbox: checkbox.map(|_| boxes.len()) });
@@ -77,7 +82,12 @@ impl TaskList {
     /// `None` if no box counts.
     pub(super) fn progress(&self) -> Option<String> {
         let count = |kind: Checkbox| self.0.iter().filter(|checkbox| **checkbox == kind).count();
-        let (ticked, open) = (count(Checkbox::Ticked), count(Checkbox::Open));
+        let ticked = count(Checkbox::Ticked);
+        let mut open = count(Checkbox::Open);
+        if open == 0 {
+            // No box stands for these tasks, but the list is not done without them.
+            open = count(Checkbox::OpenParent);
+        }
         let state = match (ticked, open) {
             (0, 0) => return None,
             (0, _) => "Not started",
@@ -100,6 +110,7 @@ fn checkbox(line: &str) -> Option<Checkbox> {
     match mark.trim().trim_end_matches('\u{fe0f}') {
         _ if is_link => None,
         "x" | "X" | "✓" | "✔" | "✅" => Some(Checkbox::Ticked),
+        "o" | "WIP" | "wip" => Some(Checkbox::Open),
         other if other.chars().count() > 1 || other.contains(char::is_alphanumeric) => None,
         _ if is_optional => Some(Checkbox::Optional),
         _ => Some(Checkbox::Open),

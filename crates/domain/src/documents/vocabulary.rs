@@ -30,6 +30,8 @@ const PHRASES: [&str; 12] = [
 const MODIFIERS: &str =
     "awaiting conditionally fully in largely mostly needs not partially partly provisionally tentatively under";
 
+const OTHER_THINGS: &str = "check component dependency depends endpoint gate milestone parent prerequisite requirement requires risk step task test";
+
 /// Words that begin a link to another record: `Supersedes 1. Use files`.
 const LINKS: &str =
     "amends clarifies complements depends extends refines related relates replaces see supercedes supersedes";
@@ -109,6 +111,11 @@ pub(super) fn refers_to_another(text: &str) -> bool {
     lower_words(text).first().is_some_and(|first| has(LINKS, first))
 }
 
+/// Whether a field or a column with this name is about a part of the work, or about another document.
+pub(super) fn names_other_thing(name: &str) -> bool {
+    lower_words(name).first().is_some_and(|first| has(OTHER_THINGS, first))
+}
+
 /// Whether a field within the section has the status: `Current state: Accepted`.
 pub(super) fn names_status(name: &str) -> bool {
     let words = lower_words(name);
@@ -134,7 +141,13 @@ fn is_choice(text: &str) -> bool {
     let is_list = text.split(['|', '/', ',']).all(is_short) && count(&['|', '/', ',']) >= CHOICES_MIN;
     let has_words_only = text.split('|').all(|part| !part.contains([':', '(']) && !part.contains(char::is_numeric));
     let is_alternative = text.split(['|', '/']).all(is_short) && count(&['|', '/']) >= 2;
-    is_list || is_alternative || count(&['|']) >= CHOICES_MIN || (text.matches('|').count() >= 2 && has_words_only)
+    let is_word = |part: &str| part.trim().chars().all(|letter| letter.is_alphabetic() || letter == '_');
+    let is_enumeration = text.split([',', '/']).count() >= CHOICES_MIN && text.split([',', '/']).all(is_word);
+    is_list
+        || is_enumeration
+        || is_alternative
+        || count(&['|']) >= CHOICES_MIN
+        || (text.matches('|').count() >= 2 && has_words_only)
 }
 
 /// Whether the lines of a section are a list of choices, one to a line, or explain several: `pending: no worker has it yet`.

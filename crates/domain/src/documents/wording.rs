@@ -30,15 +30,22 @@ pub(super) fn is_known_status(text: &str) -> bool {
     let words = lower_words(before_remark(text).split(ends_phrase).next().unwrap_or_default());
     let mut rest =
         words.iter().skip(vocabulary::status_length(&words)).skip_while(|word| vocabulary::is_status_word(word));
-    rest.next().is_none_or(|next| has(QUALIFIERS, next) || has(languages::QUALIFIERS, next) || next.ends_with("ly"))
+    match rest.next() {
+        None => true,
+        // `Draft and published posts are stored in one table.`
+        Some(next) if has("and to", next) => !rest.any(|word| word != "the" && has(SENTENCE_WORDS, word)),
+        Some(next) => has(QUALIFIERS, next) || has(languages::QUALIFIERS, next) || next.ends_with("ly"),
+    }
 }
 
 /// A few words that can be the name of a status in any language: `Parked (until May)`, but not `It depends.`
 pub(super) fn is_short_name(text: &str) -> bool {
     let name = before_remark(text);
     let length = count_words(name);
-    let has_full_stop = name.ends_with(['.', '。']) && vocabulary::opening(name) != Opening::Status;
-    let is_sentence = has_sentence_word(name) || (length > 2 && has_full_stop);
+    let is_unknown = vocabulary::opening(name) != Opening::Status;
+    let has_full_stop = name.ends_with(['.', '。']) || text.ends_with(['.', '。']);
+    let is_long = count_words(text) > 2 * SHORT_WORDS_MAX;
+    let is_sentence = has_sentence_word(name) || (is_unknown && (is_long || (length > 2 && has_full_stop)));
     let is_reference = name.is_ascii() && document_number(name).is_some();
     length <= SHORT_WORDS_MAX && !is_sentence && !is_reference && !name.ends_with([':', '：'])
 }

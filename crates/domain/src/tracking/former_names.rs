@@ -77,7 +77,7 @@ impl<'a> MoveLog<'a> {
 /// The moves of a commit: for each new path, the old one.
 ///
 /// Git sees no move if most lines change, as when one commit ticks the boxes of a task list and archives it. And it confuses lists that
-/// are alike. So the name of the folder decides, where it is that of just one deleted and one added list.
+/// are alike. So the name of the folder decides, where it is that of just one deleted and one added list in one folder of specs.
 pub(super) fn moves_of(commit: &FileCommit) -> BTreeMap<&[u8], &[u8]> {
     let mut moves = BTreeMap::new();
     let mut lists: BTreeMap<&str, Vec<&FileChange>> = BTreeMap::new();
@@ -94,12 +94,19 @@ pub(super) fn moves_of(commit: &FileCommit) -> BTreeMap<&[u8], &[u8]> {
         if let [deleted, added] = changes[..]
             && !deleted.is_added
             && added.is_added
+            && added.path.starts_with(folder_of_specs(&deleted.path))
         {
             moves.retain(|_, from| *from != deleted.path.as_slice());
             moves.insert(added.path.as_slice(), deleted.path.as_slice());
         }
     }
     moves
+}
+
+/// `openspec/changes/` for `openspec/changes/add-queue/tasks.md`.
+fn folder_of_specs(task_list: &[u8]) -> &[u8] {
+    let above = task_list.rsplitn(3, |byte| *byte == b'/').nth(2);
+    &task_list[..above.map_or(0, |folder| folder.len() + 1)]
 }
 
 /// OpenSpec archives `add-queue` as `2026-03-09-add-queue`.

@@ -17,6 +17,7 @@ fn a_field_of_a_data_model_is_no_status() {
         "- Status: JobStatus",
         "- Status: VARCHAR(20) NOT NULL",
         "- Status: the phase that the job is in",
+        "- **Status**: pending, paid, shipped",
         "**Status**: 200 OK",
         "### Status\n\n- queued\n- running\n- failed",
         "### Status\n\n- `pending`: no worker has it\n- `done`: it has ended",
@@ -67,6 +68,9 @@ fn prose_under_the_heading_is_no_status() {
     for prose in [
         "We expect to tune the number of workers once we have seen a month of traffic.",
         "Open questions remain about the number of workers.",
+        "Draft and published posts are stored in one table.",
+        "Open to suggestions on how many workers we need.",
+        "Schema frozen (after two rounds of review with both teams, and one load test)",
         "It depends.",
         "Nous attendons encore la réponse de l'équipe.",
         "ワーカーの数は一か月後に調整する予定です。",
@@ -97,6 +101,7 @@ fn neighbouring_fields_are_no_part_of_the_status() {
         "Status: Draft, Date: 2024-05-01",
         "Status: Draft    Team: Payments",
         "## Status\n\nDraft\ndecided by: Payments",
+        "## Status\n\nDraft\n\nDeciders:\n- Payments\n- Platform",
         "## Status\n\nDraft | Date: 2024-05-01",
         "| Status | Team |\n|---|---|\n| Draft | Payments |",
     ] {
@@ -129,6 +134,18 @@ fn a_remark_about_another_document_is_no_status() {
 }
 
 #[test]
+fn the_status_of_the_document_beats_others_above_it() {
+    for above in [
+        "**Parent**: [ADR 3](3.md) | **Status**: Rejected",
+        "| Dependency | Status |\n|---|---|\n| Login | Done |",
+        "Estado: Bahia",
+    ] {
+        check(Some("Draft"), &[&format!("# Queues\n\n{above}\n\n## Status\n\nDraft\n")]);
+    }
+    check(Some("Draft"), &["# Queues\n\n**Epic**: Jobs | **Status**: Done\n**Status**: Draft\n"]);
+}
+
+#[test]
 fn the_label_is_read_in_the_common_languages() {
     for (label, status) in [
         ("Statut", "Accepté"),
@@ -152,6 +169,7 @@ fn the_label_is_read_in_the_common_languages() {
             ],
         );
     }
+    check(None, &["# Interfaz\n\n## Estado\n\nUsamos Redux.\n"]);
     check(Some("Aceito"), &["Estado: Bahia\nStatus: Aceito\n"]);
 }
 

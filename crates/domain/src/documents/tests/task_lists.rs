@@ -21,7 +21,9 @@ fn only_the_boxes_of_a_task_list_give_progress() {
 
 #[test]
 fn an_open_task_counts_with_any_bullet_and_any_mark() {
-    for open in ["* [ ]", "+ [ ]", "1. [ ]", "2) [ ]", "-[ ]", "- []", "- [-]", "- [~]", "-\u{a0}[\u{a0}]", " - [ ]"] {
+    for open in
+        ["* [ ]", "+ [ ]", "1. [ ]", "2) [ ]", "-[ ]", "- []", "- [-]", "- [~]", "- [WIP]", "-\u{a0}[\u{a0}]", " - [ ]"]
+    {
         check("In progress (1/2)", &[&format!("- [x] a\n{open} b\n")]);
     }
 }
@@ -45,6 +47,12 @@ fn an_optional_task_counts_only_once_it_is_ticked() {
     check("Done (2/2)", &["- [x] a\n- [x]* b\n- [ ]* c\n- [ ]\\* d\n"]);
     check("In progress (1/3)", &["- [x] a\n- [ ]**b**\n- [ ] Add an optional field\n"]);
     check_in(PATH, None, &["- [ ]* a\n"]);
+}
+
+#[test]
+fn a_list_is_not_done_while_a_task_with_only_optional_parts_is_open() {
+    check("In progress (1/2)", &["- [x] a\n- [ ] b\n  - [ ]* c\n  - [ ]* d\n"]);
+    check("Done (1/1)", &["- [x] a\n- [x] b\n  - [ ]* c\n"]);
 }
 
 #[test]
