@@ -145,7 +145,10 @@ async fn check(
         });
     }
     let shortfall = match &answer.artifact {
-        Some(artifact) => spec::shortfall(artifact, answer.refs(), goal),
+        Some(artifact) => {
+            document::require_whole_id(of, &artifact.artifact_id)?;
+            spec::shortfall(artifact, answer.refs(), goal)
+        }
         None => goal.shortfall(&answer),
     };
     let Some(Shortfall { reason, is_withdrawn, is_red }) = shortfall else { return Ok(Gate::Open(answer)) };

@@ -63,7 +63,7 @@ pub fn changes<'a>(
 pub fn place_of(fact: &Fact) -> Option<Place> {
     match fact.transition() {
         Some(_) if !sets_status(fact) && fact.refs().is_empty() => None,
-        Some(transition) if only_carries_refs(transition.id.as_str()) => {
+        Some(transition) if ids::is_repeat_of_set(transition.id.as_str()) => {
             let created = fact.refs().iter().filter_map(|produced| Some(&*produced.resolution.as_ref()?.created_at));
             Some(Place::new(Some(linked_at(created, fact.first.time)), fact.first))
         }
@@ -74,11 +74,7 @@ pub fn place_of(fact: &Fact) -> Option<Place> {
 /// Whether a fact has a status for its own sake.
 pub fn sets_status(fact: &Fact) -> bool {
     fact.transition()
-        .is_some_and(|transition| transition.status.is_some() && !only_carries_refs(transition.id.as_str()))
-}
-
-fn only_carries_refs(id: &str) -> bool {
-    ids::is_repeat_of_set(id)
+        .is_some_and(|transition| transition.status.is_some() && !ids::is_repeat_of_set(transition.id.as_str()))
 }
 
 /// The refs have the time of `set --at`, and keep their time in an import.
@@ -91,7 +87,7 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
     let mut following = None;
     for change in changes {
         let Some(status) = change.status else { continue };
-        if only_carries_refs(change.id) {
+        if ids::is_repeat_of_set(change.id) {
             change.status = None;
             change.title = None;
             change.url = None;

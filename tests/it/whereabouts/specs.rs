@@ -164,6 +164,9 @@ fn a_revert_or_a_doubt_of_one_pull_request_is_that_of_the_spec() {
     link(&team, "doubted", &["web/pull/1", "web/pull/8"]);
     assert_eq!(wait(&team, &["doubted"]).code, 0);
     assert_ends(&wait(&team, &["doubted", "--strict"]), 4, "acme/web#8: may be reverted by #10");
+    link(&team, "moved", &["web/pull/1"]);
+    team.succeeds(&["set", "moved", "removed"]);
+    assert_ends(&wait(&team, &["moved", "--strict"]), 4, "its document was removed or moved");
 }
 
 #[test]
@@ -201,6 +204,8 @@ fn the_path_of_a_document_finds_its_spec() {
         ask.current_dir(team.trunk.path("web/docs"));
         assert_eq!(finish(ask, "").json()["artifact"]["artifact_id"], id, "{path}");
     }
+    assert_ends(&wait(&team, &["docs/queue.md"]), 3, "none is linked");
+    assert_ends(&wait(&team, &["docs/cart.md"]), 5, "to wait for web/docs/cart, name it by that id");
     assert_ends(&wait(&team, &["docs/tax.md"]), 5, "artifact:api/docs/tax or artifact:web/docs/tax");
     assert_eq!(team.run(&["where", "docs/queue.limits"]).problem()["status"], 404);
 }

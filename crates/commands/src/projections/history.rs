@@ -4,6 +4,7 @@ use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
 use plimsoll_client::{Client, PageQuery, UnixNanos};
 use plimsoll_domain::changelog::{Change, ChangedRef, changes};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
 use plimsoll_domain::whereabouts::PullRequestName;
 
 use super::arguments::HistoryArguments;
@@ -72,8 +73,14 @@ async fn print_changes(
             continue;
         }
         let mut older = Vec::new();
-        if query.page.is_some() && entries.iter().any(|entry| Change::from(entry).has_metadata()) {
+        if query.page.is_some() {
             older = fetch(&PageQuery { limit: Some(PAGE_ITEMS), page: query.page.clone() }).await?.items;
+        }
+        // A link is stored just below the status that it followed. A page that ended between them would lack its latest change.
+        let links = older.iter().take_while(|entry| entry.transition_id.starts_with(SET_REPEAT_PREFIX)).count();
+        if links > 0 {
+            query.limit = u32::try_from(links).ok();
+            continue;
         }
         let found = changes(&entries, &older);
         let missing = pages.limit.unwrap_or(1).saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));

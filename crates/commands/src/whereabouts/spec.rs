@@ -1,6 +1,7 @@
 //! `plimsoll where` for an artifact, such as a spec. It reaches a goal when each of its pull requests does so in the same answer.
 
 use plimsoll_client::wire::http::v1::{RefKind, WhereArtifact, WhereRef, Whereabouts};
+use plimsoll_domain::projection::REMOVED;
 
 use super::goal::{Goal, Shortfall};
 use crate::printer::one_line;
@@ -31,10 +32,13 @@ pub(super) fn shortfall(artifact: &WhereArtifact, rows: &[WhereRef], goal: &Goal
     (!reasons.is_empty()).then(|| Shortfall { reason: reasons.join("; "), ..all })
 }
 
-/// The doubts of all pull requests that count.
+/// The doubts of the artifact, and of all its pull requests that count.
 pub(super) fn doubt(answer: &Whereabouts, goal: &Goal) -> Option<String> {
     let of_row = |row: &WhereRef| goal.doubt(&as_change(row)).map(|doubt| format!("{}: {doubt}", row.name));
-    let doubts: Vec<_> = answer.refs().iter().filter(|row| row.counts).filter_map(of_row).collect();
+    let mut doubts: Vec<_> = answer.refs().iter().filter(|row| row.counts).filter_map(of_row).collect();
+    if answer.artifact.as_ref().is_some_and(|artifact| artifact.status == REMOVED) {
+        doubts.push("its document was removed or moved, and may have more pull requests under a new name".to_owned());
+    }
     (!doubts.is_empty()).then(|| doubts.join("; "))
 }
 

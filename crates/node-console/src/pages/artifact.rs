@@ -46,7 +46,7 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
         ol.rows {
             @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
             @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
-            @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, &artifact.produced_refs)) } }
+            @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, id, &artifact.produced_refs)) } }
             (history_rows(context, id, &history).await?)
             @if !context.nodes.members.is_empty() {
                 @let replicas = Url::new(links::REPLICAS).with("id", id);
@@ -143,7 +143,7 @@ fn undelete(id: &str) -> String {
 }
 
 /// Pending ones first, and then the newest.
-fn refs(context: &Context, all: &[ProducedRef]) -> Markup {
+fn refs(context: &Context, id: &str, all: &[ProducedRef]) -> Markup {
     let mut refs: Vec<&ProducedRef> = all.iter().collect();
     refs.sort_by_cached_key(|produced| created_at(produced).map(|time| Reverse(UnixNanos::from_rfc3339(time))));
     html! {
@@ -152,6 +152,9 @@ fn refs(context: &Context, all: &[ProducedRef]) -> Markup {
                 li { (context.when(created_at(produced), None)) span.fact { (produced_ref((*produced).into())) } }
             }
             @if all.len() > REFS_MAX { li { span.fact.soft { "and " (all.len() - REFS_MAX) " more, which are in the history" } } }
+            @if all.len() > 1 && !context.has_only_projections() {
+                li { span.fact { a href=(links::whereabouts(&format!("artifact:{id}"))) { "See how far each has come" } } }
+            }
         }
     }
 }

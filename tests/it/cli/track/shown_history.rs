@@ -38,6 +38,7 @@ fn a_link_that_follows_a_moved_file_keeps_its_time_and_adds_no_status() {
     project.commit_at(START_S + 2 * DAY_S, &[]);
     project.track_all(&["*.md"]);
     assert_eq!(changes(&project.node, &["spec"]), ["2020-01-02 Linked acme/web#3", "2020-01-01 Final"]);
+    assert_eq!(changes(&project.node, &["spec", "--limit", "1"])[0], "2020-01-02 Linked acme/web#3");
 }
 
 #[test]
