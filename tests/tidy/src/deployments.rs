@@ -30,7 +30,7 @@ const LAB_PROGRAMS: [(&str, &str); 9] = [
 ];
 
 /// The programs that the tests run, with their Debian packages.
-const PROGRAMS: [(&str, &str); 15] = [
+const PROGRAMS: [(&str, &str); 16] = [
     ("shellcheck", "shellcheck"),
     ("prometheus", "prometheus"),
     ("prometheus-alertmanager", "prometheus-alertmanager"),
@@ -44,6 +44,7 @@ const PROGRAMS: [(&str, &str); 15] = [
     ("systemd-analyze", "systemd"),
     ("tini", "tini"),
     ("unshare", "util-linux"),
+    ("unzip", "unzip"),
     ("/usr/sbin/nginx", "nginx-light"),
     ("/usr/lib/nginx/modules/ngx_stream_module.so", "libnginx-mod-stream"),
 ];
@@ -57,6 +58,7 @@ pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
     let (python, path) = (tools::deployment_tests()?, tools::path_with_helm()?);
     let scripts = "git grep --untracked -lE '^#!.*sh$' deploy tests/deploy | xargs shellcheck";
     run(Command::new("sh").args(["-c", scripts]).current_dir(root()))?;
+    run(tools::actionlint()?.current_dir(root()))?;
     run(python.program("ruff").args(["check", "--no-cache", TESTS]).current_dir(root()))?;
     run(python.program("ruff").args(["format", "--check", "--no-cache", TESTS]).current_dir(root()))?;
     run(&mut pytest(&python, TESTS, &path, program))

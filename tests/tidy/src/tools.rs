@@ -73,6 +73,20 @@ pub fn cargo_deny() -> Result<Command, Trouble> {
     Ok(Command::new(installed))
 }
 
+/// The linter of workflows: the machine's, or else that of conda-forge.
+pub(crate) fn actionlint() -> Result<Command, Trouble> {
+    if succeeds(Command::new("actionlint").arg("-version")) {
+        return Ok(Command::new("actionlint"));
+    }
+    let prefix = folder().join("actionlint");
+    let installed = prefix.join("bin/actionlint");
+    if !installed.exists() {
+        from_conda_forge(&["actionlint=1.7"], &prefix)
+            .map_err(|_| Trouble::NotRun("actionlint is not there, and micromamba cannot install it".into()))?;
+    }
+    Ok(Command::new(installed))
+}
+
 fn from_conda_forge(packages: &[&str], prefix: &Path) -> Result<(), Trouble> {
     let mut install = Command::new("micromamba");
     run(install.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(prefix).args(packages))

@@ -90,6 +90,7 @@ fn the_top_level_has_only_the_allowed_entries() {
         "docs",
         ".cargo",
         ".ci",
+        ".github",
         ".gitignore",
         "CHANGELOG.md",
         "Cargo.lock",
