@@ -11,6 +11,7 @@ import pytest
 
 from harness import TRANSITION, until
 from machine import Machine, need
+from walkthrough import blocks
 
 UNITS = ["plimsoll.service", "plimsoll-backup.service", "plimsoll-backup.timer"]
 TOKEN_FILES = [f"/etc/plimsoll/{name}.env" for name in ["tokens", "acme", "admin", "backup"]]
@@ -85,6 +86,16 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     machine.run("systemctl reload plimsoll")
     until("the token is refused", lambda: machine.attempt(". /etc/plimsoll/acme.env; plimsoll get spec-1")[0] == 2)
     machine.run(". /etc/plimsoll/admin.env; plimsoll get spec-1")
+
+
+def test_the_manual_chooses_the_engine_before_the_first_start(machine, debian_package):
+    machine.share(debian_package.parent, "/tmp/target/debian")
+    ((_, commands),) = blocks("install", "Choose a storage engine")
+    machine.run(f"cd /tmp\n{commands}")
+    assert jobs(machine) == ["start plimsoll.service"]
+    assert {"fjall", "sled"} & set(machine.run("ls /var/lib/plimsoll").split()) == {"sled"}
+    assert machine.run("systemctl is-enabled plimsoll.service") == "enabled\n"
+    machine.run(". /etc/plimsoll/acme.env; plimsoll set spec-0 in_review")
 
 
 def test_invalid_settings_fail_a_reload_and_a_restart(machine, packages):
