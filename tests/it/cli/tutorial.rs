@@ -1,4 +1,4 @@
-//! Every command of the README and of the tutorial, beside the demo.
+//! Every `console` block of the README and of the tutorial, beside the demo.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -38,11 +38,11 @@ fn clone() -> tempfile::TempDir {
     let (folder, decisions) = (text(clone.path()), root().join("docs/decisions"));
     let commit = "git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm decisions";
     let script = format!(
-        "cd '{folder}' && git init -q && mkdir -p docs target/demo && cp -r '{}' docs && git add . && {commit}",
+        "cd '{folder}' && git init -q && mkdir -p docs target/debug && cp -r '{}' docs && git add . && {commit}",
         text(&decisions)
     );
     command("sh", &["-c", &script]).unwrap();
-    symlink(binary(), clone.path().join("target/demo/plimsoll")).unwrap();
+    symlink(binary(), clone.path().join("target/debug/plimsoll")).unwrap();
     clone
 }
 
@@ -69,10 +69,10 @@ fn the_tour_is_short_and_the_readme_and_the_tutorial_work_beside_it() {
         let (line, shown) = (at_demo(line), at_demo(shown));
         let output = command("sh", &["-c", &format!("{session}{line}")]).unwrap();
         let (mut got, mut expected) = (stable_words(&output), stable_words(&shown));
-        if line.contains(" track ") {
-            // A real clone also has the decisions that were deleted.
-            got.retain(|word| word.parse::<u32>().is_err());
-            expected.retain(|word| word.parse::<u32>().is_err());
+        if line.contains(" dev run ") {
+            // Its nodes listen on free ports.
+            got.retain(|word| !word.starts_with("http://"));
+            expected.retain(|word| !word.starts_with("http://"));
         }
         assert_eq!(got, expected, "{line}\n{output}");
         if line.starts_with("export ") {

@@ -9,12 +9,15 @@ use crate::dev::repository::Repository;
 const REVERTED: &str = "Ignore accents in the search";
 const FIX: &str = "Stop charging twice after a timeout";
 
+/// Pull request 5, which the tutorial links to a design decision.
+const TUTORIAL_CHANGE: &str = "Make fjall the default engine";
+
 /// The value with which the repository's test passes.
 const CODE_DIGITS: u8 = 6;
 
 pub(super) async fn deploy(site: &Site, repository: &Repository) -> anyhow::Result<()> {
     let reverted = repository.merge(REVERTED, CODE_DIGITS).await?;
-    let released = repository.merge("Keep the cart for a week", CODE_DIGITS).await?;
+    let released = repository.merge(TUTORIAL_CHANGE, CODE_DIGITS).await?;
     repository.revert(REVERTED, &reverted).await?;
     repository.merge("Add Portuguese", CODE_DIGITS).await?;
     let fix = repository.merge(FIX, CODE_DIGITS).await?;
