@@ -27,7 +27,7 @@ Plimsoll's repository and the commit of your nodes:
   RUSTFLAGS='--cfg tokio_unstable' cargo install --force --locked --profile sim --git URL --rev COMMIT plimsoll-sim";
 
 #[derive(Parser)]
-#[command(name = "plimsoll-sim", version, about = "Runs clusters of plimsoll in simulated time, each run from a seed.")]
+#[command(name = "plimsoll-sim", version, about = "Simulate Plimsoll clusters under faults, reproducibly from a seed.")]
 struct Line {
     #[command(subcommand)]
     command: Command,
@@ -35,20 +35,20 @@ struct Line {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs clusters under faults, and judges what they show. Exits with 1 if a promise or an assertion was broken.
+    /// Simulate clusters under faults. Exits with 1 if an invariant or an assertion is violated.
     Run(cli::run::Run),
-    /// Lists the scenarios that come with the program.
+    /// List the built-in scenarios.
     Scenarios,
-    /// Prints one of them, for a start of your own.
+    /// Print a built-in scenario as a starting point for your own.
     Show(cli::scenarios::Show),
-    /// Reads a scenario file, and tells all that is wrong with it.
+    /// Validate a scenario file and report all errors.
     Check(cli::scenarios::Check),
-    /// Prints a scenario with all that was drawn for a seed written out, to be changed: with the same seed it is the same run.
+    /// Print a scenario with a seed's random choices filled in, for editing. With the same seed, it reproduces the run.
     Plan(cli::scenarios::Plan),
-    /// Makes a scenario file of a deployment, from the configuration files of its nodes.
+    /// Generate a scenario from your nodes' configuration files.
     #[command(visible_alias = "from-config")]
     Model(cli::model::Model),
-    /// Measures what a cluster costs by its nodes and regions: time, traffic, memory.
+    /// Measure time, traffic and memory for different cluster sizes.
     Scale(cli::scale::Scale),
     /// One run, for the parent of this process.
     #[command(hide = true, name = plimsoll_sim::child_processes::CHILD)]

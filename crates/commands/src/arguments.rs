@@ -26,10 +26,10 @@ pub(crate) use data::DataCommand;
 pub(crate) use groups::{command, parse};
 pub(crate) use nouns::{EnvironmentsCommand, PackagesCommand, RepositoriesCommand};
 
-/// A spec has a status. Every region knows it, also when cut off. Its pull requests lead to production.
+/// A multi-region store for the status of specs, where every region keeps reading and writing during a partition.
 ///
-/// Commands talk to the node in --url or PLIMSOLL_URL, with the API token in PLIMSOLL_TOKEN. With several nodes of one cluster, the
-/// nearest one is used, and the next nearest if it fails.
+/// Commands connect to the node in --url or PLIMSOLL_URL, using the API token in PLIMSOLL_TOKEN. Given several nodes of one cluster, they
+/// use the nearest and fail over to the others.
 #[derive(Debug, Parser)]
 #[command(name = "plimsoll", version = crate::version::text(), arg_required_else_help = true, after_help = exit::TABLE, after_long_help = long_help())]
 pub(crate) struct Arguments {
@@ -46,15 +46,15 @@ Examples:
   Try it, with three nodes on this machine:
     $ plimsoll dev
 
-  Post the statuses of the documents in a folder of git, and list them:
+  Post the statuses of documents in a git repository, and list them:
     $ plimsoll track 'docs/adr/*.md'
     $ plimsoll list
 
-  Cut a region of the demo off, and reconnect it:
+  Disconnect a region of the demo, and reconnect it:
     $ plimsoll dev cut ap
     $ plimsoll dev heal
 
-  Link a pull request to a spec, and see how far it has come:
+  Link a pull request to a spec, and follow it to production:
     $ plimsoll set docs/adr/0002-queue-jobs --pull-request https://github.com/acme/web/pull/3
     $ plimsoll where docs/adr/0002-queue-jobs
 
@@ -74,10 +74,10 @@ fn long_help() -> String {
 pub(crate) enum Command {
     /// Start a cluster on this machine, with a guided tour
     ///
-    /// It has three nodes in three regions, with sample data and a console. The tour posts a transition and reads its cursor, cuts a region
-    /// off and reconnects it, and follows a change to production. The nodes run until Ctrl-C.
+    /// The cluster consists of three nodes in three regions, with sample data and a console. The tour posts a transition and reads its
+    /// cursor, causes and heals a partition, and follows a change to production. The nodes run until Ctrl-C.
     ///
-    /// With --repository, it starts one node that follows your own repository, for `plimsoll where`.
+    /// With --repository, the command starts one node that follows your own repository, for `plimsoll where`.
     #[command(after_help = "\
 Examples:
   $ plimsoll dev
@@ -98,14 +98,14 @@ Examples:
   $ plimsoll serve --config /etc/plimsoll/plimsoll.toml
   $ plimsoll serve --cluster-key-file cluster.key --region tokyo --advertise tokyo.example --seed paris.example,lima.example")]
     Serve(ServeArguments),
-    /// Create a cluster key, with which nodes and operators authenticate
+    /// Create a cluster key to authenticate nodes and operators
     ///
-    /// Give the same file to each node, in the setting cluster_key_file. Anyone who has the key is a member and an operator.
+    /// Give the same file to each node, in the setting cluster_key_file. Anyone with the key can join and administer the cluster.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster key --out cluster.key")]
     Key {
-        /// The new file, which only you can read. It is never overwritten. Without it, the key is printed.
+        /// Write the key to this file, readable only by you, instead of printing it. An existing file is never overwritten.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
@@ -114,8 +114,8 @@ Example:
     Tls(TlsCommand),
     /// Back up a running node: statuses, ledger and files of all tenants
     ///
-    /// Any node has all data of its cluster. It needs the cluster key, or an API token with the scope backup. In a folder or a bucket, only what is new is written,
-    /// and old backups are removed. Everything that is written is read back and checked.
+    /// Every node stores all of its cluster's data. Backups to a folder or bucket are incremental, and old ones are removed. All written
+    /// data is read back and verified. Requires the cluster key or an API token with the backup scope.
     #[command(after_help = "\
 Examples:
   $ plimsoll backup /var/backups/plimsoll
@@ -124,8 +124,8 @@ Examples:
     Backup(BackupArguments),
     /// Restore a backup into an empty data directory
     ///
-    /// The directory becomes that of a single node, or of the first node of a new cluster, whose other nodes start empty. A node of a
-    /// cluster that still runs needs no backup: start it with an empty data directory.
+    /// Use the restored directory for a single node, or for the first node of a new cluster whose other nodes start empty. To replace a
+    /// node of a running cluster, start it with an empty data directory instead.
     #[command(after_help = "\
 Examples:
   $ plimsoll restore s3://backups/plimsoll --data-dir /var/lib/plimsoll
@@ -134,7 +134,7 @@ Examples:
     Restore(RestoreArguments),
     /// Upgrade a data directory to the storage format of this version
     ///
-    /// Stop the node first. A migration that is interrupted changes nothing, and one that is repeated has no effect.
+    /// Stop the node first. An interrupted migration changes nothing, and the command is safe to repeat.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster migrate --data-dir /var/lib/plimsoll --dry-run
@@ -142,8 +142,8 @@ Example:
     Migrate(MigrateArguments),
     /// Export the statuses in a data directory as files for `plimsoll artifacts import`
     ///
-    /// Use it to move to another cluster or storage engine. Each tenant gets its own file: import it with an API token of that tenant.
-    /// Transitions keep their ids, their order and their `occurred_at`; those without one count as of the import. Retired artifacts are
+    /// Use it to move to another cluster or storage engine. Each tenant gets its own file, which you import with that tenant's API token.
+    /// Transitions keep their ids, order and `occurred_at`. Those without `occurred_at` get the time of the import. Deleted artifacts are
     /// only listed, in TENANT.retired.
     #[command(after_help = "\
 Example:

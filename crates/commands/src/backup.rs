@@ -39,11 +39,11 @@ pub(crate) struct BackupArguments {
     /// A bucket needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL are
     /// optional.
     destination: Location,
-    /// How many backups of this cluster stay in the folder or bucket.
+    /// How many backups of this cluster to keep in the folder or bucket.
     #[arg(long, value_name = "COUNT", default_value = "7")]
     keep: NonZeroUsize,
-    /// Write everything again, also what the previous backup has. This repairs damage that `restore --check` has found.
-    /// It also backs up to a destination where no earlier backup can be read.
+    /// Make a full backup instead of an incremental one. Use this to repair damage found by `restore --check`, or when no earlier backup at
+    /// the destination is readable.
     #[arg(long)]
     full: bool,
 }
@@ -54,7 +54,7 @@ pub(crate) struct BackupArguments {
 pub(crate) struct RestoreArguments {
     /// The folder, the file or the bucket that `plimsoll backup` has written.
     source: Location,
-    /// The data directory. It is created if it is missing, and must have no data.
+    /// The data directory. It is created if it is missing, and must not contain data.
     #[arg(long, env = "PLIMSOLL_DATA_DIR", default_value = "plimsoll-data", value_name = "PATH")]
     data_dir: PathBuf,
     /// The storage engine of the new data directory: fjall, redb or sled.
@@ -66,19 +66,19 @@ pub(crate) struct RestoreArguments {
     /// Only list the backups.
     #[arg(long, conflicts_with_all = ["backup", "check", "compare", "if_empty"])]
     list: bool,
-    /// Only read the whole backup, and check each hash.
+    /// Verify every hash in the backup without restoring it.
     #[arg(long, conflicts_with = "if_empty")]
     check: bool,
-    /// Ask these nodes what they have that the backup lacks. The API token needs the scope backup.
+    /// Report data on these nodes that is missing from the backup. The API token needs the backup scope.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     compare: Vec<String>,
     /// Leave out the files of packages that are damaged or missing in the backup, instead of failing.
     #[arg(long, conflicts_with_all = ["list", "check"])]
     skip_damaged_files: bool,
-    /// Restore for a drill. A node on that directory runs alone, and has no effect outside: no push, webhook, build or upload.
+    /// Restore for a drill. The restored node runs alone, and makes no pushes, webhook calls, builds or uploads.
     #[arg(long, conflicts_with_all = ["list", "check"])]
     drill: bool,
-    /// Succeed without a change if the data directory has data, as an init container needs it.
+    /// Do nothing and succeed if the directory already contains data. This is useful in an init container.
     #[arg(long)]
     if_empty: bool,
 }

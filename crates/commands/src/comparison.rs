@@ -28,15 +28,15 @@ const NAMED_MAX: usize = 10;
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArguments {
-    /// The old side, such as the environment that is to be deployed to. Or both sides, as FROM..TO.
+    /// The old side, such as the target environment, or both sides as FROM..TO.
     from: String,
-    /// The new side. After an environment, the default is the previous environment, last green, or the default branch. After anything
-    /// else, it is the default branch.
+    /// The new side. If FROM is an environment, the default is the previous environment, last green, or the default branch. Otherwise, it
+    /// is the default branch.
     to: Option<String>,
-    /// The repository, if several have both sides.
+    /// The repository, if both sides exist in several.
     #[arg(long, value_name = "NAME")]
     repository: Option<String>,
-    /// Write release notes in Markdown, also into a file or a pipe.
+    /// Write release notes in Markdown, even to a file or a pipe.
     #[arg(long)]
     markdown: bool,
     /// Exit with 4 if the new side lacks a change or a revert that the old one has, such as a hotfix that is not merged back. This needs a quorum.
@@ -45,7 +45,7 @@ pub(crate) struct CompareArguments {
     /// A pull request or commit that may be missing. It can be repeated.
     #[arg(long, value_name = "CHANGE", requires = "fail_if_missing", value_delimiter = ',')]
     allow: Vec<String>,
-    /// Read the git clone in this folder, and ask no node. It has tags, branches and commits, but no environments.
+    /// Read the git clone in this folder instead of querying a node. Environments are not available.
     #[arg(long)]
     pub(crate) local: bool,
     #[command(flatten)]

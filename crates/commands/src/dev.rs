@@ -43,12 +43,12 @@ const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::una
 pub(crate) struct DevArguments {
     #[command(subcommand)]
     command: Option<DevCommand>,
-    /// Also show retries, validation, the failover of the ledger's leader, and packages. JSON output always has these steps.
+    /// Also show retries, validation, leader failover and packages. JSON output always includes these steps.
     #[arg(long, conflicts_with = "repository")]
     full_tour: bool,
-    /// Follow this git repository, for `plimsoll where`: one node, no tour, and reads need no token.
+    /// Follow this git repository for `plimsoll where`. This starts one node, skips the tour, and allows reads without a token.
     ///
-    /// It is a URL, or any folder of a clone. The clone is only read.
+    /// Give a URL or any folder of a clone. The clone is never modified.
     #[arg(long, value_name = "URL|PATH", conflicts_with = "nodes")]
     repository: Option<String>,
     /// The number of nodes, each in its own region, from 1 to 9.
@@ -56,7 +56,7 @@ pub(crate) struct DevArguments {
     nodes: u8,
     /// Keep the data in this folder for the next start. Without it, the data is deleted when the nodes stop.
     ///
-    /// Each node has a folder of its own in it. If the folder has the data of a single node, the first node continues with that.
+    /// Each node gets a subfolder. If the folder is a single node's data directory, the first node uses it.
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
     /// The address of the first node, on this machine only. The default is 127.0.0.1:7171, or any free port if that one is in use.
@@ -64,7 +64,7 @@ pub(crate) struct DevArguments {
     /// The other nodes use the next ports, or any free ones.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
-    /// The storage engine of new data directories: fjall, redb or sled. Without it the third node has sled, and the others have fjall.
+    /// The storage engine of new data directories: fjall, redb or sled. By default, the third node uses sled and the others use fjall.
     #[arg(long, value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
     /// Origins of web pages that may call the nodes from a browser, such as http://localhost:5173, separated by commas; * for all.
@@ -76,12 +76,12 @@ pub(crate) struct DevArguments {
 enum DevCommand {
     /// Run your own tests against three empty regions
     ///
-    /// It starts the nodes on free ports, and runs the command with PLIMSOLL_URL, PLIMSOLL_TOKEN, PLIMSOLL_URL_EU, PLIMSOLL_URL_US and
-    /// PLIMSOLL_URL_AP set. The command can call `plimsoll dev cut`, `heal`, `stop`, `hang` and `start`, which then act on these nodes,
-    /// whatever --url says. At the end, the nodes and their data are removed.
+    /// Starts the nodes on free ports and runs your command with PLIMSOLL_URL, PLIMSOLL_TOKEN, PLIMSOLL_URL_EU, PLIMSOLL_URL_US and
+    /// PLIMSOLL_URL_AP set. The command can call `plimsoll dev cut`, `heal`, `stop`, `hang` and `start`, which act on these nodes
+    /// regardless of --url. At the end, the nodes and their data are removed.
     ///
-    /// The exit code is that of the command. As in a shell, it is 127 if the command is not found, 126 if it cannot be started, and 128
-    /// plus the number of the signal that ended it.
+    /// Exits with your command's exit code. As in a shell, the code is 127 if the command is not found, 126 if it cannot be started, and
+    /// 128 plus the number of the signal that ended it.
     #[command(after_help = "\
 Examples:
   $ plimsoll dev run -- npm test

@@ -23,8 +23,8 @@ use crate::printer::{Lines, Printer};
 pub(crate) enum DirectiveCommand {
     /// Write a directive
     ///
-    /// To replace an existing text, give the version that you have read with --if-match. This protects newer changes of other people. With
-    /// --pr-url and no file, the text stays as it is, and a revision of it is saved for that pull request.
+    /// To replace an existing text, give the version that you have read with --if-match. This prevents overwriting other people's changes.
+    /// With --pr-url and no file, the text stays as it is, and a revision of it is saved for that pull request.
     #[command(after_help = "\
 Examples:
   $ plimsoll directives put login login.md --title 'Log in with a passkey'
@@ -46,7 +46,7 @@ Examples:
         #[command(flatten)]
         consistency: ConsistencyArguments,
     },
-    /// List directives, the latest changes first
+    /// List directives, most recently changed first
     #[command(after_help = "\
 Example:
   $ plimsoll directives list --limit 10")]
@@ -110,7 +110,7 @@ Examples:
         pr_url: String,
         /// The state: open, closed or merged.
         state: String,
-        /// The full id of the commit that has merged it, so that `plimsoll where` finds it on its branch.
+        /// The full id of the merge commit, so that `plimsoll where` finds it on its branch.
         #[arg(long, value_name = "COMMIT")]
         merge_commit: Option<String>,
     },

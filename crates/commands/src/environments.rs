@@ -22,23 +22,23 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The arguments of `deployed`.
 #[derive(Debug, Args)]
 pub(crate) struct DeployedArguments {
-    /// The digest or the id of a package. Or a commit or tag whose build is not a package, best as OWNER/REPO@COMMIT. Or an image,
-    /// as NAME:TAG. The default is the commit that is checked out here.
+    /// A package's digest or id, an image as NAME:TAG, or a commit or tag whose build is not a package (preferably as OWNER/REPO@COMMIT).
+    /// The default is the commit that is checked out here.
     #[arg(value_name = "DIGEST|ID|COMMIT|TAG|IMAGE")]
     what: Option<String>,
     /// The environment. It is created if it is new.
     #[arg(long, value_name = "ENVIRONMENT")]
     to: String,
-    /// Where people find the environment.
+    /// The environment's URL.
     #[arg(long, value_name = "URL")]
     link: Option<String>,
     /// Report only if the environment still has this version.
     #[arg(long, value_name = "VERSION")]
     if_match: Option<u64>,
-    /// When it was deployed, such as 2026-12-24T18:30:00Z. If something newer runs, the report only goes into the history.
+    /// When it was deployed, such as 2026-12-24T18:30:00Z. If a newer deployment exists, the report is only added to the history.
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
-    /// Succeed also without a quorum: the node keeps the report on its disk, and hands it on later.
+    /// Succeed even without a quorum. The node stores the report on disk and submits it later.
     #[arg(long, conflicts_with = "if_match")]
     or_later: bool,
 }
@@ -51,7 +51,7 @@ pub(crate) struct EnvironmentArguments {
     /// List what ran there, newest first.
     #[arg(long)]
     history: bool,
-    /// Delete an environment that is gone, such as a preview. Its packages can expire again, and its history stays.
+    /// Delete an environment that no longer exists, such as a preview. Its packages can expire again, and its history stays.
     #[arg(long, conflicts_with = "history")]
     delete: bool,
     #[command(flatten)]

@@ -17,7 +17,7 @@ pub(crate) struct MigrateArguments {
     /// The data directory. Stop its node first.
     #[arg(long, env = "PLIMSOLL_DATA_DIR", default_value = "plimsoll-data", value_name = "PATH")]
     data_dir: PathBuf,
-    /// The storage engine that the directory must have: fjall, redb or sled.
+    /// The directory's expected storage engine: fjall, redb or sled.
     #[arg(long, value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
     /// Show the changes without writing them.

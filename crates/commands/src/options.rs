@@ -30,8 +30,8 @@ pub(crate) struct Global {
     /// Your API token or JWT. Prefer the variable: other users of the machine can read command lines.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN", hide_env_values = true, value_name = "SECRET", help_heading = GLOBAL)]
     pub(crate) token: Option<String>,
-    /// A file with your token, which is read anew for each request. If several are set, the first of these counts: --token-file,
-    /// --token, PLIMSOLL_TOKEN_FILE, PLIMSOLL_TOKEN.
+    /// A file with your token, which is reread for each request. The order of precedence is --token-file, --token, PLIMSOLL_TOKEN_FILE,
+    /// PLIMSOLL_TOKEN.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN_FILE", value_name = "FILE", help_heading = GLOBAL)]
     pub(crate) token_file: Option<OsString>,
     /// The file with the cluster key. `status`, `cluster`, `tokens` and `backup` use it if no token is set.
@@ -40,9 +40,9 @@ pub(crate) struct Global {
     /// The format of results and errors: text for people, json for programs.
     #[arg(long, global = true, value_enum, default_value_t = Format::Text, help_heading = GLOBAL)]
     pub(crate) output: Format,
-    /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command tries again for up to a minute; if no
-    /// server has accepted a connection, for some seconds. `tokens` and `cluster init` try for 10 seconds, `undelete` for 25,
-    /// `backup` for two minutes, and `import` for five.
+    /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command retries for up to a minute, or for a few
+    /// seconds if no server has accepted a connection. `tokens` and `cluster init` try for 10 seconds, `undelete` for 25, `backup` for two
+    /// minutes, and `import` for five.
     #[arg(long, global = true, default_value = "10", value_name = "SECONDS", value_parser = seconds, help_heading = GLOBAL)]
     pub(crate) timeout: Duration,
 }
@@ -134,10 +134,10 @@ pub(crate) struct PageArguments {
     /// The maximum number of items on a page.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) limit: Option<u32>,
-    /// The page to show, as named at the end of the page before it.
+    /// The page to show, as printed at the end of the previous page.
     #[arg(long, value_name = "PAGE")]
     pub(crate) page: Option<String>,
-    /// Show all pages from there on. JSON output has one item a line.
+    /// Show all remaining pages. JSON output has one item per line.
     #[arg(long)]
     pub(crate) all: bool,
 }
@@ -145,9 +145,9 @@ pub(crate) struct PageArguments {
 /// How far a write is replicated before the command succeeds.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct AckArguments {
-    /// Wait for the disks of N members, or with regions=N for disks in N regions. The node and its region count.
+    /// Wait until the write is on disk on N members, or in N regions with regions=N. The count includes this node and its region.
     ///
-    /// If they do not confirm in time, or the cluster has too few, the exit code is 3. The node keeps the write even so.
+    /// On a timeout, or if the cluster is too small, the exit code is 3 but the node keeps the write.
     #[arg(long, value_name = "N|regions=N")]
     pub(crate) ack: Option<Ack>,
 }
@@ -155,7 +155,7 @@ pub(crate) struct AckArguments {
 /// How new an answer is.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct ConsistencyArguments {
-    /// Include the latest changes of all nodes. Without it, the newest ones can be missing.
+    /// Include the latest changes from all nodes. By default, the result may be stale.
     #[arg(long)]
     latest: bool,
 }

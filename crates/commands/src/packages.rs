@@ -50,7 +50,7 @@ pub(crate) struct PackagesArguments {
     /// Only packages with this metadata. Can be given more than once.
     #[arg(long, value_name = "KEY=VALUE", value_parser = entry)]
     metadata: Vec<(String, String)>,
-    /// Only packages that expire before this time, such as 2027-01-31T00:00:00Z, the earliest first. Excludes the other filters.
+    /// Only packages that expire before this time, such as 2027-01-31T00:00:00Z, the earliest first. Cannot be combined with other filters.
     #[arg(long, value_name = "TIME", conflicts_with_all = ["name", "producer", "subject", "status", "metadata"])]
     expires_before: Option<String>,
     /// Which part of them.

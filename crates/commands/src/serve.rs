@@ -79,15 +79,15 @@ impl Args for ServeArguments {
             .long(RESTORED)
             .env(RESTORED_VARIABLE)
             .action(ArgAction::SetTrue)
-            .help("Start on a data directory that was put back from a snapshot of its disk. Use it for the first start only.")
+            .help("Start on a data directory that was restored from a disk snapshot. Use it for the first start only.")
             .long_help(
-                "Start on a data directory that was put back from a snapshot of its disk. The votes in a snapshot are outdated, so the \
-                 node joins the ledger as a new voter. Use it for the first start only. After `plimsoll restore` it is not needed.",
+                "Start on a data directory that was restored from a disk snapshot. The votes in a snapshot are outdated, so the \
+                 node joins the ledger as a new voter. Use it for the first start only. It is not needed after `plimsoll restore`.",
             );
         let check = Arg::new(CHECK)
             .long(CHECK)
             .action(ArgAction::SetTrue)
-            .help("Only validate the settings and the files that they name. It opens neither the data nor a port, so it works beside a running node.");
+            .help("Validate the settings and the files that they name, then exit. This opens no data or ports, so it is safe while a node is running.");
         SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, check]), |command, group| {
             let settings = group.settings.iter().filter(|setting| setting.has_flag);
             command.args(settings.map(|setting| flag(setting).help_heading(group.heading)))

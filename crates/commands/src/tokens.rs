@@ -25,7 +25,7 @@ Examples:
     Create(CreateArguments),
     /// List the API tokens, without their secrets
     ///
-    /// The list also has the tokens in the settings of the node. JSON output has one token a line.
+    /// The list includes the tokens in the node's settings. JSON output has one token per line.
     #[command(after_help = "\
 Example:
   $ plimsoll tokens list")]
@@ -34,10 +34,10 @@ Example:
         #[arg(long)]
         all: bool,
     },
-    /// Revoke an API token for good
+    /// Revoke an API token permanently
     ///
-    /// If some members do not confirm it, the command names them and exits with 3. They may accept the token until they are in contact
-    /// again, or until you repeat the command at one of them.
+    /// If some members do not confirm the revocation, the command lists them and exits with 3. They may accept the token until they
+    /// reconnect or you repeat the command on one of them.
     #[command(after_help = "\
 Examples:
   $ plimsoll tokens revoke smugglr
@@ -53,13 +53,14 @@ Examples:
 pub(crate) struct CreateArguments {
     /// The name, which histories show as the author. Several tokens may have the same name.
     name: String,
-    /// The tenant whose data it opens. A new name begins a new tenant.
+    /// The tenant whose data the token can access. A new name creates a tenant.
     #[arg(long)]
     tenant: String,
-    /// What it may do: read, write, admin, backup, metrics, projections:read, projections:write or tokens. Separate several by commas.
+    /// The token's permissions: read, write, admin, backup, metrics, projections:read, projections:write or tokens. Separate several by
+    /// commas.
     #[arg(long, alias = "scopes", required = true, value_delimiter = ',')]
     scope: Vec<String>,
-    /// Its lifetime, such as 90d, 12h, 30m or 45s. Without it, the token does not expire.
+    /// The token's lifetime, such as 90d, 12h, 30m or 45s. Without it, the token does not expire.
     #[arg(long, value_name = "TIME", value_parser = lifetime_in_seconds)]
     expires: Option<u64>,
 }

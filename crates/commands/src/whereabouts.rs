@@ -28,18 +28,19 @@ const RELEASES_MAX: usize = 5;
 /// The arguments of `where`.
 #[derive(Debug, Args)]
 pub(crate) struct WhereArguments {
-    /// A pull request as its URL or OWNER/REPO#NUMBER, or as 7, '#7' or '!7' if the node follows one repository. Or a commit or 7 or more
-    /// of its first digits, HEAD, a tag or a branch, also as OWNER/REPO@NAME, an artifact or the path of its document, a directive, or the id, digest or name of a package.
+    /// The change to look up. Give a pull request as a URL or OWNER/REPO#NUMBER, or as 7, '#7' or '!7' if the node follows one repository.
+    /// Give a commit (at least 7 digits), HEAD, tag or branch by itself or as OWNER/REPO@NAME. You can also give an artifact or its
+    /// document's path, a directive, or a package's id, digest or name.
     #[arg(value_name = "CHANGE")]
     of: String,
-    /// Wait until the change is green in all queues that have it (green), in one (green:QUEUE), is in a release that is no
-    /// pre-release (released), or runs in an environment (running:ENVIRONMENT).
+    /// Wait until the change is green in all queues that contain it (green), in one (green:QUEUE), is in a release other than a pre-release
+    /// (released), or runs in an environment (running:ENVIRONMENT).
     #[arg(long, value_name = "STEP", value_parser = Goal::parse)]
     pub(crate) wait: Option<Goal>,
     /// For an artifact, such as a spec: show and wait for only its pull requests in this repository.
     #[arg(long, value_name = "OWNER/REPO", conflicts_with = "local")]
     repository: Option<String>,
-    /// How long to wait in all, such as 90, 90s, 30m or 2h: up to 7 days. 0 checks once. Without --wait, the timeout of one
+    /// The total time to wait, such as 90, 90s, 30m or 2h, up to 7 days. Use 0 to check once. Without --wait, this is the timeout of one
     /// attempt, up to 10 seconds.
     // It replaces the global option of the same name, so it needs the same type.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_timeout)]
@@ -47,10 +48,10 @@ pub(crate) struct WhereArguments {
     /// Stop waiting as soon as the change is red. Without it, the command waits for a fix.
     #[arg(long, requires = "wait")]
     fail_on_red: bool,
-    /// Fail if the step is reached with a doubt, such as "may be reverted by #9". Without it, the doubt is printed.
+    /// Fail if the step is uncertain, as in "may be reverted by #9". By default, this is only reported.
     #[arg(long, requires = "wait")]
     strict: bool,
-    /// Read the git clone in this folder, and ask no node. The answer has merges and releases, but no verdicts and no environments.
+    /// Read the git clone in this folder instead of querying a node. This shows merges and releases, but not verdicts or environments.
     #[arg(long)]
     pub(crate) local: bool,
     #[command(flatten)]

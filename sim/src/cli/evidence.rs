@@ -17,17 +17,17 @@ use plimsoll_sim::timeline::Caption;
 /// What is to be kept.
 #[derive(Args)]
 pub(crate) struct Wanted {
-    /// Of the first run that breaks a promise or an assertion, seek the smallest that still does, and write it as a scenario file.
+    /// Shrink the first failing run to the smallest one that still fails, and save it as a scenario file.
     #[arg(long)]
     shrink: bool,
-    /// How many runs that may take.
+    /// The maximum number of runs to spend on shrinking.
     #[arg(long, value_name = "N", default_value_t = 200, requires = "shrink", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     shrink_runs: u32,
-    /// Where the smallest run is written to; `SCENARIO-SEED-smallest.toml` if nothing is said.
+    /// The file for the shrunk scenario. The default is `SCENARIO-SEED-smallest.toml`.
     #[arg(long, value_name = "FILE", requires = "shrink")]
     shrunk: Option<PathBuf>,
-    /// Write the first run that breaks a promise or an assertion, or if none does the last one, to this file, as a page to look at;
-    /// with `--shrink` the smallest run.
+    /// Write an HTML timeline of the first failing run to this file, or of the last run if none fails. With `--shrink`, it shows the shrunk
+    /// run.
     #[arg(long, value_name = "FILE")]
     timeline: Option<PathBuf>,
 }

@@ -10,7 +10,7 @@ use plimsoll_sim::scenario::model::{self, NodeFile};
 
 #[derive(Args)]
 pub(crate) struct Model {
-    /// The configuration file of a node, as `plimsoll serve --config` takes it; one for each node.
+    /// A node's configuration file, as for `plimsoll serve --config`. Repeat for each node.
     #[arg(long = "node", value_name = "FILE", required = true)]
     nodes: Vec<PathBuf>,
 }

@@ -26,40 +26,39 @@ const RANDOM_BELOW: u64 = 1_000_000_000;
 
 #[derive(Args)]
 pub(crate) struct Run {
-    /// A scenario file, or the name of a scenario that comes with the program. Without it: three regions 40 ms apart, and up to
-    /// twelve faults of any kind.
+    /// A scenario file, or the name of a built-in scenario. The default is three regions 40 ms apart, with up to twelve faults of any kind.
     #[arg(value_name = "SCENARIO")]
     scenario: Option<String>,
-    /// The seed of the first run; `random` for one that is drawn, and told.
+    /// The seed of the first run, or `random` to pick one and print it.
     #[arg(long, default_value = "1")]
     seed: Seed,
-    /// How many runs, each of the next seed.
+    /// The number of runs, with consecutive seeds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
     seeds: u64,
-    /// How many runs beside each other, each in a process of its own; as many as there are processors if nothing is said.
+    /// The number of parallel runs, each in its own process. The default is the number of processors.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
-    /// Nodes, in three regions; 3 if nothing is said. Only without a scenario.
+    /// The number of nodes across three regions, 3 by default. Not allowed with a scenario.
     #[arg(long, value_parser = clap::value_parser!(u8).range(2..=100), conflicts_with = "scenario")]
     nodes: Option<u8>,
-    /// How long clients ask and things go wrong, in simulated seconds; 20 if nothing is said. Only without a scenario.
+    /// The duration of load and faults in simulated seconds, 20 by default. Not allowed with a scenario.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=3600), conflicts_with = "scenario")]
     seconds: Option<u64>,
-    /// Run each seed twice, and compare every line of the two.
+    /// Run each seed twice and compare the traces.
     #[arg(long)]
     twice: bool,
-    /// Write the lines of the last run to this file.
+    /// Write the trace of the last run to this file.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Write what came of all runs to this file, as JUnit XML.
+    /// Write the results of all runs to this file, as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// End a run that takes longer than this many seconds of real time, and count it as broken.
+    /// End a run that takes longer than this many seconds of real time, and count it as failed.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     patience: Option<u64>,
     #[command(flatten)]
     wanted: Wanted,
-    /// Put an old bug back, to see that it is found.
+    /// Reintroduce a known bug to check that the simulator finds it.
     #[cfg(feature = "planted")]
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,

@@ -14,18 +14,18 @@ use plimsoll_sim::scale::{Row, SMALLEST, Size, plot, tables};
 
 #[derive(Args)]
 pub(crate) struct Scale {
-    /// How many nodes, one size after the other.
+    /// The cluster sizes to measure, in nodes.
     #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "10,30,100",
           value_parser = clap::value_parser!(u8).range(2..=100))]
     nodes: Vec<u8>,
-    /// In how many regions.
+    /// The number of regions.
     #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "3,5,10",
           value_parser = clap::value_parser!(u8).range(1..=100))]
     regions: Vec<u8>,
-    /// For how many simulated seconds clients post.
+    /// How long clients post, in simulated seconds.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Add packages, validation, a followed repository and deployments. The bytes a fact then include their traffic.
+    /// Add packages, validation, a followed repository and deployments. Their traffic counts towards the bytes per write.
     ///
     /// Clients then write 10 directives a second in all.
     #[arg(long)]
@@ -33,7 +33,7 @@ pub(crate) struct Scale {
     /// The seed of all runs.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Go on without a size that takes longer than this many seconds of real time.
+    /// Skip a size that takes longer than this many seconds of real time.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     patience: Option<u64>,
     /// Write the plots to this file, as SVG.

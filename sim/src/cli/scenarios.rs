@@ -14,19 +14,19 @@ use plimsoll_sim::scenario::{Scenario, file};
 
 #[derive(Args)]
 pub(crate) struct Show {
-    /// Its name.
+    /// The scenario's name.
     name: String,
 }
 
 #[derive(Args)]
 pub(crate) struct Check {
-    /// The file, or the name of a scenario that comes with the program.
+    /// The file, or the name of a built-in scenario.
     scenario: String,
 }
 
 #[derive(Args)]
 pub(crate) struct Plan {
-    /// The file, or the name of a scenario that comes with the program; the standard one where nothing is said.
+    /// The file, or the name of a built-in scenario. The default is the standard scenario.
     scenario: Option<String>,
     /// The seed.
     #[arg(long)]

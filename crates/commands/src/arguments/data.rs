@@ -25,15 +25,15 @@ use crate::whereabouts::WhereArguments;
 /// A command that sends requests to a node.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DataCommand {
-    /// Show how far a change has come, and what it waits for
+    /// Show a change's progress to production and what it is waiting for
     ///
-    /// The steps are: asked for, tracked, merged, green, released, packaged, running. One that is not configured or not known is left
-    /// out. If several things match, the command lists them. An artifact, such as a spec, gets a row for each of its pull requests, and
-    /// --wait needs all of them.
+    /// The steps are: asked for, tracked, merged, green, released, packaged, running. Unconfigured or unknown steps are omitted. If several
+    /// things match, the command lists them. An artifact, such as a spec, gets a row for each of its pull requests, and --wait waits for
+    /// all of them.
     ///
     /// With --wait, the command keeps waiting while nothing matches, and while no node with a quorum can be reached. The exit code is 0
-    /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted, is red with --fail-on-red or is in doubt with
-    /// --strict, and 5 if several things match.
+    /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted, is red with --fail-on-red or is uncertain
+    /// with --strict, and 5 if several things match.
     #[command(after_help = "\
 Examples:
   $ plimsoll where https://github.com/acme/web/pull/7
@@ -45,11 +45,11 @@ Examples:
   $ plimsoll where acme/web#7 --wait released --strict
   $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]
     Where(WhereArguments),
-    /// Show what a deployment would bring, and what it would undo
+    /// Show the changes that a deployment would add or remove
     ///
-    /// A side is an environment, green, a tag, a branch or a commit, tried in this order. The prefixes environment:, tag: and branch:
-    /// choose one kind, and green:QUEUE a queue. A backport that both sides have is no difference, and neither is a change that arrives
-    /// together with its revert.
+    /// Each side is an environment, green, a tag, a branch or a commit, tried in this order. The prefixes environment:, tag: and branch:
+    /// choose one kind, and green:QUEUE a queue. Changes that reached the other side as a backport are omitted, as are changes added
+    /// together with their revert.
     #[command(after_help = "\
 Examples:
   $ plimsoll compare production
@@ -67,8 +67,8 @@ Examples:
     },
     /// Report that a commit, a tag, an image or a package runs in an environment
     ///
-    /// This is the last line of a deploy job; Plimsoll deploys nothing itself. The package, and the two that ran there before it, do not
-    /// expire.
+    /// Run this at the end of a deploy job. Plimsoll does not deploy anything itself. The package, and the two that ran there before it, do
+    /// not expire.
     #[command(after_help = "\
 Examples:
   $ plimsoll deployed --to production --or-later
@@ -79,7 +79,7 @@ Examples:
     Deployed(DeployedArguments),
     /// Show what runs where, and what ran there before
     ///
-    /// Without a command, it lists the environments.
+    /// Without a subcommand, this lists the environments.
     Environments {
         #[command(subcommand)]
         command: Option<EnvironmentsCommand>,
@@ -98,10 +98,11 @@ Examples:
     /// Post the statuses of documents in git, such as ADRs, RFCs or specs
     ///
     /// Each file is an artifact, named by its path without the extension. Each commit that changes its status is a transition, with the
-    /// time of the commit. The status is that of the front matter or the header, or else of a section Status or a table row. The title and
-    /// a link to the file are posted too. A moved file keeps its history, a deleted one gets the status removed, and templates are left out.
+    /// time of the commit. The status is read from the front matter or header, or else from a Status section or a table row. The title and
+    /// a link to the file are posted too. A moved file keeps its history, a deleted one gets the status removed, and templates are left
+    /// out.
     ///
-    /// The command keeps no state: run it at any time, also twice at once. The exit code is 1 if files were skipped.
+    /// The command is stateless, so it is safe to run repeatedly or concurrently. The exit code is 1 if files were skipped.
     #[command(after_help = "\
 Examples:
   $ plimsoll track 'docs/adr/*.md'
@@ -110,7 +111,7 @@ Examples:
     Track(TrackArguments),
     /// Set the status or the title of an artifact, or add a pull request to it
     ///
-    /// Only what differs is posted. If the artifact has this status already, the time since which it has it stays.
+    /// Only changed values are posted. Setting the current status again does not reset its time.
     #[command(after_help = "\
 Examples:
   $ plimsoll set spec-login-flow 'In review' --title 'Log in with a passkey'
@@ -118,11 +119,11 @@ Examples:
     Set(SetArguments),
     /// Post a transition: the new status of an artifact
     ///
-    /// It is safe to post the same transition again, also at another node. A node recognises its `transition_id` while the artifact
-    /// exists, and for at least 7 days after the artifact is retired (setting `retention_s`).
+    /// It is safe to post the same transition again, even to another node. A node recognises its `transition_id` while the artifact exists,
+    /// and for at least 7 days after the artifact is deleted (setting `retention_s`).
     ///
-    /// The transition that happened last gives the status: by its `occurred_at`, or else by when it was first accepted. The command says
-    /// so if yours is superseded. A transition without a status only resolves refs, or sets a title or a url.
+    /// The latest transition determines the status, ordered by `occurred_at` or else by when it was first accepted. The command reports if
+    /// yours is superseded. A transition without a status only resolves refs, or sets a title or a url.
     #[command(after_help = "\
 Example:
   $ echo '{\"artifact_id\": \"spec-login-flow\", \"transition_id\": \"T-1\",
@@ -131,15 +132,15 @@ Example:
     Post(PostArguments),
     /// Post a file of transitions
     ///
-    /// The file has one transition a line (NDJSON) and can have any length. A JSON array, and objects over several lines, work too.
-    /// From standard input or a named pipe, each line is posted as it arrives, and pauses can have any length.
+    /// The file contains one transition per line (NDJSON) and can be of any size. JSON arrays and multi-line objects also work. Lines from
+    /// standard input or a named pipe are posted as they arrive, with no idle timeout.
     ///
-    /// Lines are posted in order. A rejected line is reported, and the import continues. Later lines of the same artifact are held back,
-    /// so that the artifact does not end with a wrong status, and no callback precedes its pending ref. --refused writes all of these
-    /// lines to a file: correct it, and import it.
+    /// Lines are posted in order. A rejected line is reported, and the import continues. Later lines of the same artifact are held back, so
+    /// that the artifact does not end with a wrong status, and no callback precedes its pending ref. --refused writes all of these lines to
+    /// a file, which you can correct and import.
     ///
-    /// If the node cannot accept a line now, and retries do not help, the import stops there with exit code 3. With --resume, the
-    /// same command continues at that line. Without it, you can start again: accepted lines are not applied twice.
+    /// If a temporary failure persists, the import stops with exit code 3. With --resume, repeating the command continues at that line.
+    /// Starting over is also safe, because accepted lines are not applied twice.
     #[command(after_help = "\
 Example:
   $ plimsoll artifacts import history.ndjson --resume history.state --refused refused.ndjson
@@ -165,9 +166,10 @@ Examples:
   Wait until a transition that was posted at another node is visible here:
     $ plimsoll artifacts cursor spec-login-flow --contains T-1 --wait 30")]
     Cursor(CursorArguments),
-    /// Show the transitions of an artifact, the one that happened last first
+    /// Show the transitions of an artifact, newest first
     ///
-    /// A line says what happened and when, with the author and the id of the transition, cut to 100 columns. JSON has all transitions as they are stored.
+    /// Each line shows a transition's time, change, author and id, truncated to 100 columns. JSON output contains all transitions as
+    /// stored.
     #[command(after_help = "\
 Examples:
   $ plimsoll history spec-login-flow --limit 10
@@ -176,7 +178,7 @@ Examples:
     /// Explain why an artifact has its status and refs
     ///
     /// Shows the transition that decided the status and each ref on this node, the conflicts that were resolved, and the members that
-    /// have another version of the artifact at this moment. For a retired artifact, it shows who retired it and when, and its last status.
+    /// currently store a different version. For a deleted artifact, it shows who deleted it and when, and its last status.
     #[command(after_help = "\
 Example:
   $ plimsoll artifacts explain spec-login-flow")]
@@ -187,7 +189,7 @@ Example:
     },
     /// List artifacts with their statuses and titles
     ///
-    /// The columns are the status, the time since which the artifact has it, the id and the title. Only a terminal gets a header.
+    /// The columns are the status, the time it was set, the id and the title. The header is printed only on a terminal.
     #[command(after_help = "\
 Examples:
   $ plimsoll list --group 'in review' --sort since
@@ -197,65 +199,66 @@ Examples:
     List(ListArguments),
     /// Follow changes as they happen
     ///
-    /// Each change is one line: its position, the artifact, and its version and status, or "retired". After a lost connection the command
-    /// goes on at any member and misses nothing; a change may then come twice.
+    /// Each line shows a change's position, artifact, version and status, or "retired" for a delete. After a lost connection, the command
+    /// resumes on any member without a gap, but may repeat a change.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts watch --prefix docs/decisions/
   $ plimsoll --output json artifacts watch | jq -r .artifact_id")]
     Watch {
-        /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
+        /// Only artifacts whose id begins with exactly this text, such as `docs/decisions/`.
         #[arg(long, value_name = "TEXT")]
         prefix: Option<String>,
-        /// Start after this position, which an earlier `watch` with the same prefix printed, at any member.
+        /// Resume after this position, printed by an earlier `watch` with the same prefix on any member.
         #[arg(long, value_name = "POSITION")]
         from: Option<String>,
     },
     /// Keep a copy of all statuses in a SQLite file
     ///
-    /// The file has two tables: a row for each artifact, and a row for each of its refs. They are updated until you stop the command, and
-    /// the next start continues from there. Rows of retired artifacts and refs stay, with NULL as their status or kind, so that tools
-    /// that copy rows see the change.
+    /// The file contains a table of artifacts and a table of refs. They are updated until you stop the command, and the next run resumes
+    /// from there. Rows of deleted artifacts and refs remain, with NULL as their status or kind, so that tools that copy rows see the
+    /// change.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts mirror --sqlite projections.db
   $ plimsoll artifacts mirror --sqlite projections.db --once && smugglr push
   $ plimsoll artifacts mirror --migration > migrations/0001_plimsoll.sql")]
     Mirror(MirrorArguments),
-    /// Retire artifacts
+    /// Delete artifacts
     ///
-    /// `plimsoll artifacts undelete` takes this back, until the transitions are purged. A later transition also brings the artifact back, without its
-    /// refs. If the response is lost, the command does not try again, because that could retire a newer status: look at the artifact first.
+    /// You can undo this with `plimsoll artifacts undelete` until the transitions are purged. A later transition also recreates the
+    /// artifact, without its refs. If the response is lost, the command does not retry, because that could delete a newer status. Check the
+    /// artifact before you retry.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts delete spec-login-flow
   $ plimsoll artifacts delete spec-login-flow --if-match \"$VERSION\"
   $ plimsoll artifacts delete spec-login-flow --ack regions=2")]
     Delete {
-        /// The artifacts. The command stops at the first that it cannot retire.
+        /// The artifacts. The command stops at the first failure.
         #[arg(value_name = "ARTIFACT_ID", required = true)]
         artifact_ids: Vec<String>,
-        /// Retire the artifact only if it still has this version on the node. This makes a retry safe.
+        /// Delete the artifact only if it still has this version on the node. This makes a retry safe.
         #[arg(long, value_name = "VERSION")]
         if_match: Option<String>,
         #[command(flatten)]
         replication: AckArguments,
     },
-    /// Bring retired artifacts back, with their last status and their refs
+    /// Restore deleted artifacts with their last status and refs
     ///
-    /// This works until their transitions are purged, 14 days after the retirement (twice the setting `retention_s`). An artifact that is
-    /// not retired is left alone, so it is safe to run the command again. A transition that happened after the retirement still wins, even
-    /// if it is posted later. The exit code is 5 if an artifact is unknown or purged; the others are restored all the same.
+    /// This works until their transitions are purged, 14 days after the delete (twice the setting `retention_s`). Artifacts that are not
+    /// deleted are skipped, so the command is safe to repeat. A transition that happened after the delete still wins, even if it is posted
+    /// later. The exit code is 5 if an artifact is unknown or purged, but the others are still restored.
     ///
-    /// An artifact with over 128 refs can need several transitions. After an interruption, the same command continues.
+    /// An artifact with over 128 refs can need several transitions. Repeat the command to resume after an interruption.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts undelete spec-login-flow
   $ plimsoll artifacts undelete --since 2026-12-24T18:00:00Z --author ci --dry-run")]
     Undelete(UndeleteArguments),
-    /// Write and read directives: texts that say what work is for
+    /// Write and read directives, which describe the goal of a piece of work
     ///
-    /// When a pull request is opened for a directive, its text of that moment is saved as a revision.
+    /// When a pull request is opened for a directive, the directive's current text is saved as a revision.
     #[command(subcommand, alias = "directive")]
     Directives(DirectiveCommand),
     /// Validate a branch after each merge, and find its last green commit
@@ -267,10 +270,10 @@ Examples:
     /// Push a folder as a package
     ///
     /// Only files that are not stored yet are uploaded. The command prints the id of the package and the digest of its manifest, which
-    /// identifies its content, and reports until when the package is kept. After Ctrl-C, the same command continues the upload if the
-    /// folder is unchanged.
+    /// identifies its content, and reports when the package expires. After Ctrl-C, the same command continues the upload if the folder is
+    /// unchanged.
     ///
-    /// All files are pushed, hidden ones too, and only an operator can delete a package before it expires. Executable files stay
+    /// All files are pushed, including hidden ones, and only an operator can delete a package before it expires. Executable files stay
     /// executable, and symbolic links within the folder stay links. Empty folders and other permissions are left out. Warnings go to
     /// standard error, or to `warnings` of the JSON output.
     #[command(after_help = "\
@@ -280,9 +283,9 @@ Example:
     Push(PushArguments),
     /// Pull a package into a folder
     ///
-    /// Each file is checked against the manifest before it appears under its name; it then replaces an existing file. Files that are up
-    /// to date are not downloaded, and files that are not in the package stay. After an interruption, the same command continues: partial
-    /// downloads are in hidden files, `.plimsoll-…`. Symbolic links that would lead out of the folder are rejected.
+    /// Each file is checked against the manifest before it is moved into place, replacing any existing file. Files that are up to date are
+    /// not downloaded, and files that are not in the package stay. Repeat the command to resume after an interruption. Partial downloads
+    /// are kept in hidden files named `.plimsoll-…`. Symbolic links that would lead out of the folder are rejected.
     #[command(after_help = "\
 Examples:
   $ plimsoll packages pull 7c1e9a530d2f6f6f site
@@ -295,9 +298,9 @@ Examples:
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
-    /// Push, pull and list the outputs of builds
+    /// Push, pull and list build outputs
     ///
-    /// Without a command, it lists the packages.
+    /// Without a subcommand, this lists the packages.
     Packages {
         #[command(subcommand)]
         command: Option<PackagesCommand>,
@@ -314,7 +317,7 @@ Examples:
         #[arg(value_name = "ID|DIGEST")]
         package: String,
         /// Delete a package that was pushed by mistake. Its files are removed from all nodes at once, unless other packages contain them
-        /// too. Needs an API token with the scope admin.
+        /// too. Requires an API token with the admin scope.
         #[arg(long)]
         delete: bool,
     },
@@ -326,8 +329,7 @@ Examples:
     Manifest(ManifestArguments),
     /// Show the events of the ledger
     ///
-    /// Each event is one line: its number, the time, the type, the subject, and the author. The numbers are the same on all nodes, without
-    /// gaps.
+    /// Each line shows an event's number, time, type, subject and author. The numbers are the same on all nodes, without gaps.
     #[command(after_help = "\
 Examples:
   $ plimsoll cluster events --follow
@@ -335,15 +337,15 @@ Examples:
     Events(EventsArguments),
     /// Form and check the ledger
     ///
-    /// The ledger has directives, packages, validation and environments, and puts their changes into one order for all nodes. These
-    /// commands need an API token with the scope admin.
+    /// The ledger stores directives, packages, validation and environments in one total order. These commands need an API token with the
+    /// admin scope.
     #[command(subcommand)]
     Ledger(LedgerCommand),
     /// Start a new cluster and its ledger
     ///
-    /// Run it once, at any node, after all nodes were started. Every seed and member has to agree; otherwise the command names those
-    /// that have not, and changes nothing. It returns when all members accept writes, and it is safe to repeat. Never run it at boot:
-    /// nodes that have all lost their data look like a new cluster. Needs the cluster key, or an API token with the scope admin.
+    /// Run this once, on any node, after starting all nodes. If any seed or member does not agree, the command lists it and changes
+    /// nothing. The command returns when all members accept writes, and is safe to repeat. Never run it at boot, because nodes that have
+    /// all lost their data look like a new cluster. Requires the cluster key or an API token with the admin scope.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster init --cluster-key-file cluster.key
@@ -351,42 +353,43 @@ Example:
     Init,
     /// Create, list and revoke API tokens
     ///
-    /// These commands work at any node, even when it is cut off. They need the cluster key, or an API token with the scope tokens.
+    /// These commands work on any node, even during a partition. They need the cluster key, or an API token with the tokens scope.
     #[command(subcommand, alias = "token")]
     Tokens(TokensCommand),
     /// Show a node and its cluster
     ///
-    /// One line shows the node, and one line each other member as this node sees it: the data that has not arrived from there yet, the
-    /// age of the data that has, the difference of its clock, and whether its data is equal. Members report their data every few
-    /// seconds, so it can differ for a moment during writes. A member is silent if it has not answered for two seconds. Needs the cluster key, or an API token with the scope admin.
+    /// For each other member, the output shows the replication lag, the clock offset, and whether its data matches this node's. Members
+    /// report every few seconds, so data can briefly differ during writes. A member is silent if it has not answered for two seconds.
+    /// Requires the cluster key or an API token with the admin scope.
     #[command(after_help = "\
 Examples:
   $ plimsoll status --watch
   $ plimsoll --output json status | jq -r '.members[] | select(.silent_ms) | .node_id'")]
     Status {
-        /// Refresh every second until Ctrl-C. JSON output has one object a line.
+        /// Refresh every second until Ctrl-C. JSON output has one object per line.
         #[arg(long)]
         watch: bool,
     },
     /// List the members of the cluster with their addresses and versions
     ///
-    /// Needs the cluster key, or an API token with the scope admin.
+    /// Requires the cluster key or an API token with the admin scope.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster members")]
     Members,
-    /// Take a node out of its cluster for good
+    /// Remove a running node from its cluster permanently
     ///
-    /// The node stops accepting writes, waits until another member has all of its data, and tells the other members that it leaves. Then
-    /// stop it. It can rejoin only as a new node, with an empty data directory. Needs the cluster key, or an API token with the scope admin.
+    /// The node stops accepting writes, waits until another member has replicated all its data, and announces its departure. You can then
+    /// stop it. It can rejoin only as a new node, with an empty data directory. Requires the cluster key or an API token with the admin
+    /// scope.
     #[command(after_help = "\
 Example:
   $ plimsoll --url http://lima.example:7171 cluster leave")]
     Leave,
     /// Remove a member that will not come back
     ///
-    /// The other members stop contacting it and waiting for it. Data that only this member had is lost. It can rejoin only as a new node.
-    /// Needs the cluster key, or an API token with the scope admin.
+    /// The other members stop contacting it and waiting for it. Data stored only on this member is lost. The member can rejoin only as a
+    /// new node. Requires the cluster key or an API token with the admin scope.
     #[command(
         alias = "remove",
         after_help = "\

@@ -16,10 +16,10 @@ use crate::options::Global;
 /// The names of the commands, under the headings of `--help`.
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Try it", &["dev"]),
-    ("A spec has a status", &["track", "set", "list", "get", "history", "artifacts"]),
-    ("Every region knows it", &["serve", "status", "cluster", "tokens", "backup", "restore"]),
+    ("Read and write statuses", &["track", "set", "list", "get", "history", "artifacts"]),
+    ("Run a cluster", &["serve", "status", "cluster", "tokens", "backup", "restore"]),
     (
-        "Its pull requests lead to production",
+        "Follow changes to production",
         &["where", "compare", "deployed", "environments", "repositories", "validation", "packages", "directives"],
     ),
     ("More", &["completions", "man"]),
@@ -36,7 +36,7 @@ pub(super) struct Noun {
 pub(super) const NOUNS: [Noun; 3] = [
     Noun {
         name: "artifacts",
-        about: Some("More on statuses: post, watch, explain, delete, import, export, mirror"),
+        about: Some("Post, watch, explain, delete, import, export or mirror artifacts"),
         verbs: &[
             "list", "get", "set", "history", "post", "cursor", "watch", "explain", "delete", "undelete", "import",
             "export", "mirror",
@@ -44,7 +44,7 @@ pub(super) const NOUNS: [Noun; 3] = [
     },
     Noun {
         name: "cluster",
-        about: Some("Start a cluster; manage its members and ledger; migrate or measure a node"),
+        about: Some("Form a cluster, manage its members and ledger, or migrate or benchmark a node"),
         verbs: &["key", "init", "status", "members", "leave", "forget", "ledger", "events", "tls", "migrate", "bench"],
     },
     Noun { name: "packages", about: None, verbs: &["push", "pull", "manifest"] },
@@ -190,8 +190,8 @@ mod tests {
     fn the_help_has_a_line_for_each_command() {
         let (short, long) = (command().render_help().to_string(), command().render_long_help().to_string());
         for help in [short, long] {
-            assert!(help.starts_with("A spec has a status"), "{help}");
-            assert!(help.contains("\nEvery region knows it:\n  serve         Run a node"), "{help}");
+            assert!(help.starts_with("A multi-region store"), "{help}");
+            assert!(help.contains("\nRun a cluster:\n  serve         Run a node"), "{help}");
             assert!(help.contains("--url <URL>") && help.contains("Exit codes:"), "{help}");
             assert!(help.lines().all(|line| line.chars().count() <= 100), "{help}");
         }

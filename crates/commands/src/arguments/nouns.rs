@@ -42,7 +42,7 @@ Example:
         #[command(flatten)]
         consistency: ConsistencyArguments,
     },
-    /// Delete an environment that is gone, such as a preview
+    /// Delete an environment that no longer exists, such as a preview
     ///
     /// Its packages can expire again, and its history stays.
     #[command(after_help = "\
@@ -76,7 +76,7 @@ Example:
     },
     /// Delete a package that was pushed by mistake
     ///
-    /// Its files are removed from all nodes at once, unless other packages contain them too. Needs an API token with the scope admin.
+    /// Its files are removed from all nodes at once, unless other packages contain them too. Requires an API token with the admin scope.
     #[command(after_help = "\
 Example:
   $ plimsoll packages delete 7c1e9a530d2f6f6f")]
@@ -91,7 +91,7 @@ Example:
 pub(crate) enum RepositoriesCommand {
     /// List the repositories that a node follows, and whether it can read them
     ///
-    /// The state is reading until the first fetch has ended, then ready or failing. Each node fetches by itself.
+    /// The state is "reading" until the first fetch ends, and then "ready" or "failing". Each node fetches independently.
     #[command(after_help = "\
 Example:
   $ plimsoll repositories list")]

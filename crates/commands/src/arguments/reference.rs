@@ -40,7 +40,7 @@ fn reference() -> String {
     page.push_str(&table(&global));
     let after = root.get_after_help().unwrap().to_string();
     let codes = after.lines().skip(1).map(|line| line.trim().split_once("  ").unwrap());
-    page.push_str("\n## Exit codes\n\n| code | meaning |\n|---|---|\n");
+    page.push_str("\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n");
     codes.for_each(|(code, meaning)| writeln!(page, "| {code} | {meaning} |").unwrap());
     page
 }
@@ -106,7 +106,7 @@ fn examples(command: &Command) -> String {
 }
 
 fn table(arguments: &[Arg]) -> String {
-    "| argument | meaning |\n|---|---|\n".to_owned() + &arguments.iter().map(row).collect::<String>()
+    "| Argument | Meaning |\n|---|---|\n".to_owned() + &arguments.iter().map(row).collect::<String>()
 }
 
 fn row(arg: &Arg) -> String {

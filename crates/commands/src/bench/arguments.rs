@@ -44,7 +44,7 @@ Example:
     Batch(BatchArguments),
     /// Run a minimal server as a baseline for comparisons
     ///
-    /// It has the same routes as a node, so the other commands can measure both. It answers a request for a version with a constant. It
+    /// The server provides the same routes as a node, so the other commands can measure both. It returns a constant for every cursor. It
     /// parses a post, appends it to a file, and answers after an fdatasync, which is shared by all requests that wait for it.
     #[command(after_help = "\
 Example:

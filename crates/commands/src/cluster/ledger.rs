@@ -19,8 +19,8 @@ use crate::printer::{Lines, Printer};
 pub(crate) enum LedgerCommand {
     /// Form the ledger of a cluster
     ///
-    /// `plimsoll cluster init` includes this step. Run it once, on any node. All members have to agree, so all of them have to be reachable and of a version with a ledger. A node
-    /// that never had another member has a ledger from the start, and nodes that join it share that ledger.
+    /// `plimsoll cluster init` includes this step. Run it once, on any node. All members must be reachable and run a version that supports
+    /// the ledger. A node that has always run alone already has a ledger, and nodes that join it share that ledger.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster ledger init")]
@@ -37,10 +37,10 @@ Example:
 Example:
   $ plimsoll cluster ledger verify")]
     Verify,
-    /// Continue a ledger whose quorum is lost for good
+    /// Recover a ledger that has permanently lost its quorum
     ///
-    /// A quorum is a majority of the voters. The command starts a new ledger with the data of this node, and the remaining members join
-    /// it. Data that only the lost nodes had is lost. If another member has more of the ledger, the node refuses and names that member.
+    /// A quorum is a majority of the voters. The command starts a new ledger with the data of this node, and the remaining members join it.
+    /// Data stored only on the lost nodes is lost. If another member's ledger is more recent, the command fails and names that member.
     #[command(after_help = "\
 Example:
   $ plimsoll --url http://paris.example:7171 cluster ledger recover")]
@@ -53,7 +53,7 @@ pub(crate) struct EventsArguments {
     /// Start after the event with this number.
     #[arg(long, value_name = "SEQUENCE", default_value_t = 0)]
     since: u64,
-    /// The ledger to which the number belongs, from `plimsoll cluster ledger status`. The command fails if it has been replaced by another one.
+    /// The ledger to which the number belongs, from `plimsoll cluster ledger status`. The command fails if that ledger has been replaced.
     #[arg(long, value_name = "LEDGER")]
     ledger: Option<String>,
     /// Continue with new events until Ctrl-C.

@@ -25,7 +25,7 @@ use crate::printer::{Lines, Printer};
 pub(crate) enum TlsCommand {
     /// Create the certificate authority (CA) of a cluster
     ///
-    /// Writes ca.pem and ca.key. Anyone who has ca.key can add nodes to the cluster: do not store it on the nodes, and keep a safe copy.
+    /// Writes ca.pem and ca.key. Anyone who has ca.key can add nodes to the cluster, so keep it safe and do not store it on the nodes.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster tls ca --out ca")]
@@ -35,18 +35,17 @@ Example:
     /// Writes node.pem, node.key and a copy of ca.pem into a folder, which you move to the machine of the node. The certificate never
     /// outlives that of the CA.
     ///
-    /// To renew a certificate, create one in a new folder, and replace node.pem and node.key on the node. It loads them while it runs.
+    /// To renew a certificate, create one in a new folder, and replace node.pem and node.key on the node. No restart is needed.
     ///
-    /// To replace the CA, complete each of these steps on all nodes before the next one: create a new CA, and append its ca.pem to the
-    /// ca.pem of each node, so that nodes trust both; replace node.pem and node.key by files of the new CA, but not ca.pem; remove the old
-    /// certificate from ca.pem.
+    /// To replace the CA, complete each step on all nodes before the next. First, create a new CA and append its ca.pem to each node's
+    /// ca.pem. Next, replace only node.pem and node.key with files from the new CA. Finally, remove the old certificate from ca.pem.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster tls node --ca ca --out tokyo --host tokyo.example --host 10.0.0.1")]
     Node(NodeArguments),
     /// Show the certificates in a folder, and check whether a node can use them
     ///
-    /// It takes the folder of a node or of a CA. The exit code is 2 if a node could not use the files.
+    /// Give a node's or a CA's folder. The exit code is 2 if a node could not use the files.
     #[command(after_help = "\
 Example:
   $ plimsoll --output json cluster tls show tokyo | jq '.certificates[].days_left'")]

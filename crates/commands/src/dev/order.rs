@@ -11,7 +11,8 @@ use crate::printer::{Lines, Printer};
 pub(super) enum Order {
     /// Cut a region off from the others, in `dev run` or in the running demo
     ///
-    /// Its node still answers clients. One region is cut off at a time, so any other is reconnected. The demo refuses it during its tour.
+    /// The region's node keeps serving clients. Any previously disconnected region is reconnected. The demo rejects this command during its
+    /// tour.
     #[command(after_help = "\
 Example:
   $ plimsoll dev cut ap")]
@@ -21,7 +22,7 @@ Example:
     },
     /// Reconnect all regions, in `dev run` or in the running demo
     ///
-    /// A stopped or hung node stays so until `dev start`.
+    /// To resume a stopped or hung node, use `dev start`.
     #[command(
         alias = "reconnect",
         after_help = "\
@@ -31,7 +32,7 @@ Example:
     Heal,
     /// Stop the node of a region, in `dev run`
     ///
-    /// As in a crash, its open connections break, and new ones are refused. It keeps its data and its URL.
+    /// As in a crash, open connections break and new ones are refused. The node keeps its data and URL.
     #[command(after_help = "\
 Example:
   $ plimsoll dev stop eu")]
@@ -41,7 +42,7 @@ Example:
     },
     /// Make the node of a region hang, in `dev run`
     ///
-    /// It accepts connections, and answers neither clients nor other nodes.
+    /// The node accepts connections, but does not respond to clients or other nodes.
     #[command(after_help = "\
 Example:
   $ plimsoll dev hang eu")]
@@ -49,9 +50,9 @@ Example:
         /// The region: eu, us or ap.
         region: String,
     },
-    /// Bring a stopped or hung node back, in `dev run`
+    /// Resume a stopped or hung node, in `dev run`
     ///
-    /// A region that is cut off stays so until `dev heal`.
+    /// To end a partition, use `dev heal`.
     #[command(after_help = "\
 Example:
   $ plimsoll dev start eu")]

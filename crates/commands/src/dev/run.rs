@@ -40,7 +40,7 @@ pub(super) struct RunArguments {
     /// Origins of web pages that may call the nodes from a browser, such as http://localhost:5173, separated by commas; * for all.
     #[arg(long, value_name = "LIST")]
     cors_origins: Option<String>,
-    /// The program and its arguments. No shell reads them.
+    /// The program and its arguments. They are not interpreted by a shell.
     #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }

@@ -46,7 +46,7 @@ pub(crate) struct PushArguments {
     /// How long the package is kept. The default is raw-evidence.
     ///
     /// transient is 7 days, raw-evidence 90 days, summary-evidence one year, release-evidence five years, and permanent-record forever.
-    /// With the default, you can deploy a build, and go back to it, for 90 days.
+    /// With the default, you can deploy or roll back to a build for 90 days.
     #[arg(long, value_name = "CLASS")]
     retention_class: Option<String>,
     /// Metadata by which the package can be found. Can be given more than once.

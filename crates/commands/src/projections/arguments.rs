@@ -17,7 +17,7 @@ pub(crate) struct PostArguments {
     /// Post only if the artifact still has this version on the node.
     #[arg(long, value_name = "VERSION", conflicts_with = "if_not_projected")]
     pub(crate) if_match: Option<String>,
-    /// Post only if the node does not have the artifact yet.
+    /// Post only if the artifact does not exist on the node.
     #[arg(long)]
     pub(crate) if_not_projected: bool,
     #[command(flatten)]
@@ -32,9 +32,8 @@ pub(crate) struct ImportArguments {
     pub(crate) file: PathBuf,
     /// Save the progress in this file, and continue from there if it exists.
     ///
-    /// It has to be the same node with the same API token, or a renewal of the same JWT; with several nodes, one of those that responded
-    /// when the import began. The lines that are already imported must not have changed, and --ack does not apply to them. The file can
-    /// have grown.
+    /// Use the same API token or a renewal of the same JWT, and a node that responded when the import began. You can append to the input,
+    /// but imported lines must not change, and --ack does not apply to them.
     #[arg(long, value_name = "STATE_FILE")]
     pub(crate) resume: Option<PathBuf>,
     /// Write the rejected lines, and the lines that were held back, to this file.
@@ -53,7 +52,7 @@ pub(crate) struct CursorArguments {
     /// The longest time to wait for --if-none-match or --contains, up to 60 seconds.
     #[arg(long, value_name = "SECONDS", value_parser = wait)]
     pub(crate) wait: Option<Duration>,
-    /// The version you have. The command prints "unchanged" if the artifact still has it.
+    /// The last version you saw. The command prints "unchanged" if it is still current.
     #[arg(long, value_name = "VERSION")]
     pub(crate) if_none_match: Option<String>,
     /// Respond when this transition is visible on the node.
@@ -67,7 +66,7 @@ pub(crate) struct HistoryArguments {
     /// The artifact.
     #[arg(value_name = "ARTIFACT_ID")]
     pub(crate) artifact_id: String,
-    /// If the artifact is retired, show who retired it, and the transitions that the retirement hides.
+    /// For a deleted artifact, show who deleted it and its earlier transitions.
     #[arg(long)]
     pub(crate) retired: bool,
     #[command(flatten)]
@@ -80,10 +79,10 @@ pub(crate) struct UndeleteArguments {
     /// The artifacts.
     #[arg(value_name = "ARTIFACT_ID", required_unless_present = "since", conflicts_with_all = ["since", "author"])]
     pub(crate) artifact_ids: Vec<String>,
-    /// All artifacts that were retired at this time or later, such as 2026-12-24T18:00:00Z.
+    /// Restore all artifacts deleted at or after this time, such as 2026-12-24T18:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub(crate) since: Option<UnixNanos>,
-    /// With --since, only those that the API token with this name has retired.
+    /// With --since, restore only artifacts deleted by the API token with this name.
     #[arg(long, value_name = "NAME", requires = "since")]
     pub(crate) author: Option<String>,
     /// Show what would be restored, and change nothing.

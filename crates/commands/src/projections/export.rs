@@ -15,13 +15,13 @@ use crate::runtime::block_on;
 /// What `export` takes.
 #[derive(Debug, Args)]
 pub(crate) struct ExportArguments {
-    /// The folder for the files. It is created if it is missing, and must not have an earlier export.
+    /// The folder for the files. It is created if it is missing, and must not contain an earlier export.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The data directory. Stop its node first, or use a copy.
     #[arg(long, env = "PLIMSOLL_DATA_DIR", default_value = "plimsoll-data", value_name = "PATH")]
     data_dir: PathBuf,
-    /// The storage engine that the directory must have: fjall, redb or sled.
+    /// The directory's expected storage engine: fjall, redb or sled.
     #[arg(long, value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
 }

@@ -15,7 +15,7 @@ use crate::printer::{Format, Lines, Printer, shell_word};
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
-    /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
+    /// Only artifacts whose id begins with exactly this text, such as `docs/decisions/`.
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
     /// Only artifacts with this status, in any spelling: accepted also finds "Accepted (2024-03-01)".
@@ -24,16 +24,16 @@ pub(crate) struct ListArguments {
     /// Only artifacts with exactly this status.
     #[arg(long)]
     status: Option<String>,
-    /// Only artifacts whose id or title contains each word of this text, in any letter case.
+    /// Only artifacts whose id or title contains each word of this text, ignoring case.
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
-    /// The order.
+    /// The sort order.
     #[arg(long, value_name = "ORDER", default_value = "id", allow_hyphen_values = true)]
     sort: Sort,
-    /// Show how many artifacts each group of statuses has, and since when its oldest has it.
+    /// Show the number of artifacts in each status group, and the time of the oldest.
     #[arg(long, conflicts_with_all = ["status", "sort", "position", "limit", "page"])]
     count: bool,
-    /// List at least what the change feed had at this position, which `watch` prints when it begins. The two together miss nothing.
+    /// Include all changes up to this feed position, which `watch` prints when it starts. This leaves no gap between the list and the feed.
     #[arg(long, value_name = "POSITION")]
     position: Option<String>,
     #[command(flatten)]

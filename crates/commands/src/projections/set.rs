@@ -24,19 +24,19 @@ pub(crate) struct SetArguments {
     /// The artifact.
     #[arg(value_name = "ARTIFACT_ID")]
     artifact_id: String,
-    /// Its status. Without it, the artifact must have one, and keeps it.
+    /// The new status. It is required unless the artifact already has one.
     #[arg(value_parser = |text: &str| Status::parse(text), required_unless_present_any = ["title", "link", "pull_request"])]
     status: Option<Status>,
-    /// Its title.
+    /// The artifact's title.
     #[arg(long, value_name = "TEXT", value_parser = |text: &str| Title::parse(text))]
     title: Option<Title>,
-    /// Where people read its document.
+    /// The URL of the artifact's document.
     #[arg(long, value_name = "URL", value_parser = |text: &str| DocumentUrl::parse(text))]
     link: Option<DocumentUrl>,
-    /// A pull request that implements it. `plimsoll where` then follows the artifact to production.
+    /// A pull request that implements the artifact, for `plimsoll where` to follow.
     #[arg(long, value_name = "URL", value_parser = PullRequest::parse)]
     pull_request: Option<PullRequest>,
-    /// When it happened, such as 2026-12-24 or 2026-12-24T18:00:00Z. The default is now.
+    /// When the change happened, such as 2026-12-24 or 2026-12-24T18:00:00Z. The default is now.
     #[arg(long, value_name = "TIME", value_parser = day_or_time)]
     at: Option<UnixNanos>,
     #[command(flatten)]

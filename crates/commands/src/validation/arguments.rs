@@ -12,14 +12,14 @@ use crate::options::{ConsistencyArguments, PageArguments};
 /// A command about post-merge validation.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ValidationCommand {
-    /// Show the last green commit, and the requests that build or wait
+    /// Show the last green commit and the running and waiting requests
     #[command(after_help = "\
 Examples:
   $ plimsoll validation status
   $ plimsoll validation status web/main --project checkout
   $ plimsoll --output json validation status web/main | jq -r .last_green.commit")]
     Status {
-        /// The queue. Without it, all queues are shown, and JSON output has one queue a line.
+        /// The queue. Without it, all queues are shown, and JSON output has one queue per line.
         queue: Option<String>,
         #[command(flatten)]
         project: ProjectArgument,
@@ -34,7 +34,7 @@ Example:
     Why {
         #[command(flatten)]
         queue: QueueArgument,
-        /// The id of the commit, or 7 or more of its first digits. The default is the head of the branch.
+        /// The commit id, or at least its first 7 digits. The default is the head of the branch.
         #[arg(long)]
         commit: Option<String>,
         #[command(flatten)]
@@ -64,8 +64,8 @@ Examples:
     Log(LogArguments),
     /// Wait until a green commit contains a commit
     ///
-    /// The command prints the earliest such commit. Deploy that one: your own commit may be red, or may not have been built by itself. It
-    /// keeps waiting while the commit has not been seen on the branch, and while no node with a quorum can be reached.
+    /// The command prints the earliest such commit. Deploy that commit, because your own commit may be red, or may not have been built by
+    /// itself. The command keeps waiting while the commit has not been seen on the branch, and while no node with a quorum can be reached.
     ///
     /// The exit code is 0 for green, 3 after the timeout, and 4 for red with --fail-on-red. It is 2 for a wrong API token, and 5 for an
     /// unknown queue or a malformed commit id.
@@ -76,7 +76,8 @@ Examples:
     Wait(WaitArguments),
     /// Report the verdict of your own CI
     ///
-    /// For a queue with runner = "external". The newest report of a commit counts, so green can turn red. The exit code is 0 for both.
+    /// Use this for a queue with runner = "external". A commit's newest report wins, so green can turn red. The exit code is 0 for either
+    /// verdict.
     #[command(
         override_usage = "plimsoll validation report [OPTIONS] [QUEUE] green|red",
         after_help = "\
@@ -87,7 +88,7 @@ Examples:
     Report(ReportArguments),
     /// Validate the head of the branch now, without waiting for the poller
     ///
-    /// The command prints the id of the request, and the head. The same head has the same request.
+    /// The command prints the request id and the head commit. Repeating it for the same head returns the same request.
     #[command(after_help = "\
 Examples:
   $ plimsoll validation ingest web/main
@@ -95,27 +96,27 @@ Examples:
     Ingest {
         #[command(flatten)]
         queue: QueueArgument,
-        /// Ask for a full build that no newer head supersedes. This builds a red head again.
+        /// Request a full build that no newer head supersedes. Use this to rebuild a red head.
         #[arg(long)]
         force_full: bool,
     },
     /// Run the builds of a queue on this machine
     ///
     /// For each attempt, the worker makes a clean checkout and runs the command in it. Exit code 0 is green, and any other is red. The
-    /// command gets the variables STOVEPIPE_HEAD_URI, STOVEPIPE_BASE_URI (empty for a full build), STOVEPIPE_QUEUE and STOVEPIPE_METADATA,
-    /// and does not get PLIMSOLL_TOKEN or PLIMSOLL_TOKEN_FILE; it runs as the same user, though, and can read a token file. Its output goes
-    /// to standard error and to the log of the attempt. In a monorepo it may write a verdict for each project to the file that
+    /// command gets the variables STOVEPIPE_HEAD_URI, STOVEPIPE_BASE_URI (empty for a full build), STOVEPIPE_QUEUE and STOVEPIPE_METADATA.
+    /// PLIMSOLL_TOKEN and PLIMSOLL_TOKEN_FILE are removed, but the command runs as the same user and can still read a token file. Its
+    /// output goes to standard error and to the log of the attempt. In a monorepo it may write a verdict for each project to the file that
     /// STOVEPIPE_RESULTS names: see docs/guides/validation.md#monorepos.
     ///
-    /// Ctrl-C, SIGTERM and SIGHUP stop the build, and return the attempt to the queue. The API token needs the scope write.
+    /// Ctrl-C, SIGTERM and SIGHUP stop the build, and return the attempt to the queue. The API token needs the write scope.
     #[command(after_help = "\
 Examples:
   $ plimsoll validation worker web/main -- ./ci/test.sh
   $ plimsoll validation worker web/main --once -- sh -c 'npm ci && npm test'")]
     Worker(WorkerArguments),
-    /// Hold back the waiting requests of a queue
+    /// Stop a queue from starting new requests
     ///
-    /// Requests that have a slot finish, and new heads are still ingested. The API token needs the scope admin.
+    /// Requests that have already started will finish, and new heads are still ingested. The API token needs the admin scope.
     #[command(after_help = "\
 Example:
   $ plimsoll validation pause web/main")]
@@ -123,7 +124,7 @@ Example:
         /// The queue.
         queue: String,
     },
-    /// Let a paused queue build again
+    /// Resume a paused queue
     #[command(after_help = "\
 Example:
   $ plimsoll validation resume web/main")]
@@ -141,7 +142,7 @@ pub(crate) struct QueueArgument {
 
 #[derive(Debug, Args)]
 pub(crate) struct ProjectArgument {
-    /// Go by the verdicts for this project of a monorepo, not by those for the whole repository.
+    /// Use the verdicts for this monorepo project instead of the whole repository.
     #[arg(long)]
     pub(super) project: Option<String>,
 }
@@ -164,12 +165,12 @@ pub(crate) struct LogArguments {
 pub(crate) struct WaitArguments {
     #[command(flatten)]
     pub(super) queue: QueueArgument,
-    /// The id of the commit, or 7 or more of its first digits.
+    /// The commit id, or at least its first 7 digits.
     #[arg(long, value_name = "COMMIT")]
     pub(super) until_green: String,
     #[command(flatten)]
     pub(super) project: ProjectArgument,
-    /// How long to wait in all, such as 90, 90s, 30m or 2h: up to 7 days. 0 checks once.
+    /// The total time to wait, such as 90, 90s, 30m or 2h, up to 7 days. Use 0 to check once.
     // It replaces the global option of the same name, so it needs the same type.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_timeout)]
     pub(super) timeout: Duration,
@@ -182,13 +183,13 @@ pub(crate) struct WaitArguments {
 pub(crate) struct WorkerArguments {
     /// The queue.
     pub(super) queue: String,
-    /// Handle one attempt, and exit. If there is nothing to build, say so and exit at once.
+    /// Handle one attempt, and exit. If there is nothing to build, exit immediately.
     ///
-    /// The exit code is 0 in both cases, also after a red build. It is 1 if the build cannot start, 3 if no node with a quorum responds
+    /// The exit code is 0 in both cases, even after a red build. It is 1 if the build cannot start, 3 if no node with a quorum responds
     /// within a minute, and 4 if the lease is lost.
     #[arg(long)]
     pub(super) once: bool,
-    /// The name that is shown with its attempts. The default is the host name and the number of the work tree.
+    /// The worker's name, shown with its attempts. The default is the host name and the number of the work tree.
     #[arg(long)]
     pub(super) name: Option<String>,
     /// The folder for work trees, in which each running worker has its own. The default is plimsoll/worker in $XDG_CACHE_HOME or ~/.cache.
@@ -202,7 +203,8 @@ pub(crate) struct WorkerArguments {
     pub(super) git_token_file: Option<PathBuf>,
     /// A shell command that writes the file $STOVEPIPE_RESULTS, if the build has not.
     ///
-    /// It runs in the checkout of the build that gave the verdict, after that verdict is reported, with the same variables and deadline.
+    /// It runs in the checkout of the build that produced the verdict, after that verdict is reported, with the same variables and
+    /// deadline.
     #[arg(long, value_name = "COMMAND")]
     pub(super) analyze: Option<OsString>,
     /// The build command and its arguments, after two dashes. A relative path begins at the root of the checkout.
@@ -218,15 +220,15 @@ pub(crate) struct ReportArguments {
     /// The commit that was built. The default is the one that is checked out here.
     #[arg(long)]
     pub(super) commit: Option<String>,
-    /// The page of the build.
+    /// The build's URL.
     #[arg(long, value_name = "URL")]
     pub(super) link: Option<String>,
-    /// When the build has ended, such as 2026-12-24T18:30:00Z. The default is now.
+    /// When the build ended, such as 2026-12-24T18:30:00Z. The default is now.
     #[arg(long, value_name = "TIME")]
     pub(super) at: Option<String>,
     /// A JSON file with a degree for each project of a monorepo, or - for standard input.
     ///
-    /// If it is missing or cannot be read, the verdict of the repository is reported all the same, with a warning.
+    /// If it is missing or cannot be read, the verdict of the repository is still reported, with a warning.
     #[arg(long, value_name = "FILE")]
     pub(super) results: Option<OsString>,
 }

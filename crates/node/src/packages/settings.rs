@@ -46,8 +46,8 @@ pub(crate) const fn rows<Config: Has<PackageOptions>>() -> &'static [Setting<Con
             key: "tenant_files_max_mib",
             value: "MIB",
             default: "0",
-            meaning: "The quota of one tenant for package files on each disk, in MiB; 0 for no quota. Identical files count once. Uploads \
-                      beyond the quota are answered with 507. The metric `plimsoll_tenant_file_bytes` shows the space in use.",
+            meaning: "The quota of one tenant for package files on each disk, in MiB; 0 for no quota. Identical files count once. \
+                      Uploads beyond the quota return 507. The metric `plimsoll_tenant_file_bytes` shows the space in use.",
             has_flag: true,
             set: |config, text| {
                 number(text, 0, u64::MAX / MIB).map(|mib| config.options().tenant_bytes_max = mib * MIB)

@@ -52,9 +52,9 @@ pub(crate) const fn rows<Config: Has<Locations>>() -> &'static [Setting<Config>]
         key: REPOSITORY,
         value: "URL|PATH",
         default: "",
-        meaning: "Git repositories to follow for `plimsoll where`. They are separated by commas, or each has a flag of its own, at most \
-                  1000. A path is checked for new commits every 2 seconds. This is the short form of `[[repositories]]` in the \
-                  configuration file, which can also set the name, tenant, token, branches and tags. Use the same value on every node.",
+        meaning: "Git repositories to follow for `plimsoll where`. Separate up to 1000 with commas, or repeat the flag. A path is \
+                  checked for new commits every 2 seconds. This is the short form of `[[repositories]]` in the configuration file, which \
+                  can also set the name, tenant, token, branches and tags. Use the same value on every node.",
         has_flag: true,
         set: |config, text| locations(text).map(|locations| *config.options() = locations),
     }]

@@ -11,7 +11,7 @@ use crate::options::AckArguments;
 
 #[derive(Debug, Args)]
 pub(crate) struct TrackArguments {
-    /// The files, as pathspecs of git. Quote them, so that they also match deleted files.
+    /// The files, as git pathspecs. Quote them so that they also match deleted files.
     #[arg(required = true, value_name = "PATHSPEC")]
     pub(super) pathspecs: Vec<OsString>,
     /// A folder of a clone, or a bare repository. Pathspecs are relative to it.
@@ -20,24 +20,25 @@ pub(crate) struct TrackArguments {
     /// The branch, tag or commit whose first-parent line is read. The default is HEAD.
     #[arg(long, value_name = "NAME")]
     pub(super) branch: Option<String>,
-    /// What each artifact id begins with, such as web/.
+    /// A prefix for each artifact id, such as web/.
     #[arg(long, value_name = "TEXT")]
     pub(super) prefix: Option<String>,
-    /// The name of the field, heading or table row that has the status. The default is status, or state or stage if more documents have that.
+    /// The name of the field, heading or table row that contains the status. The default is "status", unless more documents use "state" or
+    /// "stage".
     #[arg(long, value_name = "NAME", value_parser = Field::parse)]
     pub(super) field: Option<Field>,
-    /// Where people read a file, such as `https://git.example/web/src/{path}`. The default is its page at the forge of the clone's remote.
+    /// The URL template for links to files, such as `https://git.example/web/src/{path}`. The default is derived from the clone's remote.
     #[arg(long, value_name = "URL", value_parser = Links::parse)]
     pub(super) link: Option<Links>,
-    /// Correct what an earlier run has posted from another history or remote, as after a force push.
+    /// Correct statuses that were posted from a different history or remote, for example after a force push.
     #[arg(long)]
     pub(super) force: bool,
     #[command(flatten)]
     pub(super) replication: AckArguments,
-    /// Show what would be posted, and post nothing.
+    /// Show the changes without posting them.
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Also name the templates, the files without a status, and the new transitions.
+    /// Also list the templates, the files without a status, and the new transitions.
     #[arg(long)]
     pub(super) verbose: bool,
 }

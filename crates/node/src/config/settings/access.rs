@@ -34,9 +34,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "default_tenant",
         value: "TENANT",
         default: "",
-        meaning: "The tenant of repositories, queues and environments that name none, and of `anon_read = true`. The default is the \
-                  tenant of `tokens`, if they all have the same one. Tokens from `plimsoll tokens create` never decide it. Use the same \
-                  value on every node.",
+        meaning: "The tenant for `anon_read = true`, and for repositories, queues and environments that do not specify one. If all \
+                  `tokens` belong to one tenant, that is the default. Tokens from `plimsoll tokens create` are not considered. Use the \
+                  same value on every node.",
         has_flag: true,
         set: |config, text| {
             config.validation.default_tenant = Some(TenantId::parse(text).map_err(BrokenRule::new)?);
@@ -47,10 +47,10 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "anon_read",
         value: "TENANT",
         default: "false",
-        meaning: "The tenant whose data anyone can read without an API token. This opens everything of the tenant: projections, \
-                  directives, packages with their files, and all events with their authors. `true` selects the one tenant of \
-                  `tokens`, or `default` if there are no tokens. `false`: every request needs a token. For web pages, \
-                  `anon_projections` is enough. All clients without a token share the rate limit of one tenant.",
+        meaning: "The tenant whose data anyone can read without an API token. This exposes all of the tenant's data: projections, \
+                  directives, packages with their files, and all events with their authors. `true` selects the one tenant of `tokens`, \
+                  or `default` if there are no tokens. With `false`, every request needs a token. For web pages, `anon_projections` is \
+                  enough. All clients without a token share the rate limit of one tenant.",
         has_flag: true,
         set: |config, text| anonymous(text).map(|tenant| config.anon_read = tenant),
     },
@@ -58,8 +58,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "anon_projections",
         value: "TENANT",
         default: "false",
-        meaning: "The tenant whose projections anyone can read without an API token. Nothing else of the tenant is open. The values \
-                  are those of `anon_read`; if that is set too, this setting has no effect.",
+        meaning: "The tenant whose projections anyone can read without an API token. The tenant's other data stays private. The values \
+                  are the same as for `anon_read`. If `anon_read` is also set, this setting has no effect.",
         has_flag: true,
         set: |config, text| anonymous(text).map(|tenant| config.anon_projections = tenant),
     },

@@ -12,8 +12,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "listen",
         value: "IP:PORT",
         default: "127.0.0.1:7171",
-        meaning: "The address for clients. Port 0 picks any free port. Clients use plain HTTP unless `https_cert` is set: if other \
-                  machines connect, set it, or put a reverse proxy with TLS in front of the node.",
+        meaning: "The address for clients. Port 0 picks any free port. Clients use plain HTTP unless `https_cert` is set. If other \
+                  machines connect, set it or put a reverse proxy with TLS in front of the node.",
         has_flag: true,
         set: |config, text| socket_address(text).map(|address| config.listen = address),
     },

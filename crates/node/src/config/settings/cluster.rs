@@ -18,8 +18,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         value: "FILE",
         default: "",
         meaning: "The file with the cluster key, which `plimsoll cluster key` creates. Nodes authenticate each other with it (mutual \
-                  TLS), unless `tls` is set. Anyone who has the key is a member and an operator. The file may have up to 8 keys, one on \
-                  each line: the first signs, and all are trusted. A change takes effect within 5 seconds.",
+                  TLS), unless `tls` is set. Anyone with the key can join and administer the cluster. The file may contain up to 8 keys, \
+                  one per line. The first is used for signing, and all are trusted. A change takes effect within 5 seconds.",
         has_flag: true,
         set: |config, text| path(text).map(|path| config.validation.cluster_key_file = Some(path)),
     },
@@ -27,9 +27,9 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "peer_listen",
         value: "IP:PORT",
         default: "",
-        meaning: "The address for other nodes. Port 0 picks any free port. With a cluster key, the default is the port of `advertise` \
-                  on all IPv4 addresses, or on all IPv6 addresses if `advertise` is one. Otherwise a node without this setting runs \
-                  alone. Without a cluster key or `tls`, it must be a loopback address.",
+        meaning: "The address for other nodes. Port 0 picks any free port. With a cluster key, the default is the port of `advertise` on \
+                  all IPv4 addresses, or on all IPv6 addresses if `advertise` is an IPv6 address. Without a cluster key, a node without \
+                  this setting runs alone. Without a cluster key or `tls`, it must be a loopback address.",
         has_flag: true,
         set: |config, text| socket_address(text).map(|address| config.peer_listen = Some(address)),
     },
@@ -46,8 +46,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "advertise_http",
         value: "HOST:PORT",
         default: "",
-        meaning: "The address at which clients reach this node, for the list of members. The default is the address of `listen`; if \
-                  that stands for all addresses of the machine, it is the host of `advertise` with the port of `listen`.",
+        meaning: "The address at which clients reach this node, for the list of members. The default is the address of `listen`. If that \
+                  is a wildcard address, the default is the host of `advertise` with the port of `listen`.",
         has_flag: true,
         set: |config, text| host_and_port(text).map(|address| config.advertise_http = Some(address)),
     },
@@ -55,9 +55,9 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: SEED,
         value: "HOST:PORT",
         default: "",
-        meaning: "Nodes to contact first, at most 64. They are separated by commas, or each has a flag of its own. Any seed that \
-                  answers sends the addresses of all other members. The list may include this node itself. A host without a port \
-                  means port 7172. The flag can also be written as `--join`.",
+        meaning: "Nodes to contact first, at most 64. Separate them with commas, or repeat the flag. Any seed that answers sends the \
+                  addresses of all other members. The list may include this node itself. A host without a port means port 7172. The flag \
+                  can also be written as `--join`.",
         has_flag: true,
         set: |config, text| {
             config.seed = entries(text).map(peer_address).collect::<Result<Vec<_>, _>>()?;
@@ -68,10 +68,9 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: BOOTSTRAP,
         value: "BOOL",
         default: "",
-        meaning: "Whether an empty node that finds no cluster at its seeds may begin one. With `false` it waits until it has the data of a \
-                  member that is ready, or until `plimsoll cluster init`, and answers 503 meanwhile. A node that has been in a cluster \
-                  starts either way. The default is `false` with a cluster key, and `true` without one. `false` needs `seed` and a peer \
-                  port.",
+        meaning: "Whether an empty node that finds no cluster at its seeds may start a new one. With `false`, the node returns 503 until \
+                  it has replicated a ready member's data or you run `plimsoll cluster init`. A node that has been in a cluster starts \
+                  either way. The default is `false` with a cluster key, and `true` without one. `false` needs `seed` and a peer port.",
         has_flag: true,
         set: |config, text| {
             let is_allowed = text.parse().map_err(|_| "must be true or false")?;
@@ -96,7 +95,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "cluster",
         value: "NAME",
         default: "plimsoll",
-        meaning: "The name of the cluster: 1 to 64 of a-z 0-9 - _ and the full stop. Nodes of different clusters refuse each other. A \
+        meaning: "The name of the cluster: 1 to 64 of a-z 0-9 - _ and the full stop. Nodes of different clusters reject each other. A \
                   data directory can be used only in the cluster in which it was first started.",
         has_flag: true,
         set: |config, text| {
@@ -117,8 +116,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "ack_timeout_ms",
         value: "MS",
         default: "5000",
-        meaning: "How long a write with `Plimsoll-Ack` waits for the disks of other members, from 1 to 60000 ms. After that it is \
-                  answered with 504.",
+        meaning: "How long a write with `Plimsoll-Ack` waits for the disks of other members, from 1 to 60000 ms. After that, the write \
+                  returns 504.",
         has_flag: true,
         set: |config, text| number(text, 1, 60_000).map(|millis| config.ack_timeout = Duration::from_millis(millis)),
     },
@@ -126,8 +125,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "repair_timeout_ms",
         value: "MS",
         default: "500",
-        meaning: "How long the other members together have to look up a ref that this node does not know, from 1 to 60000 ms. After \
-                  that the write is answered with 503. Raise it if members are far apart.",
+        meaning: "The total time allowed for asking other members about a ref that this node does not know, from 1 to 60000 ms. After \
+                  that, the write returns 503. Raise it if members are far apart.",
         has_flag: true,
         set: |config, text| number(text, 1, 60_000).map(|millis| config.repair_timeout = Duration::from_millis(millis)),
     },
@@ -135,9 +134,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "pulse_ms",
         value: "MS",
         default: "4000",
-        meaning: "The longest time between two heartbeats to another node, from 100 to 60000 ms. The view that an idle node has of the \
-                  others can be this old. After three missed heartbeats a node counts as disconnected. A heartbeat has about a hundred \
-                  bytes.",
+        meaning: "The longest time between two heartbeats to another node, from 100 to 60000 ms. An idle node's view of the others can \
+                  be this old. After three missed heartbeats a node counts as disconnected. A heartbeat is about a hundred bytes.",
         has_flag: true,
         set: |config, text| number(text, 100, 60_000).map(|millis| config.pulse = Duration::from_millis(millis)),
     },
@@ -145,10 +143,9 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "max_drift_ms",
         value: "MS",
         default: "500",
-        meaning: "The largest accepted difference between the clocks of nodes, from 1 to 60000 ms. A node does not accept a \
-                  `committed_version`, or data of another node, that is further ahead of its own clock. It accepts no writes while its \
-                  clock is further off the clocks of the others. Raise it if the clocks cannot be kept closer. Use the same value on \
-                  every node.",
+        meaning: "The largest accepted difference between the clocks of nodes, from 1 to 60000 ms. A node rejects a `committed_version` \
+                  or replicated data that is further ahead of its own clock. It also rejects writes while its clock differs from the \
+                  others by more than this. Raise it if the clocks cannot be kept closer. Use the same value on every node.",
         has_flag: true,
         set: |config, text| number(text, 1, 60_000).map(|millis| config.drift_max = Duration::from_millis(millis)),
     },

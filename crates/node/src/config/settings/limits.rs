@@ -11,7 +11,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "COUNT",
         default: "4096",
         meaning: "The number of client connections served at once, from 1 to 1000000. Beyond it, only health probes get through. Each \
-                  connection takes a file descriptor and, while it is in use, about 10 KiB.",
+                  connection uses a file descriptor and, while it is in use, about 10 KiB.",
         has_flag: true,
         set: |config, text| number_u32(text, 1, 1_000_000).map(|count| config.connections_max = count as usize),
     },
@@ -37,8 +37,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "tenant_transitions_max",
         value: "COUNT",
         default: "0",
-        meaning: "The quota of one tenant for stored transitions and tombstones; 0 for no quota. Writes beyond it are answered with \
-                  507.",
+        meaning: "The quota of one tenant for stored transitions and tombstones; 0 for no quota. Writes beyond it return 507.",
         has_flag: true,
         set: |config, text| number_from(text, 0).map(|count| config.tenant_transitions_max = count),
     },
@@ -46,8 +45,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "tenant_bytes_max_mib",
         value: "MIB",
         default: "0",
-        meaning: "The quota of one tenant for the size of its transitions without indexes, in MiB; 0 for no quota. Writes beyond it are \
-                  answered with 507.",
+        meaning: "The quota of one tenant for the size of its transitions without indexes, in MiB; 0 for no quota. Writes beyond it \
+                  return 507.",
         has_flag: true,
         set: |config, text| number(text, 0, u64::MAX / MIB).map(|mib| config.tenant_bytes_max = mib * MIB),
     },

@@ -21,8 +21,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "shutdown_grace_s",
         value: "S",
         default: "30",
-        meaning: "How long open requests may take to finish when the node stops, from 0 to 3600 seconds. Keep `drain_s` and this \
-                  together below the time after which the supervisor kills the process.",
+        meaning: "How long open requests may take to finish when the node stops, from 0 to 3600 seconds. Keep the sum of this and \
+                  `drain_s` below your supervisor's kill timeout.",
         has_flag: true,
         set: |config, text| number(text, 0, 3_600).map(|seconds| config.shutdown_grace = Duration::from_secs(seconds)),
     },

@@ -44,8 +44,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "reserve_mib",
         value: "MIB",
         default: "64",
-        meaning: "Free space to keep on the data disk, up to 1048576 MiB. With less free space, writes are answered with 507 until \
-                  there is room again.",
+        meaning: "Free space to keep on the data disk, up to 1048576 MiB. Below this limit, writes return 507.",
         has_flag: true,
         set: |config, text| number(text, 0, 1 << 20).map(|mib| config.reserve_bytes = mib * MIB),
     },
@@ -53,9 +52,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "retention_s",
         value: "SECONDS",
         default: "604800",
-        meaning: "How long a node recognises the transition ids of a retired artifact, from 1 to 315360000 seconds. The default is 7 days. \
-                  After twice that time its transitions are purged. Choose a longer time than any client retries or any node \
-                  takes writes while it is cut off, and more than twice `max_drift_ms`. Use the same value on every node.",
+        meaning: "How long a node recognises the transition ids of a deleted artifact, from 1 to 315360000 seconds. The default is 7 \
+                  days. After twice that time its transitions are purged. The value must exceed twice `max_drift_ms`, and should exceed \
+                  your longest client retry and your longest partition. Use the same value on every node.",
         has_flag: true,
         set: |config, text| number(text, 1, 315_360_000).map(|seconds| config.retention = Duration::from_secs(seconds)),
     },
@@ -63,9 +62,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "only",
         value: "PART",
         default: "",
-        meaning: "With `projections`, the node runs only the projection store. That includes membership, API tokens, backups, probes \
-                  and metrics. The ledger, the files of packages and the repositories stay closed and untouched, and their routes answer \
-                  503. A node that has a seat in the ledger keeps it, and catches up when it is started without this setting.",
+        meaning: "With `projections`, the node runs only the projection store. That includes membership, API tokens, backups, probes and \
+                  metrics. The ledger, the files of packages and the repositories stay closed and untouched, and their routes return \
+                  503. The node keeps its ledger membership, and catches up when restarted without this setting.",
         has_flag: true,
         set: |config, text| {
             config.validation.runs_only_projections = match text {
