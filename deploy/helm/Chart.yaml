@@ -1,6 +1,6 @@
 apiVersion: v2
 name: plimsoll
-description: A Plimsoll cluster with TLS, a ledger and backups
+description: Plimsoll, a multi-region store for the status of specs
 type: application
 version: 0.1.7
 appVersion: 0.1.7
