@@ -188,7 +188,9 @@ mod tests {
 
     #[test]
     fn the_help_has_a_line_for_each_command() {
-        let (short, long) = (command().render_help().to_string(), command().render_long_help().to_string());
+        // Otherwise clap wraps at the width of the terminal that runs the test.
+        let mut command = command().term_width(100);
+        let (short, long) = (command.render_help().to_string(), command.render_long_help().to_string());
         for help in [short, long] {
             assert!(help.starts_with("A multi-region store"), "{help}");
             assert!(help.contains("\nRun a cluster:\n  serve         Run a node"), "{help}");
