@@ -192,7 +192,7 @@ fn source() -> String {
 #[test]
 fn the_messages_of_the_manual_are_those_of_the_program() {
     let (manual, source) = (read(TROUBLESHOOTING), source());
-    let tables = manual.split("\n| message | do |\n").skip(1);
+    let tables = manual.split("\n| Message | Action |\n").skip(1);
     let rows = tables.flat_map(|table| table.lines().skip(1).take_while(|line| line.starts_with('|')));
     let messages: Vec<&str> =
         rows.flat_map(|row| row.split('|').nth(1).unwrap().split('`').skip(1).step_by(2)).collect();

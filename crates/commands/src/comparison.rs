@@ -45,7 +45,7 @@ pub(crate) struct CompareArguments {
     /// A pull request or commit that may be missing. It can be repeated.
     #[arg(long, value_name = "CHANGE", requires = "fail_if_missing", value_delimiter = ',')]
     allow: Vec<String>,
-    /// Read the git clone in this folder instead of querying a node. Environments are not available.
+    /// Read the git clone in this folder instead of querying a node. Environments and verdicts are not available.
     #[arg(long)]
     pub(crate) local: bool,
     #[command(flatten)]

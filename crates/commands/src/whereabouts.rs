@@ -48,7 +48,7 @@ pub(crate) struct WhereArguments {
     /// Stop waiting as soon as the change is red. Without it, the command waits for a fix.
     #[arg(long, requires = "wait")]
     fail_on_red: bool,
-    /// Fail if the step is uncertain, as in "may be reverted by #9". By default, this is only reported.
+    /// Fail if the step is reached but uncertain, as in "may be reverted by #9". By default, this is only reported.
     #[arg(long, requires = "wait")]
     strict: bool,
     /// Read the git clone in this folder instead of querying a node. This shows merges and releases, but not verdicts or environments.

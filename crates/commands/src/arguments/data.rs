@@ -40,7 +40,7 @@ Examples:
   $ plimsoll where '#7'
   $ plimsoll where --local 7
   $ plimsoll where 4f1c2e9
-  $ plimsoll where docs/adr/0002-queue-jobs.md --wait running:production --repository acme/web
+  $ plimsoll where specs/queue-jobs.md --wait running:production --repository acme/web
   $ plimsoll where acme/web@v1.4.2
   $ plimsoll where acme/web#7 --wait released --strict
   $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]
@@ -111,7 +111,7 @@ Examples:
     Track(TrackArguments),
     /// Set the status or the title of an artifact, or add a pull request to it
     ///
-    /// Only changed values are posted. Setting the current status again does not reset its time.
+    /// Only changed values are posted. Setting the current status again does not reset its time, unless the node is stale.
     #[command(after_help = "\
 Examples:
   $ plimsoll set spec-login-flow 'In review' --title 'Log in with a passkey'

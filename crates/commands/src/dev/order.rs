@@ -11,7 +11,7 @@ use crate::printer::{Lines, Printer};
 pub(super) enum Order {
     /// Cut a region off from the others, in `dev run` or in the running demo
     ///
-    /// The region's node keeps serving clients. Any previously disconnected region is reconnected. The demo rejects this command during its
+    /// The region's node keeps serving clients. Only one region is cut off at a time, so any other is reconnected. The demo rejects this command during its
     /// tour.
     #[command(after_help = "\
 Example:

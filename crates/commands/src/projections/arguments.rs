@@ -32,7 +32,7 @@ pub(crate) struct ImportArguments {
     pub(crate) file: PathBuf,
     /// Save the progress in this file, and continue from there if it exists.
     ///
-    /// Use the same API token or a renewal of the same JWT, and a node that responded when the import began. You can append to the input,
+    /// Use the same API token or a renewal of the same JWT, and the same node (with several URLs, any that responded when the import began). You can append to the input,
     /// but imported lines must not change, and --ack does not apply to them.
     #[arg(long, value_name = "STATE_FILE")]
     pub(crate) resume: Option<PathBuf>,

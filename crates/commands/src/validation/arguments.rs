@@ -116,7 +116,7 @@ Examples:
     Worker(WorkerArguments),
     /// Stop a queue from starting new requests
     ///
-    /// Requests that have already started will finish, and new heads are still ingested. The API token needs the admin scope.
+    /// Requests that already hold a build slot will finish, and new heads are still ingested. The API token needs the admin scope.
     #[command(after_help = "\
 Example:
   $ plimsoll validation pause web/main")]

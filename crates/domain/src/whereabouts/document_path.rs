@@ -20,7 +20,7 @@ const EXTENSIONS: [&str; 16] = [
     "xml",
 ];
 
-/// A path such as `docs/adr/0002-queue-jobs.md`.
+/// A path such as `specs/queue-jobs.md`.
 #[derive(Debug, Clone, Copy)]
 pub struct DocumentPath<'a> {
     /// The path without its extension.
