@@ -14,11 +14,14 @@ pub(crate) const WRAPPER: &str = "RUSTC_WORKSPACE_WRAPPER";
 
 const CLIPPY: &str = "clippy-driver";
 
-/// A cargo that lints the crates of the workspace while it compiles them.
+const CONFIG: &str = ".cargo/verify.toml";
+
+/// A cargo that lints the crates of the workspace while it compiles them, with the settings for the full tests.
 #[must_use]
 pub fn cargo_with_clippy() -> Command {
     let mut cargo = cargo();
     cargo.env(WRAPPER, CLIPPY);
+    cargo.args(["--config", CONFIG]);
     cargo
 }
 
@@ -48,5 +51,6 @@ mod tests {
     fn ci_builds_the_tests_with_the_compiler_of_the_later_steps() {
         let script = std::fs::read_to_string(root().join(".ci/run")).unwrap();
         assert!(script.contains(&format!("export {WRAPPER}={CLIPPY}\n")));
+        assert!(script.contains(&format!(" --config {CONFIG} ")));
     }
 }

@@ -32,7 +32,7 @@ const END_TO_END: Suite = Suite { name: "e2e", folder: "tests" };
 const SIMULATOR: Suite = Suite { name: "simulator", folder: "sim" };
 const GIT: Suite = Suite { name: "git", folder: "crates/scm" };
 
-/// What a newcomer runs.
+/// What a newcomer runs, at full size.
 pub(crate) fn quick(_: Depth) -> Result<(), Trouble> {
     run(cargo_with_clippy().args(["test", "--locked", "--no-fail-fast"]))
 }

@@ -81,7 +81,13 @@ mod tests {
         assert_eq!(names("--skip test").unwrap(), all[1..]);
         let script = std::fs::read_to_string(crate::root().join(".ci/run")).unwrap();
         let calls: Vec<&str> = script.lines().filter(|line| line.starts_with("cargo ")).collect();
-        assert_eq!(calls, ["cargo test --locked --no-fail-fast || failed=1", "cargo verify --skip test || failed=1"]);
+        assert_eq!(
+            calls,
+            [
+                "cargo test --locked --no-fail-fast --config .cargo/verify.toml || failed=1",
+                "cargo verify --skip test || failed=1"
+            ]
+        );
     }
 
     #[test]

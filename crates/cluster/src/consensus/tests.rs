@@ -16,6 +16,7 @@ use plimsoll_domain::ledger::{
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::engine::memory::Memory;
 use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::peer::ledger::{Question, decode_answer, decode_question, encode_answer, encode_question};
 use plimsoll_wire::peer::{EXTENDS_LEDGER, Frames, HANDS_OVER, HAS_LEDGER, NEWEST};
 use tokio::sync::watch;
@@ -266,12 +267,13 @@ async fn many_directives_are_retired_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_was_away_for_long_fetches_the_events() {
-    let net = Net::default();
+    let log_kept = small_or_full(20, LedgerDisk::LOG_KEPT);
+    let net = Net::keeping(log_kept);
     let mut nodes = net.three().await;
     let away = nodes.iter().position(|node| !node.leads()).unwrap();
     let away = nodes.remove(away);
     let (number, engine) = (away.id.number(), away.crash(&net).await);
-    for round in 0..LedgerDisk::LOG_KEPT * 3 {
+    for round in 0..log_kept * 3 {
         let goal = if round == 7 { "long".repeat(20_000) } else { round.to_string() };
         nodes[0].put(&format!("spec-{round}"), &goal).await.unwrap();
     }

@@ -50,6 +50,7 @@ impl Projection {
 mod laws {
     use std::collections::BTreeMap;
 
+    use plimsoll_test_size::small_or_full;
     use proptest::prelude::*;
     use proptest::sample::Index;
 
@@ -266,7 +267,7 @@ mod laws {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 500, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { cases: small_or_full(50, 500), ..ProptestConfig::default() })]
 
         #[test]
         fn a_purging_replica_shows_the_same_state_as_one_that_never_purges(steps in steps()) {

@@ -1,6 +1,6 @@
 //! What polling costs: the requests of a busy and of an idle hour at each forge, in simulated time.
 //!
-//! `cargo test -p plimsoll-node forges::tests -- --nocapture` prints the figures of the manual.
+//! `PLIMSOLL_TEST_FULL_SIZE=1 cargo test -p plimsoll-node forges::tests -- --nocapture` prints the figures of the manual.
 
 mod forge;
 
@@ -13,6 +13,7 @@ use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{FakeRepository, Repository as _};
+use plimsoll_test_size::small_or_full;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -132,12 +133,13 @@ impl Team {
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_hour_costs_at_most_400_requests_and_no_poll_sends_over_20_in_a_row() {
-    for (kind, checks, environments) in [
+    let set_ups = [
         (Forge::Github, &["ci.yml"][..], 2),
         (Forge::Github, &["ci.yml", "test", "ci"], 40),
         (Forge::Gitlab, &["pipeline"], 40),
         (Forge::Gitea, &["ci"], 0),
-    ] {
+    ];
+    for &(kind, checks, environments) in small_or_full(&set_ups[..1], &set_ups[..]) {
         let team = Team::at(kind, checks, environments, None).await;
         sleep(5 * MINUTE).await;
         let first = team.forge.take_cost();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_domain::projection::{Body, Fact, Fingerprint, Transition};
 use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1::StoredFact;
 use proptest::prelude::*;
 
@@ -195,7 +196,7 @@ fn open(engine: &Memory, node: usize) -> Fixture {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(3, 64)))]
 
     /// *converge*, *once* and *forward*, on the store alone.
     #[test]
@@ -236,7 +237,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(32))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(8, 32)))]
 
     /// *converge* by anti-entropy alone, whatever came before: two rounds reach every node by way of every other.
     #[test]

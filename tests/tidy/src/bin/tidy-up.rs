@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use plimsoll_tidy::lints::cargo_with_clippy;
-use plimsoll_tidy::{Trouble, cargo, run};
+use plimsoll_tidy::{Trouble, cargo, run, tools};
 
 fn main() -> ExitCode {
     match tidy_up() {
@@ -17,5 +17,8 @@ fn tidy_up() -> Result<(), Trouble> {
     // The unit tests of the commands have their reference.
     let golden_tests = ["test", "--quiet", "--test", "e2e", "--lib", "golden"];
     // `cargo verify` usually follows, and reuses this build.
-    run(cargo_with_clippy().env("PLIMSOLL_GOLDEN", "write").args(golden_tests))
+    run(cargo_with_clippy().args(["build", "--quiet", "--bin", "plimsoll"]))?;
+    let mut tests = cargo_with_clippy();
+    tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
+    run(tests.env("PLIMSOLL_GOLDEN", "write").args(golden_tests))
 }

@@ -45,6 +45,7 @@ const MAP: &[(&str, &[&str])] = &[
     ),
     ("plimsoll-released", &["plimsoll-client", "plimsoll-node", "plimsoll-sim"]),
     ("plimsoll-test-clock", &[]),
+    ("plimsoll-test-size", &[]),
     ("plimsoll-tidy", &[]),
 ];
 
@@ -95,6 +96,19 @@ fn crates_have_only_the_dependencies_in_the_architecture_map() {
         let strange: Vec<_> = sees.difference(&map[name]).collect();
         assert!(strange.is_empty(), "{name} sees {strange:?}, which the map does not list");
     }
+}
+
+/// Otherwise `cargo test` compiles that library again after `cargo demo`, and every crate above it.
+#[test]
+fn no_dev_dependency_adds_a_feature_to_a_library() {
+    let libraries = |edges: &str| -> BTreeSet<String> {
+        let arguments = ["tree", "--locked", "--workspace", "--prefix", "none", "--format", "{p} [{f}]"];
+        let output = cargo().args(arguments).args(["--color", "never", "--edges", edges]).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    };
+    let differing = &libraries("normal,build") - &libraries("normal,build,dev");
+    assert!(differing.is_empty(), "add the dev-dependency that changes these to tests/Cargo.toml: {differing:?}");
 }
 
 /// The rules may not wait, do IO, know the time or draw lots: no dependency that could bring that in.

@@ -49,7 +49,7 @@ async fn commits_without_elections(nodes: &[Node]) {
 
 #[tokio::test(start_paused = true)]
 async fn with_one_voter_down_the_ledger_commits_whichever_disks_take_three_seconds() {
-    for fast in [None, Some(0), Some(1)] {
+    for fast in small_or_full(vec![None], vec![None, Some(0), Some(1)]) {
         let net = Net::default();
         let mut nodes = net.by_role().await;
         nodes.pop().unwrap().crash(&net).await;

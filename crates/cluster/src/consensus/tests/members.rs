@@ -265,7 +265,8 @@ async fn a_ledger_that_has_its_majority_outlives_a_recovery_elsewhere() {
 /// The event that refers to the text may be in the log after the snapshot.
 #[tokio::test(start_paused = true)]
 async fn a_snapshot_includes_long_texts_that_no_event_refers_to_yet() {
-    let net = Net::default();
+    let log_kept = small_or_full(20, LedgerDisk::LOG_KEPT);
+    let net = Net::keeping(log_kept);
     let mut nodes = vec![net.start(1, Memory::new(), true).await];
     let text = "0123456789abcdef".repeat(16 << 10);
     let parts = |text: &str| -> Vec<TextPart> {
@@ -281,7 +282,7 @@ async fn a_snapshot_includes_long_texts_that_no_event_refers_to_yet() {
     let brought = parts(&text);
     let shared = &nodes[0].consensus.shared;
     shared.disk.write(move |writer| writer.import_events(&acme(), &brought, Vec::new())).await.unwrap();
-    for number in 0..LedgerDisk::LOG_KEPT * 3 {
+    for number in 0..log_kept * 3 {
         nodes[0].put(&format!("spec-{number}"), "text").await.unwrap();
     }
     nodes.push(net.start(2, Memory::new(), false).await);

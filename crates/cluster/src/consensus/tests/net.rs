@@ -28,6 +28,8 @@ pub(super) struct World {
     pub(super) doomed_task: Option<tokio::task::Id>,
     /// How much longer than a moment the disks take to sync.
     pub(super) slowness: Duration,
+    /// How many entries the logs keep, if not as many as in a real node.
+    log_kept: Option<u64>,
     /// Nodes whose disks are fast all the same.
     pub(super) fast: BTreeSet<NodeId>,
     /// A node whose entries are lost on the way, while its heartbeats pass.
@@ -122,9 +124,16 @@ pub(super) struct Node {
 }
 
 impl Net {
+    pub(super) fn keeping(log_kept: u64) -> Self {
+        let net = Self::default();
+        net.0.lock().unwrap().log_kept = Some(log_kept);
+        net
+    }
+
     pub(super) async fn start(&self, number: u64, engine: Memory, forms_alone: bool) -> Node {
         let id = NodeId::new(number);
         let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(engine.clone())).unwrap());
+        let disk = disk.keeping(self.0.lock().unwrap().log_kept.unwrap_or(LedgerDisk::LOG_KEPT));
         let net = self.clone();
         let sync = move || {
             let world = net.0.lock().unwrap();

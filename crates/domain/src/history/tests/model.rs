@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::super::Doubt;
@@ -232,7 +233,12 @@ impl Model {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, max_shrink_iters: 4_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: small_or_full(32, 256),
+        failure_persistence: None,
+        max_shrink_iters: 4_000,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn a_commit_contains_a_change_if_it_has_its_file(steps in steps()) {

@@ -14,6 +14,7 @@ use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequest
 use plimsoll_domain::ledger::validation::{CommitId, QueueName};
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_scm::FakeRepository;
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::peer::NEWEST;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -421,7 +422,12 @@ async fn a_failed_poll_shows_in_the_status_until_a_poll_succeeds() {
         assert_eq!((shown().name.as_str(), shown().delivered_at), ("github_repositories", None));
         assert!(shown().error.unwrap().starts_with(error), "{:?}", shown());
         github.world().failing = None;
-        seconds(3_600).await;
+        for _minute in 0..60 {
+            seconds(60).await;
+            if shown().error.is_none() {
+                break;
+            }
+        }
         assert!(shown().error.is_none() && shown().delivered_at.is_some(), "{:?}", shown());
     }
 }
@@ -452,7 +458,8 @@ async fn a_typo_in_the_repository_of_a_directive_does_not_fail_the_source() {
 #[tokio::test(start_paused = true)]
 async fn ten_thousand_open_pull_requests_are_within_the_limit() {
     let (github, ledger) = begin().await;
-    let repositories: Vec<String> = (0..40).map(|number| format!("acme/repository-{number}")).collect();
+    let (count, minutes) = small_or_full((2, 9), (40, 59));
+    let repositories: Vec<String> = (0..count).map(|number| format!("acme/repository-{number}")).collect();
     for repository in &repositories {
         let path = format!("/repos/{repository}");
         (1..=50).for_each(|number| github.set(&path, number, "open", 60));
@@ -461,7 +468,7 @@ async fn ten_thousand_open_pull_requests_are_within_the_limit() {
         ledger.name(repository, (1..=50).chain(351..=550)).await;
     }
     first_look(&github, &ledger).await;
-    for minute in 1..60 {
+    for minute in 1..=minutes {
         let repository = &repositories[minute % repositories.len()];
         github.set(&format!("/repos/{repository}"), minute as u64 % 50 + 1, "merged", 0);
         seconds(60).await;
@@ -469,9 +476,9 @@ async fn ten_thousand_open_pull_requests_are_within_the_limit() {
     let asked = github.take_asked();
     let counted = asked.iter().filter(|(status, _)| *status != 304).count();
     // Of each repository three pages and fifty old ones, then a page for each change.
-    assert_eq!((asked.len() - counted, counted), (59 * 40 - 59, 40 * 53 + 59));
+    assert_eq!((asked.len() - counted, counted), (minutes * count - minutes, count * 53 + minutes));
     let open = Recorder::new(&ledger.consensus, &ledger.tenant, Forge::Github).open_pull_requests("").await.unwrap();
-    assert_eq!(open.len(), 10_000 - 59);
+    assert_eq!(open.len(), count * 250 - minutes);
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ use std::io::Read as _;
 use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
+use plimsoll_test_size::small_or_full;
 use tempfile::TempDir;
 
 use super::*;
@@ -173,7 +174,7 @@ fn journals_are_deleted_even_if_compaction_has_emptied_an_idle_table() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
-    const ROWS: u64 = 700_000;
+    let rows: u64 = small_or_full(100_000, 700_000);
     // By this thread and from files, cached or not.
     let bytes_read = || -> u64 {
         let counts = fs::read_to_string("/proc/thread-self/io").unwrap();
@@ -181,7 +182,7 @@ fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
     };
     let folder = tempfile::tempdir().unwrap();
     let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 18 }).unwrap();
-    for first in (0..ROWS).step_by(10_000) {
+    for first in (0..rows).step_by(10_000) {
         let mut batch = Batch::default();
         for number in first..first + 10_000 {
             batch.put(Table::Identity, key(number), vec![7; 32]);
@@ -196,7 +197,7 @@ fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
     });
     let before = bytes_read();
     let lookups = 1_000;
-    for number in ROWS..ROWS + lookups {
+    for number in rows..rows + lookups {
         assert_eq!(engine.get(Table::Identity, &key(number)).unwrap(), None);
     }
     let each = (bytes_read() - before) / lookups;

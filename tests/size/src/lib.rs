@@ -1,0 +1,6 @@
+//! A test that would take over ten seconds has a small size for `cargo test`, and its full size for `cargo verify`.
+
+/// Returns `full` if `PLIMSOLL_TEST_FULL_SIZE` is set, as `.cargo/verify.toml` does, and `small` otherwise.
+pub fn small_or_full<T>(small: T, full: T) -> T {
+    if std::env::var_os("PLIMSOLL_TEST_FULL_SIZE").is_some() { full } else { small }
+}
