@@ -86,6 +86,13 @@ pub(super) fn is_about_another_document(lines: &[&str], index: usize) -> bool {
     parent.into_iter().chain(introduction).any(names_document)
 }
 
+/// Whether the line is in a list below a field such as `Deciders:`.
+pub(super) fn is_item_of_document_field(lines: &[&str], index: usize) -> bool {
+    let mut above = lines[..index].iter().rev().take(LINES_MAX);
+    let label = above.find(|line| !is_item(line) && !line.trim().is_empty());
+    is_item(lines[index]) && label.is_some_and(|line| words(line).strip_suffix(':').is_some_and(is_document_field))
+}
+
 /// Whether the fields or rows around the line have types, as in `- id: uuid`. One is not enough: a title can be *String*.
 pub(super) fn is_in_data_model(lines: &[&str], index: usize) -> bool {
     let typed: Vec<_> = pairs_around(lines, index).into_iter().filter(|(_, value)| wording::is_type(value)).collect();

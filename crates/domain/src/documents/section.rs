@@ -59,9 +59,9 @@ fn below_label(outline: &Outline<'_>, field: &Field) -> Option<String> {
 /// What a section says: its lines as plain words, with those that wrap joined, and without the help of a template.
 fn statements(lines: &[&str], field: &Field) -> Vec<String> {
     let lines = &lines[..lines.len().min(LINES_MAX)];
-    let begins_other_list = |line: &str| words(line).strip_suffix(':').is_some_and(neighbours::is_document_field);
-    let end = lines.iter().position(|line| line.starts_with('|') || begins_other_list(line)).unwrap_or(lines.len());
+    let end = lines.iter().position(|line| line.starts_with('|')).unwrap_or(lines.len());
     let own = (0..end).filter(|index| !neighbours::is_about_another_document(lines, *index));
+    let own = own.filter(|index| !neighbours::is_item_of_document_field(lines, *index));
     let before_table: Vec<&str> = own.map(|index| lines[index]).collect();
     let mut statements = Vec::new();
     for paragraph in before_table.split(|line| without_bullets(line).is_empty() || is_rule(line.trim())) {

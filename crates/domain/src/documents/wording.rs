@@ -32,8 +32,8 @@ pub(super) fn is_known_status(text: &str) -> bool {
         words.iter().skip(vocabulary::status_length(&words)).skip_while(|word| vocabulary::is_status_word(word));
     match rest.next() {
         None => true,
-        // `Draft and published posts are stored in one table.`
-        Some(next) if has("and to", next) => !rest.any(|word| word != "the" && has(SENTENCE_WORDS, word)),
+        // `Draft and published posts are stored in one table` is a sentence, and `Accepted and is being built` a status.
+        Some(next) if has("and to", next) => !rest.skip(1).any(|word| word != "the" && has(SENTENCE_WORDS, word)),
         Some(next) => has(QUALIFIERS, next) || has(languages::QUALIFIERS, next) || next.ends_with("ly"),
     }
 }

@@ -82,9 +82,12 @@ fn prose_under_the_heading_is_no_status() {
             &[&format!("# Queues\n\n|Key|Value|\n|---|---|\n|Status|Draft|\n\n## Status\n\n{prose}\n")],
         );
     }
-    for status in
-        ["Accepted by the board after a long debate", "Work in progress.", "Parked (until we have the budget)"]
-    {
+    for status in [
+        "Accepted by the board after a long debate",
+        "Accepted and is being built",
+        "Work in progress.",
+        "Parked (until we have the budget)",
+    ] {
         check(Some(status), &[&format!("## Status\n\n{status}\n")]);
     }
     check(Some("accepted in May."), &["## Status\n\nThis proposal was accepted in May.\n"]);
@@ -102,6 +105,8 @@ fn neighbouring_fields_are_no_part_of_the_status() {
         "Status: Draft    Team: Payments",
         "## Status\n\nDraft\ndecided by: Payments",
         "## Status\n\nDraft\n\nDeciders:\n- Payments\n- Platform",
+        "## Status\n\nDeciders:\n- Payments\n- Platform\n\nDraft",
+        "## Status\n\nDate:\n2024-05-01\n\nDraft",
         "## Status\n\nDraft | Date: 2024-05-01",
         "| Status | Team |\n|---|---|\n| Draft | Payments |",
     ] {
