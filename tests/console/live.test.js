@@ -147,7 +147,7 @@ test("without a quorum, pages show what the node has, and say so", async () => {
   await shows(directive, "No contact with any other region", "footer");
   await isSound(home);
   await isSound(directive);
-  await home.getByRole("main").getByRole("link", { name: "No contact with" }).click();
+  await home.locator("#attention").getByRole("link", { name: "No contact with" }).click();
   await shows(home, ["eu is probably cut off", "1 of 3 voters is in contact", "They have 2 of 3 voters"]);
   await isSound(home);
 

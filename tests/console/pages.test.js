@@ -90,11 +90,11 @@ test("a folder of revisions is read when it is opened, and is not there while it
   await shows(tab, "Idle queues lend their budget.");
 });
 
-test("a search goes to what it finds, and an artifact with several pull requests to its own page", async () => {
+test("a search goes to what it finds, and an artifact with several pull requests to their rows", async () => {
   for (const [text, found] of [
     [` ${story.site.manifest_digest} `, "Running in both environments"],
     ["specs/budget-setting", "waiting for a green build"],
-    ["specs/watch", "History"],
+    ["specs/watch", "Waiting for acme/web#2 to run in us-production"],
   ]) {
     await tab.goto(`${eu.url}/console`);
     await tab.getByRole("searchbox").fill(text);

@@ -15,7 +15,7 @@ pub(super) fn rows(context: &Context, artifact: &WhereArtifact, refs: &[WhereRef
             p.lead {
                 @match &artifact.waiting_for {
                     Some(awaited) => bdi { (parts::detail(&format!("waiting for {awaited}"))) },
-                    None => "No step of its pull requests is known to be missing.",
+                    None => "Its pull requests are not waiting for anything.",
                 }
             }
         }
