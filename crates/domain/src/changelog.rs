@@ -91,6 +91,8 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
             change.status = None;
             change.title = None;
             change.url = None;
+            // The copy of a pending ref does not say when the ref was opened.
+            change.refs.retain(|one| one.url.is_some() || !ids::is_of_moved_ref(change.id));
             change.happened_at = linked_at(change.refs.iter().filter_map(|one| one.created_at), change.posted_at);
         } else if ids::is_of_track(change.id) && following == Some((status, change.happened_at.after(NANOSECOND))) {
             // A run with the whole history has moved the reading of a shallow clone below its own.

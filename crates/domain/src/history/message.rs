@@ -1,5 +1,8 @@
 //! Reads the message of a commit, in the forms of [`super::forms`].
 
+mod revert_body;
+
+use self::revert_body::{reverted_ids, squashes_only_reverts};
 use super::clue::{Clue, Key, Link, Rank, Sign, Target};
 use super::forms::{Form, forms};
 use super::references::{References, clip, commit, digits, number, places, split_word};
@@ -30,6 +33,9 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply));
     reader.backports(&text, in_text.as_ref(), in_branch.as_ref().map_or(&branch, |undoing| undoing.before));
     reader.reverts(in_text.as_ref(), in_branch.as_ref(), &body);
+    if in_text.is_none() && in_branch.is_none() && squashes_only_reverts(&body) {
+        reader.add(Link::Reverts(Rank::Id), reverted_ids(&body, reader.references));
+    }
     reader.doubts(in_text.map(|_| text.as_str()), &body);
     (title, reader.clues)
 }
@@ -378,14 +384,7 @@ impl Reader<'_> {
             Link::Reverts(_) => self.add(Link::MayRevert, targets),
             _ => {}
         };
-        for form in forms() {
-            let Form::RevertedId(start) = form else { continue };
-            for (_, rest) in places(body, start).take(CLUES_MAX) {
-                let mut ids = references.leading(rest, false);
-                ids.retain(|target| rest.trim_start().starts_with("commit") && sign_of(*target).is_none());
-                add(Link::Reverts(Rank::Id), ids);
-            }
-        }
+        add(Link::Reverts(Rank::Id), reverted_ids(body, references));
         if let Some(title) = title {
             let text = |text: &str| Vec::from_iter((!text.is_empty()).then(|| Target::Text(Key::of([text]))));
             let rest = title.rest();

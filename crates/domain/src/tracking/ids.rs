@@ -81,7 +81,7 @@ fn digest(parts: &[&str]) -> String {
     blake3::hash(parts.join("\0").as_bytes()).to_hex()[..DIGEST_DIGITS].to_owned()
 }
 
-pub(super) fn is_of_moved_ref(id: &str) -> bool {
+pub(crate) fn is_of_moved_ref(id: &str) -> bool {
     id.starts_with(MOVED_REF_PREFIX)
 }
 
