@@ -16,7 +16,7 @@ use crate::failure::Failure;
 /// These releases have no field for the kind of a doubt, but their words can no longer change.
 const PARTIAL_REVERT: &str = "partly reverted by";
 
-/// Why the wait has to go on, whatever the steps say. It fails if the node cannot decide the wait.
+/// Returns a reason to keep waiting even if all steps are complete. Fails if the node cannot decide the wait.
 pub(super) async fn objection(
     client: &Client,
     of: &str,

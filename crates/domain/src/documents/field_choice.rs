@@ -9,7 +9,7 @@ use super::{Format, Parts, text, wording};
 /// The fields that are used without being asked for, in this order.
 const ALTERNATIVES: [&str; 2] = ["state", "stage"];
 
-/// A field is suggested only if one in so many documents has a status in it. A spec often has several other files beside it.
+/// A field is suggested only if at least a fifth of the documents have a status in it. A spec often has several other files beside it.
 const DOCUMENTS_PER_STATUS_MAX: usize = 5;
 
 /// Counts the fields of today's documents.

@@ -12,7 +12,7 @@ const UNWRAPPED_BYTES_MAX: usize = 2_048;
 /// A longer text before a colon is a sentence.
 const NAME_WORDS_MAX: usize = 3;
 
-/// So many lines with the name of a field are looked at. Each costs a look at the lines around it.
+/// The maximum number of lines with a field's name to examine. Each requires a scan of the lines around it.
 const MENTIONS_MAX: usize = 100;
 
 /// The name under which documents have a value, in lower case.

@@ -143,7 +143,7 @@ fn in_row(line: &str, below: &[&str], field: &Field) -> Option<String> {
     let row = cells(line);
     let column = row.iter().position(|cell| field.is(cell)).filter(|_| line.contains('|'))?;
     let beside = if column == 0 { row.get(1).map(|cell| words(cell)) } else { None };
-    // Statuses or codes below the name make it the name of a column, whatever stands beside it.
+    // If statuses or codes are below the name, it is a column header, regardless of the next cell.
     let is_value = |cell: &str| wording::is_known_status(cell) || cell.starts_with(char::is_numeric);
     let heads_column = is_head(below) && rows(below).iter().take(2).any(|row| is_value(&words(cells(row)[0])));
     let is_pair = |beside: &String| {

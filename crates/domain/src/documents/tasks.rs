@@ -14,7 +14,7 @@ use crate::id::Title;
 const GENERIC_WORDS: &str = "and breakdown checklist development do document execution implementation items list md overview plan \
     steps task tasklist tasks to todo todos work";
 
-/// An item is nested in another if it is indented by so many more columns.
+/// The minimum extra indentation of a nested item, in columns.
 const NESTED_INDENT: usize = 2;
 
 /// Outside a list, a block with this indent is code.

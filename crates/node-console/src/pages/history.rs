@@ -11,7 +11,7 @@ use crate::parts;
 
 const REFS_IN_ROW_MAX: usize = 3;
 
-/// So many transitions before a page are searched for the earlier title.
+/// The maximum number of older transitions to search for the previous title.
 const OLDER_MAX: usize = 1_000;
 
 /// The changes of one page. `url` is the address of the history in the API.
