@@ -36,7 +36,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         meaning: "Memory for caches, from 8 to 1048576 MiB. A sixth is for the storage engine, a third for cursors (about 140 bytes \
                   for each artifact), and half for the data that the next write to an artifact needs (about 500 bytes for each). \
                   Raise it until the artifacts in use fit. The default is 72 MiB with `fjall`, 96 MiB with `redb`, and 24 MiB with \
-                  `sled`, which needs about 110 MiB besides.",
+                  `sled`, which needs the most memory besides its cache.",
         has_flag: true,
         set: |config, text| number(text, 8, 1 << 20).map(|mib| config.cache_bytes = Some(mib * MIB)),
     },
