@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use plimsoll_test_size::small_or_full;
+
 /// Each region is cut off once, while clients post and read in all of them.
 const SCENARIO: &str = r#"
 name = "partitions"
@@ -27,7 +29,8 @@ fn sound_runs(arguments: &[&str]) -> usize {
 
 #[test]
 fn replicas_converge_after_partitions_and_keep_each_acknowledged_write() {
-    assert_eq!(sound_runs(&["--seed", "1", "--seeds", "3"]), 3);
+    let seeds = small_or_full(1, 3);
+    assert_eq!(sound_runs(&["--seed", "1", "--seeds", &seeds.to_string()]), seeds);
 }
 
 #[test]

@@ -103,9 +103,9 @@ impl Team {
         Self { forge, git, ledger, queue, environments, _supervisor: supervisor }
     }
 
-    /// Ten merges. Each is green after four minutes, and deployed to the first environment a minute later.
-    async fn work_for_an_hour(&self) {
-        for _ in 0..10 {
+    /// A merge every six minutes. Each is green after four minutes, and deployed to the first environment a minute later.
+    async fn work_for(&self, minutes: u32) {
+        for _ in 0..minutes / 6 {
             let commit = self.git.commit(MAIN, "Change");
             self.forge.merge(&commit);
             refresh(&self.queue).await.unwrap();
@@ -144,7 +144,7 @@ async fn an_idle_hour_costs_at_most_400_requests_and_no_poll_sends_over_20_in_a_
         sleep(5 * MINUTE).await;
         let first = team.forge.take_cost();
         team.assert_knows_the_head().await;
-        team.work_for_an_hour().await;
+        team.work_for(small_or_full(6, 60)).await;
         let busy = team.forge.take_cost();
         team.assert_knows_the_head().await;
         sleep(60 * MINUTE).await;

@@ -44,16 +44,19 @@ async fn writes_from_well_before_a_power_cut_are_readable_without_a_quorum() {
 /// The events that it has fetched are in no log of its own.
 #[tokio::test(start_paused = true)]
 async fn a_crash_during_catch_up_flags_reads_as_possibly_stale() {
-    let net = Net::default();
+    let log_kept = small_or_full(20, LedgerDisk::LOG_KEPT);
+    // In both sizes, the events fill several pages.
+    let goal = "text".repeat(small_or_full(10_000, 1));
+    let net = Net::keeping(log_kept);
     let mut nodes = net.three().await;
     let away = nodes.remove(nodes.iter().position(|node| !node.leads()).unwrap());
     let (number, engine) = (away.id.number(), away.crash(&net).await);
-    for round in 0..LedgerDisk::LOG_KEPT * 3 {
-        nodes[0].put(&format!("spec-{round}"), "text").await.unwrap();
+    for round in 0..log_kept * 3 {
+        nodes[0].put(&format!("spec-{round}"), &goal).await.unwrap();
     }
     let back = net.start(number, engine, false).await;
     until("it fetches events", || back.goal("spec-0").is_some()).await;
-    assert!(back.goal(&format!("spec-{}", LedgerDisk::LOG_KEPT * 3 - 1)).is_none(), "or this tests nothing");
+    assert!(back.goal(&format!("spec-{}", log_kept * 3 - 1)).is_none(), "or this tests nothing");
     let engine = back.crash(&net).await;
     for node in nodes {
         node.crash(&net).await;

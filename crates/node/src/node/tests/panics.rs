@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use plimsoll_cluster::net::{Security, Tcp};
 use plimsoll_scm::FakeRepository;
 use plimsoll_store::blobs::Blobs;
+use plimsoll_test_size::small_or_full;
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
@@ -147,7 +148,7 @@ async fn no_post_and_no_cursor_fails_while_each_background_task_panics_at_all_no
 
     let is_over = AtomicBool::new(false);
     let panics = async {
-        for (product, route) in PRODUCTS {
+        for &(product, route) in small_or_full(&PRODUCTS[5..], &PRODUCTS[..]) {
             join_all(members.iter().map(|member| member.fail_and_recover(product, route))).await;
         }
         is_over.store(true, Ordering::Relaxed);

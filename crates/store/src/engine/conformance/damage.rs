@@ -3,6 +3,8 @@
 use std::fs::OpenOptions;
 use std::io::{Read, Seek, SeekFrom, Write};
 
+use plimsoll_test_size::small_or_full;
+
 use super::*;
 
 /// Rows of one synced batch after another, each value telling its key.
@@ -103,19 +105,17 @@ pub(super) fn truncation_is_never_a_panic(place: &EngineFolder) {
 }
 
 pub(super) fn flipped_bits_are_never_a_panic(place: &EngineFolder) {
-    damage_each_file(
-        place,
-        &[
-            ("flipped first byte of", |file, _| flip(file, 0)),
-            ("flipped byte 21 of", |file, _| flip(file, 21)),
-            ("flipped byte 150 of", |file, _| flip(file, 150)),
-            ("flipped byte 4100 of", |file, _| flip(file, 4_100)),
-            ("flipped byte 30000 of", |file, _| flip(file, 30_000)),
-            ("flipped byte 90001 of", |file, _| flip(file, 90_001)),
-            ("flipped middle of", |file, length| flip(file, length / 2)),
-            ("flipped last byte of", |file, length| flip(file, length.saturating_sub(1))),
-        ],
-    );
+    let flips: [(&str, Damage); 8] = [
+        ("flipped first byte of", |file, _| flip(file, 0)),
+        ("flipped middle of", |file, length| flip(file, length / 2)),
+        ("flipped last byte of", |file, length| flip(file, length.saturating_sub(1))),
+        ("flipped byte 21 of", |file, _| flip(file, 21)),
+        ("flipped byte 150 of", |file, _| flip(file, 150)),
+        ("flipped byte 4100 of", |file, _| flip(file, 4_100)),
+        ("flipped byte 30000 of", |file, _| flip(file, 30_000)),
+        ("flipped byte 90001 of", |file, _| flip(file, 90_001)),
+    ];
+    damage_each_file(place, small_or_full(&flips[..3], &flips[..]));
 }
 
 pub(super) fn missing_files_are_never_a_panic(place: &EngineFolder) {

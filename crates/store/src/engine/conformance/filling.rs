@@ -1,5 +1,7 @@
 //! What an engine does while its memory fills and is written out, which is most of its life.
 
+use plimsoll_test_size::small_or_full;
+
 use super::*;
 
 /// Rows that every batch sets to its own number.
@@ -12,7 +14,7 @@ const fn spread(number: u64) -> [u8; 8] {
 
 /// Each batch is as large as some memtables are, so that they are put aside all the time.
 pub(super) fn a_scan_sees_whole_batches_while_memory_fills(place: &EngineFolder) {
-    const ROUNDS: u64 = 400;
+    let rounds: u64 = small_or_full(80, 400);
     let engine = place.open();
     let engine = engine.as_ref();
     let done = AtomicBool::new(false);
@@ -35,7 +37,7 @@ pub(super) fn a_scan_sees_whole_batches_while_memory_fills(place: &EngineFolder)
                 }
             });
         }
-        for round in 1..=ROUNDS {
+        for round in 1..=rounds {
             let mut batch = Batch::default();
             for row in 0..ROWS {
                 let value = round.to_be_bytes().repeat(375);

@@ -182,19 +182,25 @@ fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
     };
     let folder = tempfile::tempdir().unwrap();
     let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 18 }).unwrap();
+    let files = engine.files.files().unwrap();
+    let keyspace = files.keyspace(Table::Identity);
     for first in (0..rows).step_by(10_000) {
         let mut batch = Batch::default();
         for number in first..first + 10_000 {
             batch.put(Table::Identity, key(number), vec![7; 32]);
         }
         engine.commit(batch).unwrap();
+        // The small size would not fill enough memtables to start a compaction.
+        if small_or_full(true, false) {
+            flush(keyspace);
+            files.compactor.wake();
+        }
     }
     // Tables of level zero have their filters in memory.
-    let files = engine.files.files().unwrap();
-    let keyspace = files.keyspace(Table::Identity);
     wait_until(|| {
         keyspace.sealed_memtable_count() == 0 && keyspace.l0_table_count() < usize::from(merges_from(keyspace))
     });
+    assert!(keyspace.table_count() > keyspace.l0_table_count(), "no table has left level zero");
     let before = bytes_read();
     let lookups = 1_000;
     for number in rows..rows + lookups {

@@ -12,6 +12,7 @@ use plimsoll_domain::ledger::validation::AttemptOutcome::{
 };
 use plimsoll_domain::ledger::validation::{Attempt, Request, RequestState};
 use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_test_size::small_or_full;
 use rawzip::{CompressionMethod, ZipArchiveWriter};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -372,7 +373,7 @@ async fn no_single_lost_answer_changes_the_verdict() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failover_before_or_after_any_call_leaves_one_build_per_attempt() {
-    for is_old in [false, true] {
+    for is_old in small_or_full(vec![false], vec![false, true]) {
         for call in 0..calls_of_a_red_validation(is_old).await {
             for fault in [Fault::Before(Reply::Silence), Fault::After(Reply::Silence)] {
                 let mut setup = Setup::with_deadline(5 * SECOND, &[HANGS, RED]).await;
