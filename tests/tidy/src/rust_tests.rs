@@ -7,7 +7,7 @@ use std::process::Command;
 use std::{env, fs, thread};
 
 use crate::lints::cargo_with_clippy;
-use crate::{Depth, Trouble, not_run_file, root, run, succeeds, tools};
+use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
 
 /// The least number of end-to-end tests that run at a time: most wait for a node more than they compute.
 /// More than four on two cores only slow each other down.
@@ -35,6 +35,11 @@ const GIT: Suite = Suite { name: "git", folder: "crates/scm" };
 /// What a newcomer runs, at full size.
 pub(crate) fn quick(_: Depth) -> Result<(), Trouble> {
     run(cargo_with_clippy().args(["test", "--locked", "--no-fail-fast"]))
+}
+
+/// Runs the small sizes of the tests, in the build that they share with the demo.
+pub(crate) fn plain(_: Depth) -> Result<(), Trouble> {
+    run(cargo().env_remove("PLIMSOLL_TEST_FULL_SIZE").args(["test", "--locked", "--no-fail-fast"]))
 }
 
 /// Builds all libraries, programs and suites, also those that `cargo test` leaves out.
