@@ -18,6 +18,7 @@ import yaml
 
 from harness import ROOT, git, until
 from machine import need
+from walkthrough import blocks
 
 WORKSPACE = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]
 VERSION = "7.8.9-rc.1"
@@ -107,7 +108,7 @@ def template(tmp_path_factory):
     need("cc", "dpkg-deb", "jq", "readelf", "unzip")
     builder = Builder(tmp_path_factory.mktemp("template"))
     shutil.copytree(ROOT / "deploy", builder.clone / "deploy")
-    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", f"{NPM}/.gitignore"]:
+    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", f"{NPM}/README.md", f"{NPM}/.gitignore"]:
         write(builder.clone / name, (ROOT / name).read_text().replace(WORKSPACE["version"], VERSION))
     write(builder.clone / "CHANGELOG.md", f"## {VERSION}\n")
     git(builder.clone, "init", "-q", "--template=")
@@ -171,6 +172,17 @@ def test_an_archive_is_one_folder_without_the_user_umask_or_clock_of_the_builder
         }
         assert {file.mode for file in archive} == {0o644, 0o755}
         assert archive.getmember(f"{folder}/{program}").mode == 0o755
+        assert {f"{folder}/{page}" for page in PAGES} <= set(archive.getnames())
+
+
+def test_the_installation_page_unpacks_the_archive_and_prepares_the_tutorial(built, tmp_path):
+    downloads = shutil.copytree(built.out, tmp_path / "downloads")
+    steps = "".join(text for _, text in blocks("install", "Archive"))
+    script = f"{steps}plimsoll --version\ngit ls-tree -r --name-only HEAD"
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path)}
+    output = subprocess.check_output(["sh", "-ec", script], cwd=downloads, env=environment, text=True)
+    assert f"plimsoll {VERSION} (" in output
+    assert "docs/start.md" in output.splitlines()
 
 
 def test_the_programs_come_with_the_licenses_of_the_linked_libraries(built):
