@@ -6,11 +6,13 @@
 //!
 //! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `status`, `links` and `words`.
 //! - `visit` turns a request into a page within its `frame`, which has the `tabs`; `live` sends that page again when it has changed.
+//! - `counts` shares the counts by status between the open home pages.
 //! - `session` has the cookie, and `assets` the stylesheet and the script.
 
 mod api;
 mod assets;
 mod context;
+mod counts;
 mod downloads;
 mod form;
 mod frame;

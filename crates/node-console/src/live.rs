@@ -27,6 +27,7 @@ use plimsoll_store::Progress;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use crate::counts::Subscription;
 use crate::histories::Signal;
 use crate::view::View;
 use crate::visit::Visit;
@@ -92,6 +93,7 @@ struct Follower {
     histories: Vec<Box<dyn Signal>>,
     /// It keeps the probes running.
     contacts: Option<watch::Receiver<Contacts>>,
+    counts: Option<Subscription>,
     last: Option<Rendering>,
     _permit: Permit,
 }
@@ -123,7 +125,8 @@ impl Follower {
             (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
         let histories = visit.api.console.histories.watch(tenant);
         let contacts = app.cluster.as_ref().map(Cluster::probe);
-        Self { artifacts, ledger, histories, contacts, last: None, _permit: permit, visit }
+        let counts = (visit.view == View::Home).then(|| visit.api.console.counts.subscribe(&visit.api, tenant));
+        Self { artifacts, ledger, histories, contacts, counts, last: None, _permit: permit, visit }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
@@ -134,6 +137,7 @@ impl Follower {
             }
             self.contacts.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.artifacts.mark_unchanged();
+            self.counts.iter_mut().for_each(Subscription::mark_unchanged);
             self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.histories.iter_mut().for_each(|history| history.mark_unchanged());
             if self.last.is_none() && self.visit.is_behind_browser().await {
@@ -173,28 +177,22 @@ impl Follower {
     async fn changed(&mut self) {
         let view = self.visit.view;
         let ledger = OptionFuture::from(self.ledger.as_mut().map(watch::Receiver::changed));
+        let counts = OptionFuture::from(self.counts.as_mut().map(Subscription::changed));
         let mut histories: FuturesUnordered<_> = self.histories.iter_mut().map(|history| history.changed()).collect();
         // The order does not matter: each branch has the same effect.
         tokio::select! {
             biased;
             Ok(()) = self.artifacts.changed(), if view.shows_artifacts() => {}
+            Some(Ok(())) = counts => {}
             Some(Ok(())) = ledger, if view.shows_ledger() => {}
             Some(Ok(())) = histories.next(), if view.shows_history() => {}
             () = sleep(if view == View::Cluster { CLUSTER_REFRESH } else { REFRESH }) => {}
         }
     }
 
-    /// Waits until the page is within its share of time. That is decided anew on the way, as a load may begin or end.
     async fn pause_after(&self, last: Rendering) {
-        loop {
-            let (elapsed, pages) = (last.begun.elapsed(), self.visit.api.console.live_pages.load(Ordering::Relaxed));
-            let left =
-                pause(last.cost, pages, self.writes().saturating_sub(last.writes), elapsed).saturating_sub(elapsed);
-            if left.is_zero() {
-                return;
-            }
-            sleep(left.min(CLUSTER_REFRESH)).await;
-        }
+        let pages = || self.visit.api.console.live_pages.load(Ordering::Relaxed);
+        throttle(last.begun, last.cost, pages, || self.writes().saturating_sub(last.writes)).await;
     }
 
     /// Counts up with each transition, and with each entry of the ledger's log.
@@ -211,7 +209,7 @@ impl Drop for Follower {
 }
 
 /// Runs a future, and adds up the time of its polls. Its wall time would include the work of all other pages that woke with it.
-async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output, Duration) {
+pub(crate) async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output, Duration) {
     let (mut future, mut busy) = (pin!(future), Duration::ZERO);
     let output = poll_fn(|context| {
         let begun = Instant::now();
@@ -220,6 +218,19 @@ async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output
         polled
     });
     (output.await, busy)
+}
+
+/// Waits until a job is within its share of time, given the number of such `jobs` and the node's `writes` since it began. Both are read
+/// again on the way, because a load may begin or end.
+pub(crate) async fn throttle(begun: Instant, cost: Duration, jobs: impl Fn() -> u32, writes: impl Fn() -> u64) {
+    loop {
+        let elapsed = begun.elapsed();
+        let left = pause(cost, jobs(), writes(), elapsed).saturating_sub(elapsed);
+        if left.is_zero() {
+            return;
+        }
+        sleep(left.min(CLUSTER_REFRESH)).await;
+    }
 }
 
 /// The time from one rendering of a page to the next, given the node's `writes` in the time that has `elapsed` since.

@@ -27,9 +27,9 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     list(context, Selection::of(&context.query)).await
 }
 
-/// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts. This takes one scan.
+/// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts.
 pub(super) async fn counts(context: &Context) -> Read<Option<Markup>> {
-    let groups: StatusGroups = context.api.get(Selection::default().groups_url()).await?;
+    let groups = context.api.console.counts.read(&context.api).await?;
     Ok((!groups.items.is_empty()).then(|| groups::tiles(context, None, &groups)))
 }
 

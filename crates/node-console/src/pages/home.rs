@@ -1,6 +1,6 @@
 //! The first page: the search, the counts by status, the regions, what needs attention, the environments, and what has happened lately.
 //!
-//! Only the counts read all artifacts. The latest changes come from an index.
+//! Only the counts read all artifacts, and open pages share them. The latest changes come from an index.
 
 use futures_util::join;
 use maud::{Markup, Render, html};

@@ -1,0 +1,54 @@
+// The counts by status, which the open home pages of a tenant share.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { launch, open, shows } from "./support/browser.js";
+import { Cluster, OTHER_TENANT } from "./support/cluster.js";
+
+let browser, node;
+
+const showsTotal = (tab, total) => shows(tab, new RegExp(`All\\s+${total.toLocaleString("en")}\\b`), "#statuses");
+
+before(async () => {
+  const started = await Promise.all([launch(), Cluster.start()]);
+  [browser, node] = [started[0], started[1].nodes[0]];
+});
+
+after(() => browser.close());
+
+test("each tenant has its own counts, which stay current when the first page closes", async () => {
+  const first = await open(browser, node);
+  await node.post("spec-1", "draft");
+  await showsTotal(first, 1);
+  const second = await open(browser, node);
+  const other = await open(browser, node, "/console", { token: OTHER_TENANT });
+  await first.close();
+  await node.post("spec-2", "draft");
+  await showsTotal(second, 2);
+  const transition = { artifact_id: "theirs", transition_id: "1", status: "draft", produced_refs: [] };
+  await node.call("POST", "/projections/transitions", transition, { authorization: `Bearer ${OTHER_TENANT}` });
+  await showsTotal(other, 1);
+  await node.call("DELETE", "/projections/spec-1");
+  await showsTotal(second, 1);
+  await Promise.all([second.close(), other.close()]);
+});
+
+test("with many artifacts, a post appears without waiting for the new counts", async () => {
+  await node.postMany(10_000, (number) => [`load/${number}`, "draft"]);
+  const tab = await open(browser, node);
+  await tab.evaluate(() => {
+    const text = (selector) => document.querySelector(selector)?.textContent ?? "";
+    window.versions = [];
+    const record = () => window.versions.push({ lately: text("#lately"), statuses: text("#statuses") });
+    new MutationObserver(record).observe(document.body, { subtree: true, childList: true, characterData: true });
+  });
+  // On a busy machine, a count can finish first.
+  for (const status of ["accepted", "rejected", "deferred", "withdrawn", "final"]) {
+    await node.post("spec-news", status);
+    await shows(tab, status, "#statuses");
+    const versions = await tab.evaluate(() => window.versions);
+    if (versions.some(({ lately, statuses }) => lately.includes(status) && !statuses.includes(status))) return;
+  }
+  assert.fail("each post appeared only together with its count");
+});
