@@ -1,14 +1,16 @@
 // The counts by status, which the open home pages of a tenant share.
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { launch, open, shows } from "./support/browser.js";
-import { Cluster, OTHER_TENANT } from "./support/cluster.js";
+import { ADMIN, Cluster, OTHER_TENANT, READER, until } from "./support/cluster.js";
 
 let browser, node;
 
-const showsTotal = (tab, total) => shows(tab, new RegExp(`All\\s+${total.toLocaleString("en")}\\b`), "#statuses");
+const showsTotal = (tab, total) => shows(tab, new RegExp(`All\\s+${total}(?!\\d)`), "#statuses");
 
 before(async () => {
   const started = await Promise.all([launch(), Cluster.start()]);
@@ -51,4 +53,21 @@ test("with many artifacts, a post appears without waiting for the new counts", a
     if (versions.some(({ lately, statuses }) => lately.includes(status) && !statuses.includes(status))) return;
   }
   assert.fail("each post appeared only together with its count");
+});
+
+test("the counts stay right when the token of the first page moves to another tenant", async () => {
+  const file = join(node.cluster.folder, "tokens");
+  const giveReaderTo = (tenant) => writeFileSync(file, `acme:${ADMIN}:read+write\n${tenant}:${READER}:read\n`);
+  giveReaderTo("acme");
+  const settings = { PLIMSOLL_TOKENS: undefined, PLIMSOLL_TOKENS_FILE: file };
+  const [own] = (await Cluster.start(["eu"], { settings })).nodes;
+  const first = await open(browser, own, "/console", { token: READER });
+  await own.post("spec-1", "draft");
+  await showsTotal(first, 1);
+  const second = await open(browser, own);
+  giveReaderTo("globex");
+  const read = () => own.call("GET", "/status-groups", undefined, { authorization: `Bearer ${READER}` });
+  await until("the token has moved", async () => (await read()).items.length === 0);
+  await own.post("spec-2", "draft");
+  await showsTotal(second, 2);
 });

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Api, Read};
 use crate::links::Url;
-use crate::live::{throttle, with_busy_time};
+use crate::throttling::{throttle, with_busy_time};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
@@ -28,7 +28,17 @@ pub(crate) struct Counts(Mutex<BTreeMap<TenantId, Weak<Counter>>>);
 struct Counter {
     latest: watch::Sender<Count>,
     /// Each open page has a task, and the one that holds this lock counts. So the counts never depend on the token of a closed page.
-    turn: tokio::sync::Mutex<()>,
+    turn: tokio::sync::Mutex<Option<LastCount>>,
+}
+
+#[derive(Clone, Copy)]
+struct LastCount {
+    begun: Instant,
+    took: Duration,
+    /// As for a rendering, the lesser time of this count and the one before: one stall must not freeze the counts.
+    cost: Duration,
+    /// The node's number of writes when it began.
+    writes: u64,
 }
 
 #[derive(Clone, Default, PartialEq)]
@@ -93,23 +103,29 @@ impl Subscription {
 impl Counter {
     async fn run(self: Arc<Self>, api: Api, tenant: TenantId) {
         loop {
-            let turn = self.turn.lock().await;
+            let mut turn = self.turn.lock().await;
             // A panic is a failure like any other: pages must not keep the old counts.
-            drop(AssertUnwindSafe(self.count_until_failure(&api, &tenant)).catch_unwind().await);
+            drop(AssertUnwindSafe(self.count_until_failure(&api, &tenant, &mut turn)).catch_unwind().await);
             self.publish(Count::Failed);
             drop(turn);
             sleep(RETRY_PAUSE).await;
         }
     }
 
-    async fn count_until_failure(&self, api: &Api, tenant: &TenantId) {
+    async fn count_until_failure(&self, api: &Api, tenant: &TenantId, last: &mut Option<LastCount>) {
         let projections = &api.console.app.projections;
         let mut progress = projections.watch_progress();
+        let tenants = || u32::try_from(api.console.counts.counters().len()).unwrap_or(u32::MAX);
         loop {
+            if let Some(LastCount { begun, cost, writes, .. }) = *last {
+                throttle(begun, cost, tenants, || projections.position().sequence.saturating_sub(writes)).await;
+            }
             progress.mark_unchanged();
             let begun = Instant::now();
-            let writes_before = projections.position().sequence;
-            let (Ok(groups), cost) = with_busy_time(count(api)).await else { return };
+            let writes = projections.position().sequence;
+            let (Ok(groups), took) = with_busy_time(count(api)).await else { return };
+            let cost = last.map_or(Duration::ZERO, |last| last.took.min(took));
+            *last = Some(LastCount { begun, took, cost, writes });
             // A reload of the settings can give a token to another tenant.
             if tenant_of(api).as_ref() != Some(tenant) {
                 return;
@@ -118,9 +134,6 @@ impl Counter {
             if progress.changed().await.is_err() {
                 return;
             }
-            let tenants = || u32::try_from(api.console.counts.counters().len()).unwrap_or(u32::MAX);
-            let writes = || projections.position().sequence.saturating_sub(writes_before);
-            throttle(begun, cost, tenants, writes).await;
         }
     }
 

@@ -6,7 +6,7 @@
 //!
 //! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `status`, `links` and `words`.
 //! - `visit` turns a request into a page within its `frame`, which has the `tabs`; `live` sends that page again when it has changed.
-//! - `counts` shares the counts by status between the open home pages.
+//! - `counts` shares the counts by status between the open home pages, and `throttling` limits the time that updates take.
 //! - `session` has the cookie, and `assets` the stylesheet and the script.
 
 mod api;
@@ -28,6 +28,7 @@ mod session;
 mod state;
 mod status;
 mod tabs;
+mod throttling;
 mod trial_form;
 mod view;
 mod visit;
