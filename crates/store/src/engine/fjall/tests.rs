@@ -174,14 +174,14 @@ fn journals_are_deleted_even_if_compaction_has_emptied_an_idle_table() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
-    let rows: u64 = small_or_full(100_000, 700_000);
+    let rows: u64 = small_or_full(180_000, 700_000);
     // By this thread and from files, cached or not.
     let bytes_read = || -> u64 {
         let counts = fs::read_to_string("/proc/thread-self/io").unwrap();
         counts.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap()
     };
     let folder = tempfile::tempdir().unwrap();
-    let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 18 }).unwrap();
+    let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 15 }).unwrap();
     let files = engine.files.files().unwrap();
     let keyspace = files.keyspace(Table::Identity);
     for first in (0..rows).step_by(10_000) {
@@ -190,11 +190,9 @@ fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
             batch.put(Table::Identity, key(number), vec![7; 32]);
         }
         engine.commit(batch).unwrap();
-        // The small size would not fill enough memtables to start a compaction.
-        if small_or_full(true, false) {
-            flush(keyspace);
-            files.compactor.wake();
-        }
+        // Without these flushes, there are too few compactions for lookups to read any filter from a file.
+        flush(keyspace);
+        files.compactor.wake();
     }
     // Tables of level zero have their filters in memory.
     wait_until(|| {
