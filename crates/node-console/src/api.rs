@@ -5,6 +5,8 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use http::{HeaderMap, Request};
+use plimsoll_node_kernel::http::access::Caller;
+use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::passive_reads::passively;
 use plimsoll_wire::http::v1::{
     DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
@@ -27,6 +29,10 @@ pub(crate) struct Api {
 }
 
 impl Api {
+    pub(crate) fn caller(&self) -> Result<Caller, ApiError> {
+        self.console.sessions.authorize_projections(&self.headers)
+    }
+
     pub(crate) async fn get<Answer: DeserializeOwned>(&self, url: Url) -> Read<Answer> {
         json(self.send(url).await?).await
     }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Api, Read};
 use crate::links::Url;
-use crate::throttling::{throttle, with_busy_time};
+use crate::throttling::{Run, with_busy_time};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
@@ -28,17 +28,7 @@ pub(crate) struct Counts(Mutex<BTreeMap<TenantId, Weak<Counter>>>);
 struct Counter {
     latest: watch::Sender<Count>,
     /// Each open page has a task, and the one that holds this lock counts. So the counts never depend on the token of a closed page.
-    turn: tokio::sync::Mutex<Option<LastCount>>,
-}
-
-#[derive(Clone, Copy)]
-struct LastCount {
-    begun: Instant,
-    took: Duration,
-    /// As for a rendering, the lesser time of this count and the one before: one stall must not freeze the counts.
-    cost: Duration,
-    /// The node's number of writes when it began.
-    writes: u64,
+    turn: tokio::sync::Mutex<Option<Run>>,
 }
 
 #[derive(Clone, Default, PartialEq)]
@@ -65,7 +55,7 @@ impl Counts {
     }
 
     async fn shared(&self, api: &Api) -> Option<Count> {
-        let tenant = tenant_of(api)?;
+        let tenant = api.caller().ok()?.tenant;
         let mut latest = self.counters().get(&tenant)?.upgrade()?.latest.subscribe();
         let count = latest.wait_for(|count| *count != Count::Pending).await.ok()?;
         Some(count.clone())
@@ -112,22 +102,21 @@ impl Counter {
         }
     }
 
-    async fn count_until_failure(&self, api: &Api, tenant: &TenantId, last: &mut Option<LastCount>) {
+    async fn count_until_failure(&self, api: &Api, tenant: &TenantId, last: &mut Option<Run>) {
         let projections = &api.console.app.projections;
         let mut progress = projections.watch_progress();
         let tenants = || u32::try_from(api.console.counts.counters().len()).unwrap_or(u32::MAX);
         loop {
-            if let Some(LastCount { begun, cost, writes, .. }) = *last {
-                throttle(begun, cost, tenants, || projections.position().sequence.saturating_sub(writes)).await;
+            if let Some(last) = *last {
+                last.throttle(tenants, || projections.position().sequence).await;
             }
             progress.mark_unchanged();
             let begun = Instant::now();
             let writes = projections.position().sequence;
             let (Ok(groups), took) = with_busy_time(count(api)).await else { return };
-            let cost = last.map_or(Duration::ZERO, |last| last.took.min(took));
-            *last = Some(LastCount { begun, took, cost, writes });
+            *last = Some(Run::after(*last, begun, took, writes));
             // A reload of the settings can give a token to another tenant.
-            if tenant_of(api).as_ref() != Some(tenant) {
+            if !api.caller().is_ok_and(|caller| caller.tenant == *tenant) {
                 return;
             }
             self.publish(Count::Done(groups));
@@ -142,10 +131,6 @@ impl Counter {
             self.latest.send_replace(count);
         }
     }
-}
-
-fn tenant_of(api: &Api) -> Option<TenantId> {
-    api.console.sessions.authorize_projections(&api.headers).ok().map(|caller| caller.tenant)
 }
 
 async fn count(api: &Api) -> Read<Arc<StatusGroups>> {

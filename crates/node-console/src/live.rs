@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::counts::Subscription;
 use crate::histories::Signal;
-use crate::throttling::{PAUSE_MIN, throttle, with_busy_time};
+use crate::throttling::{PAUSE_MIN, Run, with_busy_time};
 use crate::view::View;
 use crate::visit::Visit;
 
@@ -80,27 +80,10 @@ struct Follower {
     /// It keeps the probes running.
     contacts: Option<watch::Receiver<Contacts>>,
     counts: Option<Subscription>,
-    last: Option<Rendering>,
+    last: Option<Run>,
+    /// The digest of the page that the browser has.
+    sent: Option<blake3::Hash>,
     _permit: Permit,
-}
-
-#[derive(Clone, Copy)]
-struct Rendering {
-    begun: Instant,
-    took: Duration,
-    /// The lesser time of this rendering and the one before, and zero for the first: a cold cache or a descheduled thread must not hold
-    /// the page up.
-    cost: Duration,
-    /// The node's number of writes when it began.
-    writes: u64,
-    digest: blake3::Hash,
-}
-
-impl Rendering {
-    fn after(last: Option<Self>, begun: Instant, took: Duration, writes: u64, page: &str) -> Self {
-        let cost = last.map_or(Duration::ZERO, |last| last.took.min(took));
-        Self { begun, took, cost, writes, digest: digest(page) }
-    }
 }
 
 impl Follower {
@@ -112,7 +95,7 @@ impl Follower {
         let histories = visit.api.console.histories.watch(tenant);
         let contacts = app.cluster.as_ref().map(Cluster::probe);
         let counts = (visit.view == View::Home).then(|| visit.api.console.counts.subscribe(&visit.api, tenant));
-        Self { artifacts, ledger, histories, contacts, counts, last: None, _permit: permit, visit }
+        Self { artifacts, ledger, histories, contacts, counts, last: None, sent: None, _permit: permit, visit }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
@@ -137,15 +120,17 @@ impl Follower {
                 // The work of other threads shows only in the wall time, which the open pages share.
                 took = took.max(begun.elapsed() / self.visit.api.console.live_pages.load(Ordering::Relaxed));
             }
-            let rendering = Rendering::after(self.last, begun, took, writes, &page);
-            if self.last.replace(rendering).is_none_or(|last| last.digest != rendering.digest) {
+            self.last = Some(Run::after(self.last, begun, took, writes));
+            let digest = Some(digest(&page));
+            if self.sent != digest {
+                self.sent = digest;
                 return page_event(&page);
             }
         }
     }
 
     /// A member that falls silent, or answers again, is shown at once, however busy the node is.
-    async fn until_due(&mut self, last: Rendering) {
+    async fn until_due(&mut self, last: Run) {
         let mut contacts = self.contacts.clone();
         let contact_changed = OptionFuture::from(contacts.as_mut().map(watch::Receiver::changed));
         let data_changed = async {
@@ -176,9 +161,9 @@ impl Follower {
         }
     }
 
-    async fn pause_after(&self, last: Rendering) {
+    async fn pause_after(&self, last: Run) {
         let pages = || self.visit.api.console.live_pages.load(Ordering::Relaxed);
-        throttle(last.begun, last.cost, pages, || self.writes().saturating_sub(last.writes)).await;
+        last.throttle(pages, || self.writes()).await;
     }
 
     /// Counts up with each transition, and with each entry of the ledger's log.
@@ -197,20 +182,4 @@ impl Drop for Follower {
 /// Leaves out the tag `body`, which has the time.
 fn digest(page: &str) -> blake3::Hash {
     blake3::hash(page.split_once("<header").map_or(page, |(_, content)| content).as_bytes())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_page_is_throttled_only_after_two_slow_renderings_in_a_row() {
-        let mut last = None;
-        let costs = [300, 2, 2, 300, 2, 300, 300].map(|millis| {
-            let rendering = Rendering::after(last, Instant::now(), Duration::from_millis(millis), 0, "");
-            last = Some(rendering);
-            rendering.cost.as_millis()
-        });
-        assert_eq!(costs, [0, 2, 2, 2, 2, 2, 300]);
-    }
 }

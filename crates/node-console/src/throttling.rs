@@ -34,16 +34,36 @@ pub(crate) async fn with_busy_time<Output>(future: impl Future<Output = Output>)
     (output.await, busy)
 }
 
-/// Waits until a job is within its share of time, given the number of such `jobs` and the node's `writes` since it began. Both are read
-/// again on the way, because a load may begin or end.
-pub(crate) async fn throttle(begun: Instant, cost: Duration, jobs: impl Fn() -> u32, writes: impl Fn() -> u64) {
-    loop {
-        let elapsed = begun.elapsed();
-        let left = pause(cost, jobs(), writes(), elapsed).saturating_sub(elapsed);
-        if left.is_zero() {
-            return;
+/// One run of a job that repeats, such as rendering a page or counting the artifacts.
+#[derive(Clone, Copy)]
+pub(crate) struct Run {
+    begun: Instant,
+    took: Duration,
+    /// The shorter time of this run and the one before, and zero for the first. A cold cache or a descheduled thread must not delay the
+    /// next run.
+    cost: Duration,
+    /// The node's number of writes when it began.
+    writes: u64,
+}
+
+impl Run {
+    pub(crate) fn after(last: Option<Self>, begun: Instant, took: Duration, writes: u64) -> Self {
+        let cost = last.map_or(Duration::ZERO, |last| last.took.min(took));
+        Self { begun, took, cost, writes }
+    }
+
+    /// Waits until the job is within its share of time, given the number of such `jobs` and the node's number of `writes`. Both are read
+    /// again on the way, because a load may begin or end.
+    pub(crate) async fn throttle(self, jobs: impl Fn() -> u32, writes: impl Fn() -> u64) {
+        loop {
+            let elapsed = self.begun.elapsed();
+            let new_writes = writes().saturating_sub(self.writes);
+            let left = pause(self.cost, jobs(), new_writes, elapsed).saturating_sub(elapsed);
+            if left.is_zero() {
+                return;
+            }
+            sleep(left.min(PAUSE_STEP)).await;
         }
-        sleep(left.min(PAUSE_STEP)).await;
     }
 }
 
@@ -62,6 +82,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_time_that_a_rendering_waits_does_not_count() {
         assert_eq!(with_busy_time(sleep(PAUSE_MAX)).await, ((), Duration::ZERO));
+    }
+
+    #[test]
+    fn a_job_is_throttled_only_after_two_slow_runs_in_a_row() {
+        let mut last = None;
+        let costs = [300, 2, 2, 300, 2, 300, 300].map(|millis| {
+            let run = Run::after(last, Instant::now(), Duration::from_millis(millis), 0);
+            last = Some(run);
+            run.cost.as_millis()
+        });
+        assert_eq!(costs, [0, 2, 2, 2, 2, 2, 300]);
     }
 
     #[test]

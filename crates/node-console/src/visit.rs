@@ -56,19 +56,15 @@ impl Visit {
 
     /// Authorizes the visit, and counts it as one request against the rate limit.
     pub(crate) fn admit(&self) -> Result<Caller, ApiError> {
-        let caller = self.caller()?;
+        let caller = self.api.caller()?;
         self.api.console.app.rate_limits.check(&caller)?;
         Ok(caller)
-    }
-
-    fn caller(&self) -> Result<Caller, ApiError> {
-        self.api.console.sessions.authorize_projections(&self.api.headers)
     }
 
     /// Counts the memory of a response. The middleware knows neither the tenant of a session nor the size of a compressed page.
     pub(crate) fn count(&self, head: &Parts, response: Response) -> Response {
         let connection = || head.extensions.get::<Arc<Activity>>().cloned().unwrap_or_default();
-        let recipient = || Recipient::new(self.caller().ok(), connection());
+        let recipient = || Recipient::new(self.api.caller().ok(), connection());
         let counted = self.api.console.app.requests.response_memory.count(response, WhenFull::Refuse, recipient);
         counted.unwrap_or_else(|error| {
             let mut refusal = self.refuse(&error.problem);
@@ -126,7 +122,7 @@ impl Visit {
     async fn page(&self, context: &Context) -> Page {
         let version = self.artifact_version().await;
         let render = || Box::pin(self.view.page(context));
-        let page = async { self.api.console.turns.run(&self.caller()?, render).await };
+        let page = async { self.api.console.turns.run(&self.api.caller()?, render).await };
         let page =
             page.await.unwrap_or_else(|error| Err(error.problem)).unwrap_or_else(|problem| self.page_of(&problem));
         let main = html! { (page.main) @if let Some(version) = version { span hidden data-version=(version) {} } };
@@ -136,7 +132,7 @@ impl Visit {
     /// On the page of an artifact, its version at this node.
     async fn artifact_version(&self) -> Option<Token> {
         let id = ArtifactId::parse(self.query.get("id").filter(|_| self.view == View::Artifact)?).ok()?;
-        Some(self.api.console.app.projections.version(&self.caller().ok()?.tenant, &id).await.ok()??.token)
+        Some(self.api.console.app.projections.version(&self.api.caller().ok()?.tenant, &id).await.ok()??.token)
     }
 
     /// Whether the browser shows a newer version of the artifact than this node has. Behind a load balancer, a page and its stream come
@@ -144,7 +140,7 @@ impl Visit {
     pub(crate) async fn is_behind_browser(&self) -> bool {
         let Some(shown) = self.query.get("shown").and_then(|text| Token::parse(text).ok()) else { return false };
         // A visitor whose token was removed gets the form to sign in.
-        self.caller().is_ok() && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
+        self.api.caller().is_ok() && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
     }
 
     fn page_of(&self, problem: &Problem) -> Page {

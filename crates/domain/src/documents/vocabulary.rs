@@ -124,7 +124,7 @@ pub(super) fn names_status(name: &str) -> bool {
     !is_of_another && words.last().is_some_and(|word| has("state status", word))
 }
 
-/// `false` for nothing, a placeholder such as `{status}`, a type, an HTTP status code, a list of choices, and a sentence of help.
+/// Returns `false` for empty text, a placeholder such as `{status}`, a type, an HTTP status code, a list of choices, or help text.
 pub(super) fn may_be_status(text: &str) -> bool {
     let is_placeholder = text.starts_with('{') || (text.starts_with('<') && text.ends_with('>'));
     let is_nothing = matches!(text, "" | "~" | "null" | "-" | "…" | "...");
