@@ -111,7 +111,7 @@ fn each_planted_bug_is_found_within_its_number_of_seeds() {
 /// These scenarios in `sim/regressions` still have the conditions of the bug that they were kept for.
 #[test]
 fn a_regression_breaks_with_its_bug() {
-    for file in ["regressions/left-behind-a-cut-7.toml", "regressions/left-while-stalled-81.toml"] {
+    for file in ["regressions/left-behind-a-cut-8.toml", "regressions/left-while-stalled-81.toml"] {
         assert!(search("departed-uncounted", file, 40, "honest").is_some(), "{file}");
     }
 }
