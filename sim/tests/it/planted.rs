@@ -111,8 +111,10 @@ fn each_planted_bug_is_found_within_its_number_of_seeds() {
 /// These scenarios in `sim/regressions` still have the conditions of the bug that they were kept for.
 #[test]
 fn a_regression_breaks_with_its_bug() {
-    for file in ["regressions/left-behind-a-cut-8.toml", "regressions/left-while-stalled-81.toml"] {
-        assert!(search("departed-uncounted", file, 40, "honest").is_some(), "{file}");
+    for (name, seed) in [("left-behind-a-cut", 8), ("left-while-stalled", 81)] {
+        let file = format!("regressions/{name}-{seed}.toml");
+        let output = run(&file, seed, &["--bug", "departed-uncounted"]);
+        assert!(output.contains("promise: honest: "), "rename {file} to a seed that triggers the bug: {output}");
     }
 }
 
