@@ -13,11 +13,15 @@ use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
 /// More than four on two cores only slow each other down.
 const TEST_THREADS_MIN: usize = 4;
 
+/// In the long run, these tests run one at a time, after the others. The first needs both cores of a small machine to keep up with its
+/// load, and the second writes over 30 GiB.
+const HEAVY_TESTS: [&str; 2] = ["partition::planes::", "partition::sizes::"];
+
 /// A script that runs the program `$0` with a tmpfs as its temporary folder.
 const IN_MEMORY: &str = concat!(
     r#"export TMPDIR="$(mktemp -d)"; "#,
     r#"trap 'umount --lazy "$TMPDIR"; rmdir "$TMPDIR"' EXIT; "#,
-    r#"mount -t tmpfs tmpfs "$TMPDIR" && "$0""#,
+    r#"mount -t tmpfs tmpfs "$TMPDIR" && "$0" "$@""#,
 );
 
 /// A test program that a later step runs.
@@ -71,6 +75,21 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     install(&[("mkfs.ext4", "e2fsprogs"), ("losetup", "mount"), ("xfs_io", "xfsprogs")]);
     install(&[("ip", "iproute2"), ("iptables", "iptables"), ("/usr/sbin/nginx", "nginx-light")]);
     install(&[("/usr/sbin/sshd", "openssh-server"), ("git-lfs", "git-lfs"), ("curl", "curl")]);
+    // `cargo test` has left these out if their programs were not installed yet.
+    let of_servers = run(GIT.command().args(["ssh::", "git_lfs"]));
+    let tests = || end_to_end_command(depth);
+    let of_nodes = match depth {
+        Depth::Usual => run(&mut tests()),
+        Depth::Long => {
+            let light = run(tests().args(HEAVY_TESTS.iter().flat_map(|name| ["--skip", name])));
+            let heavy = run(tests().args(HEAVY_TESTS).arg("--test-threads=1"));
+            light.and(heavy)
+        }
+    };
+    of_nodes.and(of_servers)
+}
+
+fn end_to_end_command(depth: Depth) -> Command {
     let mut tests = END_TO_END.command_with_own_mounts(depth);
     tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
     tests.env("PLIMSOLL_TEST_CLOCK_LIBRARY", tools::built("libplimsoll_test_clock.so"));
@@ -82,9 +101,7 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     if depth == Depth::Long {
         tests.env("PLIMSOLL_TEST_ROUNDS", "20");
     }
-    // `cargo test` has left these out if their programs were not installed yet.
-    let of_servers = run(GIT.command().args(["ssh::", "git_lfs"]));
-    run(&mut tests).and(of_servers)
+    tests
 }
 
 pub(crate) fn simulator(_: Depth) -> Result<(), Trouble> {
