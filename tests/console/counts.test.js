@@ -1,4 +1,4 @@
-// The counts by status, which the open home pages of a tenant share.
+// The counts by status and the lists of artifacts, which the pages of a tenant share.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -34,6 +34,27 @@ test("each tenant has its own counts, which stay current when the first page clo
   await node.call("DELETE", "/projections/spec-1");
   await showsTotal(second, 1);
   await Promise.all([second.close(), other.close()]);
+});
+
+test("a cached list belongs to one tenant and one address, and a reload shows each write", async () => {
+  const address = "/console/artifacts?prefix=cached/";
+  await node.post("cached/alpha", "draft");
+  const own = await open(browser, node);
+  const other = await open(browser, node, "/console", { token: OTHER_TENANT });
+  const load = async (query, tab = own) => {
+    const response = await tab.goto(node.url + address + query);
+    assert.equal(response.status(), 200);
+    const page = await response.text();
+    return ["alpha", "beta"].filter((name) => page.includes(name));
+  };
+  assert.deepEqual(await load(""), ["alpha"]);
+  assert.deepEqual(await load("", other), []);
+  await node.post("cached/beta", "accepted");
+  assert.deepEqual(await load(""), ["alpha", "beta"]);
+  assert.deepEqual(await load("&group=accepted"), ["beta"]);
+  await node.call("DELETE", "/projections/cached%2Fbeta");
+  assert.deepEqual(await load(""), ["alpha"]);
+  await Promise.all([own.close(), other.close()]);
 });
 
 test("with many artifacts, a post appears without waiting for the new counts", async () => {

@@ -6,7 +6,7 @@
 //!
 //! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `status`, `links` and `words`.
 //! - `visit` turns a request into a page within its `frame`, which has the `tabs`; `live` sends that page again when it has changed.
-//! - `counts` shares the counts by status between the open home pages, and `throttling` limits the time that updates take.
+//! - `counts` and `list_cache` share scans of the artifacts between pages, and `throttling` limits the time that updates take.
 //! - `session` has the cookie, and `assets` the stylesheet and the script.
 
 mod api;
@@ -18,6 +18,7 @@ mod form;
 mod frame;
 mod histories;
 mod links;
+mod list_cache;
 mod live;
 mod markdown;
 mod page;

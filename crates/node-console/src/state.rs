@@ -12,6 +12,7 @@ use plimsoll_wire::problem::Kind;
 
 use crate::counts::Counts;
 use crate::histories::Histories;
+use crate::list_cache::ListCache;
 
 pub(crate) struct Console {
     pub(crate) app: App,
@@ -22,6 +23,7 @@ pub(crate) struct Console {
     /// How many pages follow their changes.
     pub(crate) live_pages: AtomicU32,
     pub(crate) counts: Counts,
+    pub(crate) lists: ListCache,
     pub(crate) turns: Turns,
 }
 
@@ -39,6 +41,7 @@ impl Console {
             api,
             live_pages: AtomicU32::new(0),
             counts: Counts::default(),
+            lists: ListCache::default(),
             turns: Turns::default(),
         }
     }

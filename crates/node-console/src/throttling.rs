@@ -1,5 +1,6 @@
 //! Limits the processor time that keeps open pages current.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
@@ -22,16 +23,26 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// A pause is computed again this often.
 const PAUSE_STEP: Duration = Duration::from_secs(1);
 
+tokio::task_local! {
+    /// The time that the enclosing [`with_busy_time`] has added up so far.
+    static BUSY: Cell<Duration>;
+}
+
 /// Runs a future, and adds up the time of its polls. Its wall time would include the work of all other pages that woke with it.
 pub(crate) async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output, Duration) {
-    let (mut future, mut busy) = (pin!(future), Duration::ZERO);
+    let mut future = pin!(future);
     let output = poll_fn(|context| {
         let begun = Instant::now();
         let polled = future.as_mut().poll(context);
-        busy += begun.elapsed();
+        add_busy_time(begun.elapsed());
         polled
     });
-    (output.await, busy)
+    BUSY.scope(Cell::default(), async { (output.await, BUSY.with(Cell::get)) }).await
+}
+
+/// Adds to the time of the enclosing [`with_busy_time`], if there is one.
+pub(crate) fn add_busy_time(time: Duration) {
+    let _ = BUSY.try_with(|busy| busy.set(busy.get() + time));
 }
 
 /// One run of a job that repeats, such as rendering a page or counting the artifacts.

@@ -7,11 +7,14 @@ mod table;
 use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_wire::http::v1::{ProjectionPage, ProjectionSummary, StatusGroups};
+use plimsoll_wire::problem::{Kind, Problem};
 
 use self::selection::{Order, Selection};
-use crate::api::Read;
+use crate::api::{Api, Read};
 use crate::context::Context;
+use crate::form::Form;
 use crate::links::{self, Url};
+use crate::list_cache::{List, ListKey};
 use crate::page::Page;
 use crate::{parts, words};
 
@@ -50,43 +53,64 @@ pub(super) async fn matching(context: &Context, text: &str) -> Read<Vec<Projecti
 }
 
 async fn first_page(context: &Context, selection: Selection<'_>) -> Read<Vec<ProjectionSummary>> {
-    let found = match read(context, &selection, None).await {
+    let found = match read(&context.api, &selection, None).await {
         // There are too many for an order by time.
         Err(problem) if problem.status == 400 => {
-            read(context, &Selection { order: Order::Id, ..selection }, None).await
+            read(&context.api, &Selection { order: Order::Id, ..selection }, None).await
         }
         found => found,
     };
     Ok(found?.items)
 }
 
-async fn list(context: &Context, mut selection: Selection<'_>) -> Read<Page> {
-    let groups: StatusGroups = context.api.get(selection.groups_url()).await?;
-    if !groups.complete {
-        selection.order = Order::Id;
+async fn list(context: &Context, selection: Selection<'_>) -> Read<Page> {
+    let api = &context.api;
+    let tenant = api.caller().map_err(|error| error.problem)?.tenant;
+    let address = selection.link().with_some("page", context.query.get("page")).to_string();
+    let key = ListKey { tenant, address };
+    let progress = api.console.app.projections.watch_progress();
+    let store_sequence = move || progress.borrow().durable;
+    let list = api.console.lists.get_or_scan(&key, store_sequence, scan(api.clone(), key.clone())).await?;
+    Ok(render(context, selection, &list))
+}
+
+/// Takes the filters from the key, so that a cached list cannot depend on anything that its key lacks.
+async fn scan(api: Api, key: ListKey) -> Read<List> {
+    let (_, query) = key.address.split_once('?').unwrap_or_default();
+    let query = Form::parse(query);
+    let selection = Selection::of(&query);
+    let groups: StatusGroups = api.get(selection.groups_url()).await?;
+    let page = read(&api, &selection.with_supported_order(&groups), query.get("page")).await?;
+    // A reload of the settings can give a token to another tenant.
+    if !api.caller().is_ok_and(|caller| caller.tenant == key.tenant) {
+        return Err(Problem::new(Kind::Unauthenticated, "the token no longer belongs to this tenant").into());
     }
-    let page = read(context, &selection, context.query.get("page")).await?;
+    Ok(List { groups, page })
+}
+
+fn render(context: &Context, selection: Selection<'_>, List { groups, page }: &List) -> Page {
+    let selection = selection.with_supported_order(groups);
     let main = html! {
-        header.head.with { h1.path { (path(&selection)) } (form(&selection, &groups)) }
-        (folders(&selection, &groups))
+        header.head.with { h1.path { (path(&selection)) } (form(&selection, groups)) }
+        (folders(&selection, groups))
         @if !groups.complete {
             p.notice {
                 span.odd { (parts::icon("odd")) } " " b { "The counts are incomplete." }
                 " There are more than 250,000 artifacts here, so the list is ordered by id. Choose a folder to get exact counts and the order by time."
             }
         }
-        @if !groups.items.is_empty() { (groups::tiles(context, Some(&selection), &groups)) }
-        @if page.items.is_empty() { (nothing(&selection, &groups, &page)) } @else { (table::table(context, &selection, &groups, &page.items)) }
-        (shown(&selection, &groups, &page))
+        @if !groups.items.is_empty() { (groups::tiles(context, Some(&selection), groups)) }
+        @if page.items.is_empty() { (nothing(&selection, groups, page)) } @else { (table::table(context, &selection, groups, &page.items)) }
+        (shown(&selection, groups, page))
     };
-    Ok(Page::new("Artifacts", main))
+    Page::new("Artifacts", main)
 }
 
-async fn read(context: &Context, selection: &Selection<'_>, start: Option<&str>) -> Read<ProjectionPage> {
+async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<ProjectionPage> {
     let mut found = ProjectionPage { items: Vec::new(), next: start.map(str::to_owned) };
     for _ in 0..READS_MAX {
         let url = selection.list_url().with("limit", ROWS - found.items.len()).with_some("page", found.next);
-        let page: ProjectionPage = context.api.get(url).await?;
+        let page: ProjectionPage = api.get(url).await?;
         found.items.extend(page.items);
         found.next = page.next;
         if found.next.is_none() || found.items.len() == ROWS {

@@ -1,6 +1,7 @@
 //! Which artifacts the list has, and in which order. All of it is in the address, and each link keeps the rest.
 
 use plimsoll_domain::projection::REMOVED;
+use plimsoll_wire::http::v1::StatusGroups;
 
 use crate::form::Form;
 use crate::links::{self, Url};
@@ -44,6 +45,11 @@ impl<'a> Selection<'a> {
             search: query.trimmed("search"),
             order: named.unwrap_or_default(),
         }
+    }
+
+    /// If there are too many artifacts to count, the API can only order them by id.
+    pub(super) const fn with_supported_order(self, groups: &StatusGroups) -> Self {
+        if groups.complete { self } else { Self { order: Order::Id, ..self } }
     }
 
     pub(super) fn link(&self) -> Url {
