@@ -69,7 +69,7 @@ const SEARCHES: [(&str, &str, usize, &str); 52] = [
     ("dead-voter-chosen", "planted/dead-voter.toml", 40, "ready"),
     ("corrections-ignored", "regressions/corrected-clocks-1.toml", 40, "timely"),
     ("single-peer-fences", "regressions/slow-peer-1.toml", 40, "fenced"),
-    ("late-pre-vote", "regressions/silent-leader-1.toml", 40, "available"),
+    ("late-pre-vote", "regressions/silent-leader-2.toml", 40, "available"),
     ("silent-seed-ignored", "init-after-wipe", 10, "single"),
     ("revocation-in-memory", "revocations", 10, "revoked"),
 ];
@@ -111,10 +111,19 @@ fn each_planted_bug_is_found_within_its_number_of_seeds() {
 /// These scenarios in `sim/regressions` still have the conditions of the bug that they were kept for.
 #[test]
 fn a_regression_breaks_with_its_bug() {
-    for (name, seed) in [("left-behind-a-cut", 8), ("left-while-stalled", 81)] {
+    for (name, seed, bug, promise) in [
+        ("left-behind-a-cut", 8, "departed-uncounted", "honest"),
+        ("left-while-stalled", 81, "departed-uncounted", "honest"),
+        ("set-back-in-a-crash", 13, "high-water-not-persisted", "forward"),
+        ("cut-before-the-ledger", 1, "second-ledger", "live"),
+        ("corrected-clocks", 1, "corrections-ignored", "timely"),
+        ("slow-peer", 1, "single-peer-fences", "fenced"),
+        ("silent-leader", 2, "late-pre-vote", "available"),
+    ] {
         let file = format!("regressions/{name}-{seed}.toml");
-        let output = run(&file, seed, &["--bug", "departed-uncounted"]);
-        assert!(output.contains("promise: honest: "), "rename {file} to a seed that triggers the bug: {output}");
+        let output = run(&file, seed, &["--bug", bug]);
+        let violation = format!("promise: {promise}: ");
+        assert!(output.contains(&violation), "rename {file} to a seed that triggers the bug: {output}");
     }
 }
 
