@@ -142,8 +142,8 @@ pub(super) struct ChangeCommits {
     pub(super) head: Option<Vertex>,
     /// The parts, sorted.
     pub(super) parts: Vec<Vertex>,
-    /// Commits that act on the whole change, and that the links lack: they name the number of a merge that was only reported, or have
-    /// squashed the branch that the change was merged into.
+    /// Commits that act on the whole change, and that the links lack: they name the number of a merge that was only reported, have
+    /// squashed the branch that the change was merged into, or revert a merge of which the branch already had a part.
     pub(super) named: Vec<(Vertex, Effect)>,
 }
 

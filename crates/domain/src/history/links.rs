@@ -2,6 +2,8 @@
 //!
 //! A link to a merge is also a link to each of its parts. So a commit can be followed without knowing which merges it was in.
 
+mod duplicates;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clue::{Clue, Key, Link, Number, Rank, Target};
@@ -35,6 +37,8 @@ pub(super) struct Links {
     /// The other way round: what each revert takes out.
     pub(super) reverted: Relation,
     pub(super) doubts: Relation,
+    /// The reverts that undo a whole merge, but keep those of its commits that the branch already had.
+    pub(super) reverts_keeping_duplicates: Relation,
     /// The copies that nothing but their title links to an original.
     pub(super) namesakes: BTreeSet<Vertex>,
     /// The commits that name a number and have not merged it. A report may tell of a merge that git has no trace of.
@@ -83,6 +87,7 @@ impl Links {
         linker.link_twins(|vertex| texts(graph, vertex, |link| link == Link::SameChange).next());
         linker.link_namesakes();
         linker.link_reverts_of_merged_backports();
+        linker.unlink_reverts_of_duplicates();
         linker.links
     }
 

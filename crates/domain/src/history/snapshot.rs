@@ -255,11 +255,14 @@ impl History {
     /// The commits of a change: of a single commit, or with a number of the whole pull request that the commit has merged.
     pub(super) fn commits_of(&self, merge: Vertex, number: Option<Number>) -> ChangeCommits {
         let Self { graph, numbers, links, .. } = self;
+        let reverts = links.reverts_keeping_duplicates.of(merge);
+        let mut named: Vec<_> = reverts.map(|revert| (revert, Effect::Reverts)).collect();
         let Some(number) = number else {
-            return ChangeCommits { origin: merge, head: None, parts: links.parts(graph, merge), named: Vec::new() };
+            return ChangeCommits { origin: merge, head: None, parts: links.parts(graph, merge), named };
         };
-        let named =
-            if self.merge_of(number) == Some(merge) { Vec::new() } else { links.naming(graph, numbers, number, merge) };
+        if self.merge_of(number) != Some(merge) {
+            named.extend(links.naming(graph, numbers, number, merge));
+        }
         let row = in_a_row(graph, numbers, merge);
         let mut parts: Vec<_> = row.iter().flat_map(|one| links.parts(graph, *one)).collect();
         parts.sort_unstable();

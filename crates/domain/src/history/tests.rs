@@ -2,6 +2,7 @@
 
 mod changes;
 mod comparison;
+mod duplicates;
 mod model;
 mod numbers;
 mod releases;
