@@ -13,7 +13,6 @@ use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-use crate::api::Read;
 use crate::throttling::{add_busy_time, with_busy_time};
 
 const LISTS_MAX: usize = 32;
@@ -60,8 +59,8 @@ impl ListCache {
         &self,
         key: &ListKey,
         store_sequence: impl Fn() -> u64 + Send + 'static,
-        scan: impl Future<Output = Read<List>> + Send + 'static,
-    ) -> Read<Arc<List>> {
+        scan: impl Future<Output = Result<List, Box<Problem>>> + Send + 'static,
+    ) -> Result<Arc<List>, Box<Problem>> {
         let Ok(slot) = self.0.get_or_insert_with(key, || Ok::<_, Infallible>(Slot::default()));
         // In the page's own stream, a browser that stops reading would keep the lock from all other pages.
         let mut task = JoinSet::new();
@@ -76,7 +75,11 @@ impl ListCache {
     }
 }
 
-async fn refresh(slot: Slot, store_sequence: impl Fn() -> u64, scan: impl Future<Output = Read<List>>) -> Read<Entry> {
+async fn refresh(
+    slot: Slot,
+    store_sequence: impl Fn() -> u64,
+    scan: impl Future<Output = Result<List, Box<Problem>>>,
+) -> Result<Entry, Box<Problem>> {
     let required = store_sequence();
     let mut cached = slot.lock().await;
     if let Some(entry) = &*cached
@@ -118,7 +121,7 @@ mod tests {
     }
 
     impl Store {
-        async fn scan(self) -> Read<List> {
+        async fn scan(self) -> Result<List, Box<Problem>> {
             self.scans.fetch_add(1, Relaxed);
             let page = ProjectionPage { items: vec![], next: Some(self.sequence.load(Relaxed).to_string()) };
             sleep(SCAN_TIME).await;
