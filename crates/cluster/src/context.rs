@@ -34,6 +34,7 @@ use crate::members::cluster_id::ClusterIdentity;
 use crate::members::failure_detector::input::Input;
 use crate::members::own_settings::OwnSettings;
 use crate::members::roster::{Peer, Roster};
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Greeting, Link, LinkError};
 use crate::net::security::Dialer;
 use crate::options::{Bootstrap, ClusterOptions};
@@ -187,7 +188,7 @@ impl Context {
     /// Sends one request to all members concurrently, with the timeout of read repair.
     pub(crate) async fn ask_all<Answer>(
         &self,
-        path: &str,
+        endpoint: Endpoint,
         question: &[u8],
         decode: impl Fn(&[u8]) -> Result<Answer, FrameError>,
     ) -> Vec<(NodeId, Region, Result<Answer, LinkError>)> {
@@ -204,7 +205,7 @@ impl Context {
         let decode = &decode;
         let asking = members.into_iter().map(|(node, region, link)| async move {
             let answer = match link {
-                Some(link) => link.ask_for(path, question.to_vec(), self.options.repair_timeout, decode).await,
+                Some(link) => link.ask_for(endpoint, question.to_vec(), self.options.repair_timeout, decode).await,
                 None => Err(LinkError::Ended),
             };
             (node, region, answer)

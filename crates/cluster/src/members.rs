@@ -15,7 +15,6 @@ pub mod leaving;
 pub(crate) mod ledger_links;
 pub(crate) mod ledger_members;
 pub(crate) mod link_pool;
-pub(crate) mod management_requests;
 pub mod own_settings;
 pub(crate) mod probing;
 pub mod proxy;

@@ -4,6 +4,7 @@
 
 pub(crate) mod certificate_reload;
 pub mod cluster_key;
+pub(crate) mod endpoint;
 pub(crate) mod link;
 pub(crate) mod security;
 pub mod tls;

@@ -16,6 +16,7 @@ use super::partial_file::Fetch;
 use super::piece_reader::PieceReader;
 use super::receiving::{PIECE_TIME_MAX, Receiving, receive_frames};
 use super::{BlobError, BlobStore, placement};
+use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
 
 impl BlobStore {
@@ -91,7 +92,8 @@ impl BlobStore {
         let connection = cluster.links.link(node).await?;
         let wanted = WantedBlob { tenant: tenant.clone(), digest: blob.digest };
         let asking = async {
-            let asked = timeout(PIECE_TIME_MAX, connection.link.read("blob", encode_wanted_blob(&wanted))).await;
+            let asked =
+                timeout(PIECE_TIME_MAX, connection.link.read(Endpoint::Blob, encode_wanted_blob(&wanted))).await;
             let mut pieces = asked.map_err(|_| LinkError::Timeout(PIECE_TIME_MAX))??;
             receive_frames(&mut pieces, receive(), blob.size).await
         };
@@ -129,7 +131,7 @@ impl BlobStore {
         let connection = cluster.links.link(node).await?;
         let wanted = WantedBlob { tenant: tenant.clone(), digest: blob.digest };
         let asking = async {
-            let mut frames = connection.link.read("hashes", encode_wanted_blob(&wanted)).await?;
+            let mut frames = connection.link.read(Endpoint::Hashes, encode_wanted_blob(&wanted)).await?;
             let mut bytes = Vec::new();
             while let Some(frame) = frames.next().await? {
                 bytes.extend(frame);

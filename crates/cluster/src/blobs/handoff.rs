@@ -14,6 +14,7 @@ use super::blocking::blocking;
 use super::sending::{STREAMED_MAX, copy_of};
 use super::{BlobStore, placement};
 use crate::consensus::Consensus;
+use crate::net::endpoint::Endpoint;
 
 /// The timeout for asking a member whether it has a blob.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
@@ -45,7 +46,7 @@ impl BlobStore {
         let Some(cluster) = &self.cluster else { return false };
         let Ok(connection) = cluster.links.link(node).await else { return false };
         let asked = OfferedBlob { tenant: tenant.clone(), digest: blob.digest, size: blob.size };
-        let answer = connection.link.ask("has", encode_offered_blob(&asked), ANSWER_TIME_MAX).await;
+        let answer = connection.link.ask(Endpoint::Has, encode_offered_blob(&asked), ANSWER_TIME_MAX).await;
         answer.inspect_err(|error| connection.on_error(error)).is_ok()
     }
 

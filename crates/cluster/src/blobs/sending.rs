@@ -28,6 +28,7 @@ use super::receiving::PIECE_TIME_MAX;
 use super::send_window::{InFlight, SendWindow};
 use super::{BlobStore, Replication};
 use crate::mutex::lock;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{FrameReader, Link, LinkError, streamed};
 
 /// The most streamed replicas in flight from this node. Each holds an open file here, and a thread at its receiver.
@@ -114,7 +115,7 @@ impl BlobStore {
         let (want, wanted) = mpsc::channel(1);
         let unacknowledged = Unacknowledged::default();
         let following = async {
-            let progress = timeout(PIECE_TIME_MAX, link.send("copy", body)).await.map_err(|_| TIMEOUT)??;
+            let progress = timeout(PIECE_TIME_MAX, link.send(Endpoint::Copy, body)).await.map_err(|_| TIMEOUT)??;
             follow_progress(FrameReader::new(progress), copy.blob.size, &want, &unacknowledged).await
         };
         tokio::select! {
@@ -191,6 +192,6 @@ async fn keep(
     pieces: impl Stream<Item = Bytes> + Send + Unpin,
 ) -> Result<Sequence, LinkError> {
     let frames = pieces.flat_map(|piece| stream::iter(framed(piece)));
-    let answer = link.upload("keep", encode_offered_blob(blob), PIECE_TIME_MAX, frames).await?;
+    let answer = link.upload(Endpoint::Keep, encode_offered_blob(blob), PIECE_TIME_MAX, frames).await?;
     Ok(decode_kept_since(&answer)?)
 }

@@ -14,6 +14,7 @@ use plimsoll_wire::peer::v1::Member;
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
 /// How long an operator, or a node that starts, waits for a member.
@@ -35,7 +36,7 @@ pub(crate) async fn fetch(context: &Context, link: &Link) -> Result<(), LinkErro
     }
     let mut ask = AskTokens { summary: context.tokens.read().set.summary(), after: None };
     loop {
-        let Tokens(page) = link.ask_for("get-tokens", ask.encode(), ANSWER_TIME_MAX, Tokens::decode).await?;
+        let Tokens(page) = link.ask_for(Endpoint::GetTokens, ask.encode(), ANSWER_TIME_MAX, Tokens::decode).await?;
         let is_last = page.len() < TOKENS_PER_PAGE;
         ask.after = page.last().map(|entry| entry.id);
         context.tokens.merge(page).await?;
@@ -53,10 +54,9 @@ pub(crate) async fn fetch_from_all(context: &Context) -> Vec<Member> {
 /// Sends an entry to all members. Returns those that have not confirmed it in time.
 pub(crate) async fn push_to_all(context: &Context, entry: TokenEntry) -> Vec<Member> {
     let frame = &Tokens(vec![entry]).encode();
-    with_each_member(
-        context,
-        |link| async move { link.ask("put-tokens", frame.clone(), ANSWER_TIME_MAX).await.map(drop) },
-    )
+    with_each_member(context, |link| async move {
+        link.ask(Endpoint::PutTokens, frame.clone(), ANSWER_TIME_MAX).await.map(drop)
+    })
     .await
 }
 

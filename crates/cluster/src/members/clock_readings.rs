@@ -17,6 +17,7 @@ use crate::clock::Now;
 use crate::context::Context;
 use crate::members::roster::{Peer, Sample};
 use crate::mutex::lock;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::Link;
 
 /// The interval while a clock is stepped or differs. Otherwise it is this much for each member, and at least [`IDLE_INTERVAL_MIN`], so that an idle
@@ -52,7 +53,7 @@ pub(crate) async fn keep_sampling(context: &Context, link: &Link, node: NodeId) 
 
 async fn ask(context: &Context, link: &Link, filter: &mut ClockFilter) -> Option<Sample> {
     let sent = context.clock.now();
-    let time = link.ask_for("time", Vec::new(), ANSWER_TIME_MAX, decode_time).await.ok()?;
+    let time = link.ask_for(Endpoint::Time, Vec::new(), ANSWER_TIME_MAX, decode_time).await.ok()?;
     let returned = context.clock.now();
     if may_have_slept(sent.wall_ahead, returned.wall_ahead) {
         return None;

@@ -79,11 +79,6 @@ impl FromStr for Claim {
     }
 }
 
-/// Whether requests and responses of this path carry the header.
-pub(crate) fn is_sent_on(path: &str) -> bool {
-    matches!(path, "hello" | "roster")
-}
-
 pub(crate) fn claim_in(headers: &HeaderMap) -> Option<Claim> {
     headers.get(HEADER)?.to_str().ok()?.parse().ok()
 }

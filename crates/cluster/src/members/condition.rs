@@ -16,6 +16,7 @@ use crate::consensus::WeakConsensus;
 use crate::context::Context;
 use crate::managed_tokens::replication;
 use crate::members::ledger_members;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
 /// The interval is this much for each member, and at least [`INTERVAL_MIN`]. So a node sends one question a second at most.
@@ -75,14 +76,14 @@ pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) ->
 async fn refresh(context: &Context, link: &Link, node: NodeId) -> Result<(), LinkError> {
     if link.version() >= MANAGES_TOKENS {
         let ask = AskReport { settings: context.settings.total() };
-        let report = link.ask_for("report", ask.encode(), ANSWER_TIME_MAX, Report::decode).await?;
+        let report = link.ask_for(Endpoint::Report, ask.encode(), ANSWER_TIME_MAX, Report::decode).await?;
         let has_other_tokens = report.tokens != context.tokens.read().set.summary().total();
         context.roster.update(node, |peer| peer.report = report);
         if has_other_tokens {
             replication::fetch(context, link).await?;
         }
     } else if link.version() >= TELLS_CONDITION {
-        let condition = link.ask_for("condition", Vec::new(), ANSWER_TIME_MAX, decode_condition).await?;
+        let condition = link.ask_for(Endpoint::Condition, Vec::new(), ANSWER_TIME_MAX, decode_condition).await?;
         context.roster.update(node, |peer| peer.report.condition = condition);
     }
     Ok(())

@@ -12,6 +12,7 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, RosterEntry, encode_roster};
 
 use crate::context::Context;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::Process;
 
 /// The timeout of the probe: more than any round trip, and less than the caller waits for its handshake.
@@ -28,7 +29,7 @@ pub(crate) async fn check_process(context: &Context, hello: &Hello) -> Result<()
     let Some(other) = link.filter(|link| link.process().instance != process.instance) else { return Ok(()) };
     // The probed process fences itself when it sees a later generation.
     let question = encode_roster(&[RosterEntry { member: hello.member.clone(), gone: false }]);
-    match other.ask("roster", question, ANSWER_TIME_MAX).await {
+    match other.ask(Endpoint::Roster, question, ANSWER_TIME_MAX).await {
         Ok(_) => Err(HelloRefusal::SameNode),
         Err(_) => Ok(()),
     }

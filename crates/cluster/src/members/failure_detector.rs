@@ -22,6 +22,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::context::Context;
 use crate::members::failure_detector::input::{Due, Input, RENEWALS_MAX, SwimId};
 use crate::members::roster::Liveness;
+use crate::net::endpoint::Endpoint;
 
 /// The bound of the queue. Datagrams beyond it are dropped, which SWIM tolerates.
 pub(crate) const INPUTS_MAX: usize = 256;
@@ -179,7 +180,7 @@ fn dispatch(
 async fn send(context: &Context, to: NodeId, datagram: Vec<u8>) {
     let Some(link) = context.roster.link(to) else { return };
     let frame = encode_datagrams(&vec![datagram]);
-    let datagrams = match link.ask_for("swim", frame, PROBE_TIME_MAX, decode_datagrams).await {
+    let datagrams = match link.ask_for(Endpoint::Swim, frame, PROBE_TIME_MAX, decode_datagrams).await {
         Ok(datagrams) => datagrams,
         Err(error) => return tracing::debug!(peer = %to, %error, "a message of the membership was not answered"),
     };

@@ -22,6 +22,7 @@ use self::plan::{Step, Survey};
 use crate::context::Context;
 use crate::members::reconnecting::{self, Seed};
 use crate::members::roster_sync;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
 
 /// How long a call waits for the promises, and how long for the whole cluster to accept writes.
@@ -133,7 +134,7 @@ async fn ask(context: &Context, member: NodeId, request: InitRequest) -> Result<
         return Err(trouble.unwrap_or_else(|| "it is not connected".to_owned()));
     };
     let asking = async {
-        let promise = link.ask_for("init", request.encode(), ANSWER_TIME_MAX, InitPromise::decode).await?;
+        let promise = link.ask_for(Endpoint::Init, request.encode(), ANSWER_TIME_MAX, InitPromise::decode).await?;
         roster_sync::exchange(context, &link, encode_roster(&context.roster.entries())).await.map(|()| promise)
     };
     asking.await.map_err(|error| error.to_string())

@@ -17,6 +17,7 @@ use crate::members::ledger_links::LedgerLinks;
 use crate::members::ledger_members;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::roster_sync::{EXCHANGE_TIME_MAX, store};
+use crate::net::endpoint::Endpoint;
 
 /// The pause after no member could fetch this node's data.
 const FETCH_RETRY: Duration = Duration::from_millis(200);
@@ -87,7 +88,7 @@ pub(crate) async fn leave(context: &Context, patience: Duration) -> Result<(), L
     let frame = encode_roster(&entries);
     let requests = context.roster.links().into_iter().map(|(_, link)| {
         let frame = frame.clone();
-        async move { link.ask("roster", frame, EXCHANGE_TIME_MAX).await }
+        async move { link.ask(Endpoint::Roster, frame, EXCHANGE_TIME_MAX).await }
     });
     // Peers that miss this learn it from the others.
     drop(join_all(requests).await);
@@ -148,7 +149,7 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
             match context.projections.fingerprint() {
                 Ok(own) => {
                     for (node, link) in context.roster.links() {
-                        match link.with_horizon(horizon).ask("fetch", encode_fingerprint(own), patience).await {
+                        match link.with_horizon(horizon).ask(Endpoint::Fetch, encode_fingerprint(own), patience).await {
                             Ok(_) => return,
                             Err(error) => {
                                 tracing::warn!(peer = %node, %error, "a member cannot fetch the data of this node");

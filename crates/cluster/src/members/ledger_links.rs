@@ -23,6 +23,7 @@ use crate::context::Context;
 use crate::members::link_pool::{LinkPool, Slot, Turn};
 use crate::members::roster::Peer;
 use crate::mutex::lock;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
 /// The least time between two attempts to connect.
@@ -40,10 +41,6 @@ const DETOUR_KEPT_FOR: Duration = Duration::from_secs(30);
 
 /// The size of an `echo` in both directions: more than a packet of any common network, jumbo frames included.
 pub(crate) const ECHO_BYTES: usize = 9_216;
-
-/// The paths of a detour, each followed by a node id: that of the target on the way to the third member, and that of the asker from there.
-pub(crate) const LEDGER_TO: &str = "ledger-to/";
-pub(crate) const LEDGER_FROM: &str = "ledger-from/";
 
 /// The status of a member that runs without a ledger. One that is only starting answers 503.
 pub(crate) const NO_LEDGER: StatusCode = StatusCode::NOT_FOUND;
@@ -133,16 +130,16 @@ impl LedgerLinks {
             return Err(Unanswered::NotHeard);
         }
         let Route { link, kind } = self.route(node).ok_or(Unanswered::NotHeard)?;
-        let path = match kind {
-            RouteKind::Pooled | RouteKind::Roster(_) => "ledger".to_owned(),
-            RouteKind::Detour(_) => format!("{LEDGER_TO}{node}"),
+        let endpoint = match kind {
+            RouteKind::Pooled | RouteKind::Roster(_) => Endpoint::Ledger,
+            RouteKind::Detour(_) => Endpoint::LedgerTo(node),
         };
         // A timeout gets a connection replaced, which the roster's may need. On a detour it would say nothing about the third member.
         let time_max = match kind {
             RouteKind::Roster(_) => self.timing().commit + SILENCE_MARGIN,
             RouteKind::Pooled | RouteKind::Detour(_) => ANSWER_TIME_MAX,
         };
-        let answer = link.ask_for(&path, encode_question(&question), time_max, decode_answer).await;
+        let answer = link.ask_for(endpoint, encode_question(&question), time_max, decode_answer).await;
         self.pool.with_slot(node, |slot| {
             if answer.is_ok() {
                 slot.unanswered_since = None;
@@ -156,7 +153,7 @@ impl LedgerLinks {
             Err(_) => {}
         }
         answer.map_err(|error| {
-            tracing::debug!(peer = %node, %error, path, "a member did not answer a request about the ledger");
+            tracing::debug!(peer = %node, %error, %endpoint, "a member did not answer a request about the ledger");
             if had_no_effect(&error) { Unanswered::NotHeard } else { Unanswered::Unknown }
         })
     }
@@ -204,7 +201,7 @@ pub(crate) async fn relay_rpc(
     frame: Vec<u8>,
 ) -> Result<Vec<u8>, StatusCode> {
     let link = context.roster.link(target).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    let answer = link.ask(&format!("{LEDGER_FROM}{asker}"), frame, ANSWER_TIME_MAX).await;
+    let answer = link.ask(Endpoint::LedgerFrom(asker), frame, ANSWER_TIME_MAX).await;
     answer.map_err(|error| match error {
         LinkError::Status(status) if had_no_effect(&error) => status,
         _ => StatusCode::BAD_GATEWAY,
@@ -260,7 +257,7 @@ impl Peers for LedgerLinks {
             // On a detour the third member answers: only the first hop is the leader's link.
             let link = own.or_else(|| Some(self.fallback(node, turn)?.link));
             if let Some(link) = link.filter(|link| link.version() >= PASSES_ON) {
-                drop(link.ask("echo", vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
+                drop(link.ask(Endpoint::Echo, vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
             }
         })
     }

@@ -9,6 +9,7 @@ use plimsoll_wire::peer::HAS_LEDGER;
 use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
 
 use crate::context::Context;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::Link;
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
@@ -27,7 +28,8 @@ pub(crate) async fn learn(context: &Context, link: &Link, member: NodeId) {
     if link.version() < HAS_LEDGER || contains(context, member) {
         return;
     }
-    let answer = link.ask_for("ledger", encode_question(&Question::Standing), ANSWER_TIME_MAX, decode_answer).await;
+    let answer =
+        link.ask_for(Endpoint::Ledger, encode_question(&Question::Standing), ANSWER_TIME_MAX, decode_answer).await;
     if !matches!(answer, Ok(Answer::Standing { seat: Some(_), .. })) {
         return;
     }

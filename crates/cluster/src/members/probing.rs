@@ -17,6 +17,7 @@ use crate::context::Context;
 use crate::context::contact::{Contact, ContactTracker, Contacts, PROBE_INTERVAL, SILENT_AFTER};
 use crate::members::roster::Peer;
 use crate::mutex::lock;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
 /// Probes go on for this long after a request, so that a client which polls finds them running.
@@ -132,6 +133,6 @@ fn last_seen(context: &Context) -> BTreeMap<NodeId, Option<UnixNanos>> {
 
 /// Any response counts: an earlier release refuses the question.
 async fn probe(node: NodeId, link: Link) -> (NodeId, bool) {
-    let answer = link.ask("time", Vec::new(), ANSWER_TIME_MAX).await;
+    let answer = link.ask(Endpoint::Time, Vec::new(), ANSWER_TIME_MAX).await;
     (node, matches!(answer, Ok(_) | Err(LinkError::Status(_))))
 }

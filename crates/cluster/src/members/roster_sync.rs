@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
 use crate::members::cluster_id::{self, Claim};
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
 /// The name under which the roster is stored.
@@ -100,7 +101,7 @@ pub(crate) async fn run(context: Arc<Context>, mut stored: Snapshot) {
 
 /// Exchanges rosters with a peer: `frame` is this node's.
 pub(crate) async fn exchange(context: &Context, link: &Link, frame: Vec<u8>) -> Result<(), LinkError> {
-    context.merge_roster(link.ask_for("roster", frame, EXCHANGE_TIME_MAX, decode_roster).await?);
+    context.merge_roster(link.ask_for(Endpoint::Roster, frame, EXCHANGE_TIME_MAX, decode_roster).await?);
     Ok(())
 }
 

@@ -25,12 +25,10 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::members::cluster_id::{self, Claim, ClusterIdentity};
+use crate::net::endpoint::Endpoint;
 use crate::net::security::Dialer;
 use crate::net::tls::KeyMismatch;
 use crate::net::transport::Stream;
-
-/// The prefix of all paths of the peer port.
-pub(crate) const ROOT: &str = "/peer/";
 
 /// The flow-control windows, which bound the memory for a slow reader.
 pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
@@ -254,7 +252,7 @@ impl Link {
         };
         loop {
             let claimed = link.identity.id();
-            match link.ask_for("hello", encode_hello(&hello), HELLO_TIME_MAX, decode_welcome).await? {
+            match link.ask_for(Endpoint::Hello, encode_hello(&hello), HELLO_TIME_MAX, decode_welcome).await? {
                 Welcome::Refused(refusal) => return Err(LinkError::Refused(refusal)),
                 // This node has adopted the peer's cluster id, and is admitted once it says hello with that id.
                 Welcome::Welcome { .. } if link.identity.id() != claimed => {}
@@ -306,9 +304,14 @@ impl Link {
 
     /// Sends a request, and returns the body of the response. After a timeout the connection is replaced, unless a feed on it still
     /// delivers heartbeats.
-    pub(crate) async fn ask(&self, path: &str, frame: Vec<u8>, time_max: Duration) -> Result<Vec<u8>, LinkError> {
+    pub(crate) async fn ask(
+        &self,
+        endpoint: Endpoint,
+        frame: Vec<u8>,
+        time_max: Duration,
+    ) -> Result<Vec<u8>, LinkError> {
         let asking = async {
-            let answer = self.send(path, whole(frame)).await?;
+            let answer = self.send(endpoint, whole(frame)).await?;
             let body = http_body_util::Limited::new(answer, FRAME_BYTES_MAX + 4).collect().await;
             body.map(|body| body.to_bytes().to_vec()).map_err(|_| LinkError::Ended)
         };
@@ -327,36 +330,36 @@ impl Link {
     /// Sends a request, and decodes a response of one frame.
     pub(crate) async fn ask_for<Answer>(
         &self,
-        path: &str,
+        endpoint: Endpoint,
         frame: Vec<u8>,
         time_max: Duration,
         decode: impl FnOnce(&[u8]) -> Result<Answer, FrameError>,
     ) -> Result<Answer, LinkError> {
-        let answer = self.ask(path, frame, time_max).await?;
+        let answer = self.ask(endpoint, frame, time_max).await?;
         Ok(decode(Frames::only(&answer)?)?)
     }
 
     /// Opens a bidirectional stream, and sends its first frame.
     pub(crate) async fn open_stream(
         &self,
-        path: &str,
+        endpoint: Endpoint,
         first: Vec<u8>,
     ) -> Result<(Sender<Bytes>, FrameReader), LinkError> {
         let (sender, body) = streamed();
         sender.send(Bytes::from(first)).await.map_err(|_| LinkError::Ended)?;
-        let answer = self.send(path, body).await?;
+        let answer = self.send(endpoint, body).await?;
         Ok((sender, FrameReader::new(answer)))
     }
 
     /// Sends a request whose response is a stream of frames.
-    pub(crate) async fn read(&self, path: &str, frame: Vec<u8>) -> Result<FrameReader, LinkError> {
-        Ok(FrameReader::new(self.send(path, whole(frame)).await?))
+    pub(crate) async fn read(&self, endpoint: Endpoint, frame: Vec<u8>) -> Result<FrameReader, LinkError> {
+        Ok(FrameReader::new(self.send(endpoint, whole(frame)).await?))
     }
 
     /// Sends a stream of frames, and returns the one frame of the response. The timeout applies to each frame, and to the response.
     pub(crate) async fn upload(
         &self,
-        path: &str,
+        endpoint: Endpoint,
         first: Vec<u8>,
         time_max: Duration,
         mut frames: impl futures_util::Stream<Item = Bytes> + Send + Unpin,
@@ -376,7 +379,8 @@ impl Link {
             drop(sender);
             Ok(())
         };
-        let answering = async { FrameReader::new(self.send(path, body).await?).next().await?.ok_or(LinkError::Ended) };
+        let answering =
+            async { FrameReader::new(self.send(endpoint, body).await?).next().await?.ok_or(LinkError::Ended) };
         tokio::pin!(sending, answering);
         tokio::select! {
             biased;
@@ -406,13 +410,13 @@ impl Link {
     }
 
     /// Sends a request, and returns the body of the response once that begins. The body of the request may still be on its way.
-    pub(crate) async fn send(&self, path: &str, body: Body) -> Result<Incoming, LinkError> {
-        let mut request = Request::builder().method(Method::POST).uri(format!("http://peer{ROOT}{path}"));
+    pub(crate) async fn send(&self, endpoint: Endpoint, body: Body) -> Result<Incoming, LinkError> {
+        let mut request = Request::builder().method(Method::POST).uri(format!("http://peer{endpoint}"));
         if self.horizon != Horizon::default() {
             request = request.header(HORIZON_HEADER, header_of(self.horizon));
         }
         let claim =
-            cluster_id::is_sent_on(path).then(|| Claim { calls_seed: self.calls_seed, ..self.identity.claim() });
+            endpoint.carries_cluster_id().then(|| Claim { calls_seed: self.calls_seed, ..self.identity.claim() });
         if let Some(claim) = claim {
             request = request.header(cluster_id::HEADER, claim.to_string());
         }
@@ -420,7 +424,7 @@ impl Link {
         let request = request.expect("the paths are known, and of letters, and so are the headers");
         let answer = self.exchange(request).await?;
         if let (Some(claim), Some(decided)) = (claim, cluster_id::claim_in(answer.headers())) {
-            if path != "hello" {
+            if endpoint != Endpoint::Hello {
                 self.identity.merge(decided);
             } else if !self.identity.accept(claim, decided) {
                 return Err(LinkError::Unexpected("the id of another cluster"));

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::Context;
 use crate::members::roster::Peer;
+use crate::net::endpoint::Endpoint;
 use crate::projection::earlier_releases;
 
 /// How often members are asked again while they are waited for.
@@ -121,7 +122,7 @@ pub(crate) async fn replicated_facts(
 
 /// A question to all members about some facts.
 struct Question {
-    path: &'static str,
+    endpoint: Endpoint,
     frame: Vec<u8>,
     facts: usize,
 }
@@ -132,19 +133,23 @@ fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadE
     let stored: Option<Vec<StoredFact>> = context.projections.facts_by_key(keys)?.into_iter().collect();
     let has_tombstone = |stored: &[StoredFact]| stored.iter().any(|stored| stored.fact.transition().is_none());
     let Some(stored) = stored.filter(|stored| has_tombstone(stored) || !earlier_releases::has_any(context)) else {
-        let by_key = |keys: &[FactKey]| Question { path: "held", frame: encode_ask_held(keys), facts: keys.len() };
+        let by_key =
+            |keys: &[FactKey]| Question { endpoint: Endpoint::Held, frame: encode_ask_held(keys), facts: keys.len() };
         return Ok(keys.chunks(HELD_MAX).map(by_key).collect());
     };
     let refs_bytes = stored.iter().filter_map(|stored| stored.fact.transition()).map(Transition::refs_text_bytes);
     let facts_max = FRAME_BYTES_MAX / (FACT_BYTES_MAX + refs_bytes.max().unwrap_or(0));
-    let whole =
-        |facts: &[StoredFact]| Question { path: "covered", frame: encode_ask_covered(facts), facts: facts.len() };
+    let whole = |facts: &[StoredFact]| Question {
+        endpoint: Endpoint::Covered,
+        frame: encode_ask_covered(facts),
+        facts: facts.len(),
+    };
     Ok(stored.chunks(facts_max).map(whole).collect())
 }
 
 /// Counts the members or the regions that have each fact of a question, including this node.
 async fn count_holders(context: &Context, question: &Question, ack: Ack) -> Vec<u32> {
-    let answers = context.ask_all(question.path, &question.frame, decode_held).await;
+    let answers = context.ask_all(question.endpoint, &question.frame, decode_held).await;
     let count = |fact: usize| {
         let holders =
             answers.iter().filter(|(_, _, held)| held.as_ref().is_ok_and(|held| held.get(fact) == Some(&true)));

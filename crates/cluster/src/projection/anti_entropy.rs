@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 use crate::projection::earlier_releases::FactForm;
 
@@ -103,7 +104,7 @@ pub(crate) async fn run_with(context: &Context, link: &Link, theirs: Fingerprint
 }
 
 async fn ask(link: &Link, question: &Question) -> Result<Answer, LinkError> {
-    link.ask_for("differ", encode_question(question), ANSWER_TIME_MAX, decode_answer).await
+    link.ask_for(Endpoint::Differ, encode_question(question), ANSWER_TIME_MAX, decode_answer).await
 }
 
 /// Answers a peer's question; `None` while the facts here are still being counted.

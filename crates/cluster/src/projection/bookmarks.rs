@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 use crate::members::roster::Watermark;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
 use crate::projection::anti_entropy::{RunError, run_with};
 use crate::projection::promises;
@@ -144,7 +145,8 @@ impl Cluster {
             return Ok(());
         }
         let link = context.roster.link(node).ok_or(LinkError::Ended)?;
-        let Tip { incarnation, sequence, facts } = link.ask_for("tip", Vec::new(), ANSWER_TIME_MAX, decode_tip).await?;
+        let Tip { incarnation, sequence, facts } =
+            link.ask_for(Endpoint::Tip, Vec::new(), ANSWER_TIME_MAX, decode_tip).await?;
         run_with(context, &link, facts).await?;
         context.roster.update(node, |peer| peer.fetched = Watermark { incarnation, sequence });
         Ok(())

@@ -27,6 +27,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::context::Context;
 use crate::members::roster::{Heartbeat, Peer, Watermark};
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{FrameReader, Link, LinkError};
 use crate::projection::horizon::negotiate;
 use crate::projection::promises;
@@ -112,7 +113,7 @@ impl<'a> Follower<'a> {
         let stored = context.projections.durable_watermark(peer).await.map_err(|error| FeedEnd::Store(error.into()))?;
         let (incarnation, after) = stored.map_or((0, 0), |stored| (stored.incarnation, stored.sequence));
         let frame = encode_follow(&Follow { incarnation, after, wanted });
-        let (sender, reader) = link.open_stream("feed", frame).await?;
+        let (sender, reader) = link.open_stream(Endpoint::Feed, frame).await?;
         let mut follower = Self {
             context,
             peer,

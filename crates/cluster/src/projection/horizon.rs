@@ -13,6 +13,7 @@ use plimsoll_wire::peer::v1::{HorizonStatus, decode_standing, encode_standing};
 
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
+use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError, header_of};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
@@ -29,7 +30,7 @@ pub(crate) async fn negotiate(context: &Context, link: &Link) -> Result<Horizon,
     context.projections.finish_agreed_purge().await?;
     let own = context.projections.horizon();
     let question = encode_standing(HorizonStatus { horizon: Some(own), taken: None });
-    let theirs = link.ask_for("horizon", question, ANSWER_TIME_MAX, decode_standing).await?.horizon;
+    let theirs = link.ask_for(Endpoint::Horizon, question, ANSWER_TIME_MAX, decode_standing).await?.horizon;
     let is_later = theirs.is_some_and(|theirs| theirs.until > own.until);
     match theirs {
         Some(theirs) if theirs == own => {

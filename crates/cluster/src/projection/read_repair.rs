@@ -13,6 +13,7 @@ use plimsoll_wire::peer::v1::{AskRefs, BareFacts, decode_facts, encode_ask_refs,
 use plimsoll_wire::record::v1::{StoredFact, decode_fact, encode_fact};
 
 use crate::context::Context;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
 use crate::projection::earlier_releases::FactForm;
 
@@ -43,7 +44,7 @@ pub(crate) async fn ask_refs(
     let refs = refs.into_iter().map(|key| (key.target_repo.to_string(), key.idempotency_key.to_string())).collect();
     let question = encode_ask_refs(&AskRefs { tenant: tenant.clone(), artifact: artifact.clone(), refs });
     let is_catching_up = !context.lifecycle.is_ready() || context.lifecycle.awaits_contact();
-    let answers = context.ask_all("refs", &question, decode_facts).await;
+    let answers = context.ask_all(Endpoint::Refs, &question, decode_facts).await;
     let mut asked = Asked { silent: Vec::new(), is_catching_up, is_known: false };
     let mut facts = Vec::new();
     for (node, _, answer) in answers {

@@ -6,6 +6,7 @@ use plimsoll_wire::peer::v1::encode_question;
 
 use super::*;
 use crate::members::leaving::LeaveError;
+use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
 use crate::status::NodeState;
 
@@ -232,7 +233,7 @@ async fn a_pending_request_fails_when_its_connection_ends() {
     let link = members[0].cluster.context.roster.link(NodeId::new(2)).unwrap();
     net.hang(&members[1].address);
     let question = encode_question(&Question::Compare(vec![Range::WHOLE]));
-    let asked = link.ask("differ", question, Duration::from_secs(3_600)).await;
+    let asked = link.ask(Endpoint::Differ, question, Duration::from_secs(3_600)).await;
     assert!(matches!(asked, Err(LinkError::Ended)), "{asked:?}");
     for member in members {
         member.stop().await;

@@ -1,0 +1,52 @@
+//! Handles the requests about membership, settings and managed tokens.
+
+use http::StatusCode;
+use hyper::body::Incoming;
+use plimsoll_domain::id::NodeId;
+use plimsoll_wire::peer::management::{AskReport, AskTokens, Frame as _, InitRequest, Tokens};
+use plimsoll_wire::peer::v1::{decode_datagrams, decode_roster, encode_datagrams, encode_roster};
+use tokio::sync::oneshot;
+
+use super::request::{Refused, frame_of};
+use crate::context::Context;
+use crate::managed_tokens::replication;
+use crate::members::condition;
+use crate::members::failure_detector::input::Input;
+use crate::members::init::promise;
+use crate::net::link::{Body, whole};
+
+pub(super) async fn roster(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    context.merge_roster(decode_roster(&frame_of(body).await?)?);
+    Ok(whole(encode_roster(&context.roster.entries())))
+}
+
+pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
+    let datagrams = decode_datagrams(&frame_of(body).await?)?;
+    let (reply, answer) = oneshot::channel();
+    let input = Input::Received(datagrams, Some((peer, reply)));
+    let overloaded = |_| Refused::Status(StatusCode::SERVICE_UNAVAILABLE);
+    context.failure_detector.try_send(input).map_err(overloaded)?;
+    let datagrams = answer.await.map_err(|_| Refused::Status(StatusCode::SERVICE_UNAVAILABLE))?;
+    Ok(whole(encode_datagrams(&datagrams)))
+}
+
+pub(super) async fn report(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let ask = AskReport::decode(&frame_of(body).await?)?;
+    Ok(whole(condition::report(context, ask).encode()))
+}
+
+pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let request = InitRequest::decode(&frame_of(body).await?)?;
+    Ok(whole(promise::give(context, request).await?.encode()))
+}
+
+pub(super) async fn get_tokens(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let ask = AskTokens::decode(&frame_of(body).await?)?;
+    Ok(whole(replication::page(context, ask).encode()))
+}
+
+pub(super) async fn put_tokens(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let Tokens(entries) = Tokens::decode(&frame_of(body).await?)?;
+    context.tokens.merge(entries).await?;
+    Ok(whole(Vec::new()))
+}
