@@ -11,6 +11,7 @@ pub(crate) mod earlier_releases;
 pub(crate) mod feed_choice;
 pub(crate) mod feed_in;
 pub(crate) mod feed_out;
+mod feed_queue;
 pub(crate) mod freshness;
 pub(crate) mod horizon;
 pub(crate) mod joining;

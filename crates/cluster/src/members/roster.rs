@@ -239,6 +239,11 @@ impl Roster {
         self.lock().is_empty()
     }
 
+    /// Whether a node is known, and is in another region.
+    pub(crate) fn is_remote(&self, node: NodeId) -> bool {
+        self.peer(node, |peer| peer.entry.member.region != self.here.region) == Some(true)
+    }
+
     pub(crate) fn link(&self, node: NodeId) -> Option<Link> {
         self.lock().get(&node)?.link.clone()
     }

@@ -2,6 +2,7 @@
 //! requests on it, so a pair of nodes has one in each direction.
 
 use std::convert::Infallible;
+use std::error::Error as _;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -76,7 +77,7 @@ pub(crate) enum LinkError {
     ConnectTimeout(Duration),
     #[error(transparent)]
     Key(KeyMismatch),
-    #[error("the connection failed: {0}")]
+    #[error("the connection failed: {}", RootCause(.0))]
     Http(#[from] hyper::Error),
     #[error("{0}")]
     Frame(#[from] FrameError),
@@ -109,6 +110,18 @@ pub(crate) enum LinkError {
     Reached,
     #[error("it was restarted")]
     Superseded,
+}
+
+/// Displays an error with its innermost source. hyper's own messages say what it was doing, and not what went wrong.
+struct RootCause<'a>(&'a hyper::Error);
+
+impl fmt::Display for RootCause<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match std::iter::successors(self.0.source(), |error| (*error).source()).last() {
+            Some(cause) => write!(formatter, "{}: {cause}", self.0),
+            None => self.0.fmt(formatter),
+        }
+    }
 }
 
 pub(crate) struct RefusedByUs<'a>(pub(crate) &'a HelloRefusal);
@@ -313,7 +326,10 @@ impl Link {
         let asking = async {
             let answer = self.send(endpoint, whole(frame)).await?;
             let body = http_body_util::Limited::new(answer, FRAME_BYTES_MAX + 4).collect().await;
-            body.map(|body| body.to_bytes().to_vec()).map_err(|_| LinkError::Ended)
+            body.map(|body| body.to_bytes().to_vec()).map_err(|error| match error.downcast() {
+                Ok(error) => LinkError::Http(*error),
+                Err(_) => LinkError::Unexpected("a response that is too long"),
+            })
         };
         let mut aborted = self.aborted.subscribe();
         tokio::select! {

@@ -11,8 +11,8 @@ use std::time::Duration;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::projection::reconcile::{self, Answer, Question, Range, Reconciliation};
+use plimsoll_domain::projection::{Fingerprint, Transition};
 use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_wire::peer::v1::{ANSWER_BYTES_MAX, decode_answer, encode_answer, encode_question};
 use plimsoll_wire::record::v1::StoredFact;
@@ -48,7 +48,12 @@ const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(5), Duration::from_se
 /// How long a peer may take to answer one question.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// A run failed. The facts that it has fetched are kept.
+/// Fetched facts are stored together once they are this many, or have this size. Each write waits for a sync, and an answer may have
+/// only a few facts.
+const FACTS_PER_WRITE: usize = 1_000;
+const BYTES_PER_WRITE: usize = ANSWER_BYTES_MAX;
+
+/// A run failed. The facts that it has stored are kept.
 #[derive(Debug, Error)]
 pub(crate) enum RunError {
     #[error(transparent)]
@@ -79,28 +84,42 @@ pub(crate) async fn run_with(context: &Context, link: &Link, theirs: Fingerprint
     let own = context.projections.range_summary().ok_or(RunError::Counting)?;
     let mut reconciliation = Reconciliation::start(own.root(), theirs);
     let mut run = Run::default();
+    let mut fetched = Vec::new();
+    let mut fetched_bytes = 0;
     while let Some(question) = reconciliation.next(&own)? {
         let facts = reconciliation.handle_answer(ask(&link, &question).await?, &own)?;
         run.questions += 1;
         context.counters.repair_questions.add(1);
-        if !facts.is_empty() {
-            run.facts += facts.len() as u64;
-            let facts = facts.into_iter().map(|(tenant, fact)| StoredFact { tenant, fact });
-            let outcomes = context.projections.absorb(facts.collect()).await?;
-            for outcome in outcomes {
-                // A fact from the future, or a full disk, ends the run. The next run finds the fact again.
-                let accepted = outcome.inspect_err(|_| context.counters.facts_refused.add(1))?;
-                run.new += u64::from(!accepted.repeated);
-                context.counters.repair_facts.add(usize::from(!accepted.repeated));
-            }
+        for (tenant, fact) in facts {
+            fetched_bytes += fact.transition().map_or(0, Transition::refs_text_bytes);
+            fetched.push(StoredFact { tenant, fact });
+        }
+        if fetched.len() >= FACTS_PER_WRITE || fetched_bytes >= BYTES_PER_WRITE {
+            store(context, std::mem::take(&mut fetched), &mut run).await?;
+            fetched_bytes = 0;
         }
     }
+    store(context, fetched, &mut run).await?;
     if run.questions >= reconcile::QUESTIONS_MAX {
         return Err(RunError::TooMany);
     }
     // Local fingerprints include facts that are not synced yet.
     context.projections.synced().await?;
     Ok(run)
+}
+
+async fn store(context: &Context, facts: Vec<StoredFact>, run: &mut Run) -> Result<(), WriteError> {
+    if facts.is_empty() {
+        return Ok(());
+    }
+    run.facts += facts.len() as u64;
+    for outcome in context.projections.absorb(facts).await? {
+        // A fact from the future, or a full disk, ends the run. The next run finds the fact again.
+        let accepted = outcome.inspect_err(|_| context.counters.facts_refused.add(1))?;
+        run.new += u64::from(!accepted.repeated);
+        context.counters.repair_facts.add(usize::from(!accepted.repeated));
+    }
+    Ok(())
 }
 
 async fn ask(link: &Link, question: &Question) -> Result<Answer, LinkError> {

@@ -3,23 +3,20 @@
 //! Heartbeats echo the time of the latest acknowledgement, which gives NTP's four readings. With that offset, the peer's clock in a
 //! frame becomes a bound for the staleness of local reads.
 
-use std::collections::VecDeque;
-use std::future::{Future, pending, poll_fn};
-use std::pin::Pin;
-use std::task::Poll;
+use std::collections::BTreeMap;
+use std::future::pending;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{MaybeDone, maybe_done};
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{Moment, Offset, RoundTrip, Skew, SteadyNanos, SuspendDetector};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::{Delivery, Outcome, Position};
+use plimsoll_store::projection::{Delivery, Position};
 use plimsoll_wire::peer::v1::{
-    Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Upstream, Wanted, decode_downstream, encode_follow,
-    encode_upstream,
+    Downstream, Echo, Follow, Page, Promise, Pulse, Recent, Relayed, Upstream, Wanted, decode_downstream,
+    encode_follow, encode_upstream,
 };
 use thiserror::Error;
 use tokio::sync::mpsc::Sender;
@@ -29,12 +26,8 @@ use crate::context::Context;
 use crate::members::roster::{Heartbeat, Peer, Watermark};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{FrameReader, Link, LinkError};
+use crate::projection::feed_queue::{FeedQueue, NotStored, Progress};
 use crate::projection::horizon::negotiate;
-use crate::projection::promises;
-
-/// Back-pressure: the most pages, and bytes, that are queued or unsynced in the store. The last page may exceed the bytes.
-const PAGES_IN_FLIGHT_MAX: usize = 24;
-const BYTES_IN_FLIGHT_MAX: usize = 768 << 10;
 
 /// How long a peer may take to say where its feed begins.
 const BEGINNING_TIME_MAX: Duration = Duration::from_secs(5);
@@ -60,8 +53,6 @@ pub(crate) enum FeedEnd {
     Store(WriteError),
 }
 
-type Receiving = MaybeDone<Pin<Box<dyn Future<Output = Result<Vec<Outcome>, WriteError>> + Send>>>;
-
 /// Follows a peer's feed until something ends it.
 pub(crate) async fn follow(context: &Context, link: &Link, peer: NodeId, wanted: Wanted) -> FeedEnd {
     let link = match negotiate(context, link).await {
@@ -82,8 +73,7 @@ struct Follower<'a> {
     reader: FrameReader,
     /// The position of the latest frame received.
     at: Position,
-    /// The pages that are not durable yet, oldest first.
-    in_flight: VecDeque<(Receiving, Progress)>,
+    queue: FeedQueue,
     recent: Recent,
     heartbeats: u64,
     /// Everything up to this sequence of the feed is on the disk here.
@@ -95,17 +85,6 @@ struct Follower<'a> {
     acknowledge_at: Option<Instant>,
     /// Whether the peer is in another region.
     is_remote: bool,
-}
-
-/// The progress to record once a page is durable.
-#[derive(Clone, Copy)]
-struct Progress {
-    sequence: u64,
-    bytes: usize,
-    /// All facts that the peer had by this moment are here. `None` if more pages follow, or the clocks are not compared yet.
-    as_of: Option<Moment>,
-    /// Whether a client waits for its acknowledgement.
-    is_awaited: bool,
 }
 
 impl<'a> Follower<'a> {
@@ -120,15 +99,14 @@ impl<'a> Follower<'a> {
             sender,
             reader,
             at: Position { node: peer, incarnation, sequence: after },
-            in_flight: VecDeque::new(),
+            queue: FeedQueue::new(context.projections.clone()),
             recent: Recent::default(),
             heartbeats: 0,
             durable_up_to: after,
             suspends: SuspendDetector::default(),
             acknowledged: Instant::now(),
             acknowledge_at: None,
-            is_remote: context.roster.peer(peer, |peer| peer.entry.member.region != context.roster.here().region)
-                == Some(true),
+            is_remote: context.roster.is_remote(peer),
         };
         match follower.next().await? {
             Downstream::Begins { incarnation, after } => {
@@ -164,19 +142,20 @@ impl<'a> Follower<'a> {
         let silence = self.context.options.silence_max();
         let mut deadline = Instant::now() + silence;
         loop {
-            let has_room = self.has_room();
+            let has_room = self.queue.has_room();
             // Durable pages come first, as they make room. A busy peer cannot starve the timer of acknowledgements, because
             // `on_durable` sends those that are due.
             let outcome = tokio::select! {
                 biased;
-                (outcomes, progress) = next_durable(&mut self.in_flight), if !self.in_flight.is_empty() => {
-                    self.on_durable(outcomes, progress).await
-                }
+                durable = self.queue.next_durable() => self.on_durable(durable).await,
                 frame = self.reader.next(), if has_room => {
                     deadline = Instant::now() + silence;
                     self.on_frame(frame).await
                 }
-                () = due(self.acknowledge_at) => self.acknowledge().await.map_err(FeedEnd::from),
+                () = due(self.acknowledge_at) => {
+                    self.acknowledge().await;
+                    Ok(())
+                }
                 () = sleep_until(deadline), if has_room => Err(LinkError::Timeout(silence).into()),
             };
             if let Err(end) = outcome {
@@ -191,10 +170,12 @@ impl<'a> Follower<'a> {
         self.context.roster.set_last_seen(self.peer, self.context.clock.time());
         match decode_downstream(&mut self.recent, &frame).map_err(LinkError::from)? {
             Downstream::Page(page) => self.on_page(&page),
-            Downstream::Pulse(pulse) => self.on_heartbeat(&pulse).await,
+            Downstream::Pulse(pulse) => {
+                self.on_heartbeat(&pulse).await;
+                Ok(())
+            }
             Downstream::Promises(promises) => {
-                self.finish_pages().await?;
-                promises::record(self.context, self.peer, &promises);
+                self.on_promises(&promises);
                 Ok(())
             }
             Downstream::Begins { .. } => Err(LinkError::Unexpected("a change feed that begins twice").into()),
@@ -208,7 +189,7 @@ impl<'a> Follower<'a> {
                 if self.sample_clock(&pulse, self.context.clock.now()) {
                     return Ok(());
                 }
-                self.acknowledge().await?;
+                self.acknowledge().await;
             }
         }
     }
@@ -253,54 +234,78 @@ impl<'a> Follower<'a> {
             bytes: facts.iter().map(|(_, fact)| fact.len()).sum(),
             as_of: self.reading(page.clock),
             is_awaited: page.awaited,
+            ..Progress::default()
         };
-        self.receive(delivery, progress);
+        self.queue.push_page(delivery, progress);
         Ok(())
     }
 
-    fn receive(&mut self, delivery: Delivery, progress: Progress) {
-        let projections = self.context.projections.clone();
-        let receiving: Pin<Box<dyn Future<Output = _> + Send>> =
-            Box::pin(async move { projections.receive(delivery).await });
-        self.in_flight.push_back((maybe_done(receiving), progress));
-    }
-
-    fn has_room(&self) -> bool {
-        let bytes: usize = self.in_flight.iter().map(|(_, progress)| progress.bytes).sum();
-        self.in_flight.len() < PAGES_IN_FLIGHT_MAX && bytes < BYTES_IN_FLIGHT_MAX
-    }
-
-    /// Advances the watermark for a durable page, and acknowledges it now or soon.
-    async fn on_durable(
-        &mut self,
-        outcomes: Result<Vec<Outcome>, WriteError>,
-        progress: Progress,
-    ) -> Result<(), FeedEnd> {
-        if let Some(refused) = outcomes.map_err(FeedEnd::Store)?.into_iter().find_map(Result::err) {
-            self.context.counters.facts_refused.add(1);
-            return Err(FeedEnd::Store(refused));
+    /// Records the progress of durable pages, and acknowledges them now or soon.
+    async fn on_durable(&mut self, durable: Result<Progress, NotStored>) -> Result<(), FeedEnd> {
+        let progress = match durable {
+            Ok(progress) => progress,
+            Err(NotStored::Failed(error)) => return Err(FeedEnd::Store(error)),
+            Err(NotStored::Refused(error)) => {
+                self.context.counters.facts_refused.add(1);
+                return Err(FeedEnd::Store(error));
+            }
+        };
+        let Progress { sequence, is_awaited, .. } = progress;
+        self.record(progress);
+        if sequence <= self.durable_up_to {
+            return Ok(());
         }
-        self.durable_up_to = self.durable_up_to.max(progress.sequence);
+        self.durable_up_to = sequence;
         self.context.roster.update(self.peer, |peer| {
-            peer.watermark.sequence = peer.watermark.sequence.max(progress.sequence);
+            peer.watermark.sequence = peer.watermark.sequence.max(sequence);
             peer.trouble = None;
-            peer.raise_as_of(progress.as_of);
         });
         let at = self.acknowledged + ACKNOWLEDGE_EVERY;
-        if progress.is_awaited || at <= Instant::now() {
-            return Ok(self.acknowledge().await?);
+        if is_awaited || at <= Instant::now() {
+            self.acknowledge().await;
+        } else {
+            self.acknowledge_at = Some(at);
         }
-        self.acknowledge_at = Some(at);
         Ok(())
     }
 
-    /// Waits until all pages that were received are durable.
-    async fn finish_pages(&mut self) -> Result<(), FeedEnd> {
-        while !self.in_flight.is_empty() {
-            let (outcomes, progress) = next_durable(&mut self.in_flight).await;
-            self.on_durable(outcomes, progress).await?;
+    /// Records progress as soon as the pages so far are durable.
+    fn record_after_pages(&mut self, progress: Progress) {
+        if let Some(progress) = self.queue.after_pages(progress) {
+            self.record(progress);
         }
-        Ok(())
+    }
+
+    /// Adopts a neighbour's watermarks too. If this node becomes the relay of those nodes, it resumes their feeds from there.
+    fn record(&mut self, progress: Progress) {
+        let roster = &self.context.roster;
+        roster.update(self.peer, |peer| peer.raise_as_of(progress.as_of));
+        for (node, time) in progress.promises {
+            roster.update(node, |peer| peer.promised = peer.promised.max(Some(time)));
+        }
+        let mut advanced = Vec::new();
+        for (node, (watermark, as_of)) in progress.relayed {
+            roster.update(node, |peer| {
+                peer.raise_as_of(as_of);
+                if peer.watermark.incarnation != watermark.incarnation || peer.watermark.sequence < watermark.sequence {
+                    peer.watermark = watermark;
+                    advanced.push((node, watermark));
+                }
+            });
+        }
+        self.queue.store_watermarks(advanced);
+    }
+
+    /// Whether this feed has carried all facts of another node. Only a neighbour's feed does, and only for nodes of other regions: an
+    /// earlier filter may have left out the facts of any other node.
+    fn relays(&self, node: NodeId) -> bool {
+        !self.is_remote && self.context.roster.is_remote(node)
+    }
+
+    fn on_promises(&mut self, promises: &[Promise]) {
+        let valid = promises.iter().filter(|promise| promise.node == self.peer || self.relays(promise.node));
+        let promises = valid.map(|promise| (promise.node, promise.time)).collect();
+        self.record_after_pages(Progress { promises, ..Progress::default() });
     }
 
     /// Converts a reading of the peer's clock to this node's clocks. Called when a frame arrives, because the clocks may be set
@@ -315,17 +320,18 @@ impl<'a> Follower<'a> {
         })?
     }
 
-    async fn acknowledge(&mut self) -> Result<(), LinkError> {
+    async fn acknowledge(&mut self) {
         (self.acknowledged, self.acknowledge_at) = (Instant::now(), None);
         // The peer only echoes this reading, so it can be steady time.
         let now = self.context.clock.now();
         self.suspends.observe(now);
         let frame = encode_upstream(&Upstream { sequence: self.durable_up_to, clock: now.steady.0 });
         self.context.counters.bytes_sent.add(frame.len());
-        self.sender.send(Bytes::from(frame)).await.map_err(|_| LinkError::Ended)
+        // If the stream is broken, the next read fails too, and has the cause.
+        drop(self.sender.send(Bytes::from(frame)).await);
     }
 
-    async fn on_heartbeat(&mut self, pulse: &Pulse) -> Result<(), FeedEnd> {
+    async fn on_heartbeat(&mut self, pulse: &Pulse) {
         let returned = self.context.clock.now();
         self.sample_clock(pulse, returned);
         self.context.roster.update(self.peer, |peer| {
@@ -333,8 +339,9 @@ impl<'a> Follower<'a> {
             let facts = facts.or(peer.heartbeat.map(|latest| latest.facts)).unwrap_or_default();
             peer.heartbeat = Some(Heartbeat { sequence: pulse.durable, facts, ready: pulse.ready });
         });
-        self.adopt_watermarks(pulse).await?;
-        self.skip_filtered(pulse);
+        self.skip_filtered(pulse.told);
+        let as_of = if pulse.told == pulse.durable { self.reading(pulse.clock) } else { None };
+        self.record_after_pages(Progress { as_of, relayed: self.relayed_by(pulse), ..Progress::default() });
         self.heartbeats += 1;
         let apparent = Skew::between(UnixNanos::new(pulse.clock), returned.steady);
         let is_clock_off = |offset: Offset| {
@@ -347,77 +354,30 @@ impl<'a> Follower<'a> {
             || self.heartbeats.is_multiple_of(ECHO_EVERY)
             || offset.is_some_and(is_clock_off)
         {
-            self.acknowledge().await?;
+            self.acknowledge().await;
         }
-        Ok(())
     }
 
     /// Advances the watermark over the facts that the filter has left out.
-    fn skip_filtered(&mut self, pulse: &Pulse) {
-        let sent_up_to = pulse.told;
-        let as_of = if sent_up_to == pulse.durable { self.reading(pulse.clock) } else { None };
-        if sent_up_to > self.at.sequence {
-            let Position { node: peer, incarnation, sequence: after } = self.at;
+    fn skip_filtered(&mut self, sent_up_to: u64) {
+        let Position { node: peer, incarnation, sequence: after } = self.at;
+        if sent_up_to > after {
             self.at.sequence = sent_up_to;
             let delivery = Delivery { peer, incarnation, after, facts: Vec::new(), up_to: sent_up_to };
             // Acknowledge at once: this is as rare as heartbeats, and a write may wait for a filtered fact.
-            self.receive(delivery, Progress { sequence: sent_up_to, bytes: 0, as_of, is_awaited: true });
-        } else if self.in_flight.is_empty() {
-            self.context.roster.update(self.peer, |peer| peer.raise_as_of(as_of));
+            self.queue.push_page(delivery, Progress { sequence: sent_up_to, is_awaited: true, ..Progress::default() });
         }
     }
 
-    /// Adopts a neighbour's watermarks for remote nodes, once its earlier pages are durable. If this node becomes their relay, it
-    /// resumes their feeds from there.
-    async fn adopt_watermarks(&mut self, pulse: &Pulse) -> Result<(), FeedEnd> {
-        if pulse.relayed.is_empty() {
-            return Ok(());
-        }
+    fn relayed_by(&self, pulse: &Pulse) -> BTreeMap<NodeId, (Watermark, Option<Moment>)> {
         // If the relay's clock was set since it was compared with ours, its times mean nothing.
         let is_clock_right = self.reading(pulse.clock).is_some();
-        self.finish_pages().await?;
-        let region = &self.context.roster.here().region;
-        // Only for remote nodes: the facts of other neighbours are filtered out of this feed.
-        let is_remote = |relayed: &&Relayed| {
-            self.context.roster.peer(relayed.node, |peer| peer.entry.member.region != *region) == Some(true)
+        let read = |&Relayed { node, incarnation, sequence, clock }: &Relayed| {
+            let as_of = if is_clock_right { self.reading(clock) } else { None };
+            (node, (Watermark { incarnation, sequence }, as_of))
         };
-        let read = |relayed: &Relayed| (*relayed, self.reading(relayed.clock));
-        let remote: Vec<(Relayed, Option<Moment>)> = pulse.relayed.iter().filter(is_remote).map(read).collect();
-        for (Relayed { node, incarnation, sequence, .. }, as_of) in remote {
-            let known = self.context.roster.peer(node, |peer| peer.watermark);
-            let is_further = known.is_some_and(|own| own.incarnation != incarnation || own.sequence < sequence);
-            if is_further {
-                let delivery = Delivery { peer: node, incarnation, after: 0, facts: Vec::new(), up_to: sequence };
-                let outcomes = self.context.projections.receive(delivery).await.map_err(FeedEnd::Store)?;
-                outcomes.into_iter().collect::<Result<Vec<_>, _>>().map_err(FeedEnd::Store)?;
-            }
-            self.context.roster.update(node, |peer| {
-                if is_further {
-                    peer.watermark = Watermark { incarnation, sequence };
-                }
-                if is_clock_right {
-                    peer.raise_as_of(as_of);
-                }
-            });
-        }
-        Ok(())
+        pulse.relayed.iter().filter(|relayed| self.relays(relayed.node)).map(read).collect()
     }
-}
-
-/// Waits for the oldest page. Cancel-safe. It polls all pages in order, because a page is queued at its first poll, and queued
-/// pages share commits and syncs.
-async fn next_durable(in_flight: &mut VecDeque<(Receiving, Progress)>) -> (Result<Vec<Outcome>, WriteError>, Progress) {
-    poll_fn(|task| {
-        for (receiving, _) in in_flight.iter_mut() {
-            let _is_done = Pin::new(receiving).poll(task).is_ready();
-        }
-        let Some(outcomes) = in_flight.front_mut().and_then(|(receiving, _)| Pin::new(receiving).take_output()) else {
-            return Poll::Pending;
-        };
-        let (_, progress) = in_flight.pop_front().expect("it was there");
-        Poll::Ready((outcomes, progress))
-    })
-    .await
 }
 
 /// Sleeps until a deadline, or forever.
@@ -425,34 +385,5 @@ async fn due(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,
         None => pending().await,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::sync::oneshot;
-
-    use super::*;
-
-    fn page(sequence: u64, work: impl Future<Output = ()> + Send + 'static) -> (Receiving, Progress) {
-        let receiving: Pin<Box<dyn Future<Output = _> + Send>> = Box::pin(async move {
-            work.await;
-            Ok(Vec::new())
-        });
-        (maybe_done(receiving), Progress { sequence, bytes: 0, as_of: None, is_awaited: false })
-    }
-
-    /// Pages share commits and syncs, so all must be queued at once. Their results come in order.
-    #[tokio::test(start_paused = true)]
-    async fn pages_are_queued_at_the_writer_concurrently_and_complete_in_order() {
-        let (go_on, may_go_on) = oneshot::channel::<()>();
-        let first = page(1, async { may_go_on.await.expect("the third is there") });
-        let third = page(3, async { go_on.send(()).expect("the first waits for it") });
-        let mut in_flight = VecDeque::from([first, page(2, async {}), third]);
-        for expected in 1..=3 {
-            let next = timeout(Duration::from_secs(1), next_durable(&mut in_flight)).await;
-            let (outcomes, progress) = next.expect("none waits for one that is not there");
-            assert_eq!((outcomes.unwrap().len(), progress.sequence), (0, expected));
-        }
     }
 }

@@ -1,8 +1,9 @@
 //! The sending end of a feed: streams this node's log to a follower, with heartbeats in between.
 //!
 //! The log is the queue, so the only state of a follower is its position. A page is read when HTTP/2 flow control has room for it,
-//! and a slow follower costs no memory.
+//! and the follower has acknowledged enough of the earlier ones. So a slow follower gets larger pages, and costs no memory.
 
+use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use plimsoll_wire::peer::v1::{
     Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Tip, Wanted, decode_upstream, encode_downstream, encode_tip,
 };
 use tokio::sync::mpsc::Sender;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use crate::context::Context;
@@ -31,6 +33,10 @@ use crate::projection::promises::Outbox;
 
 /// The target size of a page. It is small because a page is read and compressed on a thread that also serves clients.
 const PAGE_BYTES_MAX: usize = 32 << 10;
+
+/// The most pages that are sent and not acknowledged. Flow control counts bytes, and would allow 20,000 pages of one post. But HTTP/2 closes a
+/// connection on which about 4,000 small frames wait to be read.
+const PAGES_UNACKNOWLEDGED_MAX: usize = 1_024;
 
 /// Heartbeats start fast, to measure the clock offset early. The interval then doubles up to the configured one.
 const HEARTBEAT_FIRST: Duration = Duration::from_millis(50);
@@ -45,11 +51,12 @@ pub(crate) async fn send_feed(
 ) -> Result<(), LinkError> {
     let _following = Following::begin(context, follower);
     let echo = Mutex::new(None);
+    let acknowledged = watch::Sender::new(0);
     let feed = FeedSender::new(context, follower, follow, sender, &echo);
     tokio::select! {
         biased;
-        ended = read_acks(context, follower, reader, &echo) => ended,
-        ended = feed.run() => ended,
+        ended = read_acks(context, follower, reader, &echo, &acknowledged) => ended,
+        ended = feed.run(acknowledged.subscribe()) => ended,
     }
 }
 
@@ -83,6 +90,7 @@ async fn read_acks(
     follower: NodeId,
     mut reader: FrameReader,
     echo: &Mutex<Option<Echo>>,
+    acknowledged: &watch::Sender<u64>,
 ) -> Result<(), LinkError> {
     while let Some(frame) = reader.next().await? {
         let upstream = decode_upstream(&frame)?;
@@ -92,6 +100,7 @@ async fn read_acks(
         // A peer cannot acknowledge more than exists.
         let sequence = upstream.sequence.min(context.projections.position().sequence);
         context.roster.acknowledge(follower, sequence);
+        acknowledged.send_replace(sequence);
     }
     Ok(())
 }
@@ -109,6 +118,8 @@ struct FeedSender<'a> {
     /// Watermarks to relay once the feed has reached this sequence.
     relayed: Option<(u64, Vec<RemoteProgress>)>,
     promises: Outbox,
+    /// The ends of the pages that were sent and are not acknowledged, oldest first.
+    unacknowledged: VecDeque<u64>,
 }
 
 /// A snapshot of this node's progress with another node's feed.
@@ -139,10 +150,11 @@ impl<'a> FeedSender<'a> {
             facts: None,
             relayed: None,
             promises: Outbox::default(),
+            unacknowledged: VecDeque::new(),
         }
     }
 
-    async fn run(mut self) -> Result<(), LinkError> {
+    async fn run(mut self, mut acknowledged: watch::Receiver<u64>) -> Result<(), LinkError> {
         let projections = &self.context.projections;
         let mut progress = projections.watch_progress();
         let mut at = self.begin().await?;
@@ -167,16 +179,24 @@ impl<'a> FeedSender<'a> {
                 // Sending may have blocked, so read the clock again.
                 continue;
             }
-            if at.sequence < durable {
+            let has_room = self.has_room(*acknowledged.borrow_and_update());
+            if at.sequence < durable && has_room {
                 at = self.send_page(at).await?;
                 continue;
             }
             tokio::select! {
                 biased;
-                changed = progress.changed() => if changed.is_err() { return Ok(()) },
+                changed = progress.changed(), if has_room => if changed.is_err() { return Ok(()) },
+                changed = acknowledged.changed(), if !has_room => if changed.is_err() { return Ok(()) },
                 () = sleep_until(due) => {}
             }
         }
+    }
+
+    fn has_room(&mut self, acknowledged: u64) -> bool {
+        let done = self.unacknowledged.partition_point(|end| *end <= acknowledged);
+        self.unacknowledged.drain(..done);
+        self.unacknowledged.len() < PAGES_UNACKNOWLEDGED_MAX
     }
 
     /// Sends the start position: the requested one, or the beginning if that is unknown here.
@@ -228,6 +248,7 @@ impl<'a> FeedSender<'a> {
             let facts = page.facts.into_iter().map(|(sequence, record)| Ok((sequence, form.of_record(record)?)));
             let facts = facts.collect::<Result<_, ReadError>>().map_err(|error| unreadable(&error))?;
             let page = Page { after: at.sequence, up_to: page.up_to, clock, awaited, facts };
+            self.unacknowledged.push_back(page.up_to);
             self.send(&Downstream::Page(page)).await?;
         }
         Ok(reached)

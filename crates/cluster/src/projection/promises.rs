@@ -117,16 +117,3 @@ fn promises(context: &Context, wanted: &Wanted) -> Vec<Promise> {
     }
     promises
 }
-
-/// Records the promises in the feed of `peer`, once the pages before them are durable.
-pub(crate) fn record(context: &Context, peer: NodeId, promises: &[Promise]) {
-    let region = &context.roster.here().region;
-    for Promise { node, time } in promises {
-        context.roster.update(*node, |promiser| {
-            // An earlier filter on this feed may have left out the facts of another neighbour.
-            if *node == peer || promiser.entry.member.region != *region {
-                promiser.promised = promiser.promised.max(Some(*time));
-            }
-        });
-    }
-}
