@@ -31,7 +31,7 @@ impl Observer {
         loop {
             // After a failed read, the next progress of the writer brings another attempt.
             while position.sequence < store.position().sequence
-                && let Ok(Some(page)) = store.facts(position, usize::MAX, |_, _| true).await
+                && let Ok(Some(page)) = store.facts(position, usize::MAX, |_| true).await
             {
                 for stored in page.facts.iter().filter_map(|(_, bytes)| decode_fact(bytes).ok()) {
                     if let Body::Transition(transition) = &stored.fact.body {

@@ -113,7 +113,7 @@ impl Fixture {
     }
 
     async fn facts(&self, after: Position) -> Option<FactPage> {
-        self.projections.facts(after, usize::MAX, |_, _| true).await.unwrap()
+        self.projections.facts(after, usize::MAX, |_| true).await.unwrap()
     }
 
     async fn token(&self, id: &str) -> Option<Token> {

@@ -260,7 +260,7 @@ async fn until_healed(context: &Context) {
 /// clock follows all of those: it needs most members to lift its fence.
 fn wanted_of(context: &Context, link: &Link, node: NodeId) -> Option<Wanted> {
     let needs_time = || link.version() < TELLS_TIME && context.projections.fence() == Some(Fence::Clock);
-    context.roster.plan().remove(&node).or_else(|| needs_time().then_some(Wanted::Own))
+    context.roster.filter_for(node).or_else(|| needs_time().then_some(Wanted::Own))
 }
 
 /// Follows a peer's feed, anew whenever the plan changes, until the connection fails.

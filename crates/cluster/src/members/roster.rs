@@ -16,14 +16,14 @@ use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{ClockFilter, Moment, Offset, Skew};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::management::Report;
-use plimsoll_wire::peer::v1::{HelloRefusal, Member, ROSTER_MAX, RosterEntry};
+use plimsoll_wire::peer::v1::{HelloRefusal, Member, ROSTER_MAX, RosterEntry, Wanted};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::mutex::lock;
 use crate::net::link::Link;
 use crate::net::transport::Tunnel;
-use crate::projection::feed_choice::{Plan, plan};
+use crate::projection::feed_choice::filter_for;
 
 /// What the failure detector thinks of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -378,16 +378,19 @@ impl Roster {
         if is_gone { Err(HelloRefusal::Gone) } else { Ok(()) }
     }
 
-    /// The feeds to follow now. Only connected peers count, so a relay that is cut off is replaced at once.
-    pub(crate) fn plan(&self) -> Plan {
+    /// The filter with which to follow a connected peer, or `None` to not follow it. Only connected neighbours count, so a relay that is
+    /// cut off is replaced at once.
+    pub(crate) fn filter_for(&self, node: NodeId) -> Option<Wanted> {
         let peers = self.lock();
-        let is_connected = |peer: &&Peer| !peer.entry.gone && peer.link.is_some();
-        let alive: Vec<_> = peers
-            .values()
-            .filter(is_connected)
-            .map(|peer| (peer.entry.member.node, peer.entry.member.region.clone()))
-            .collect();
-        plan(self.here.node, &self.here.region, &alive)
+        if peers.get(&node)?.entry.gone {
+            return None;
+        }
+        let is_near =
+            |peer: &Peer| !peer.entry.gone && peer.link.is_some() && peer.entry.member.region == self.here.region;
+        let mut near = Vec::from_iter(peers.iter().filter(|(_, peer)| is_near(peer)).map(|(node, _)| *node));
+        near.push(self.here.node);
+        near.sort_unstable();
+        filter_for(node, self.here.node, &near)
     }
 
     /// Checks the invariants. Debug builds, and so tests and the simulation, run it after each change.

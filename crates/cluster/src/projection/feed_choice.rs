@@ -10,29 +10,19 @@
 //! Relays are chosen by rendezvous hashing (Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998). All
 //! nodes compute the same result, and a failure reassigns only the failed node's work.
 
-use std::collections::BTreeMap;
-
-use plimsoll_domain::id::{NodeId, Region};
+use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::mix;
-use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_store::projection::Stamps;
 use plimsoll_wire::peer::v1::Wanted;
 
-/// The peers to follow, each with its filter.
-pub(crate) type Plan = BTreeMap<NodeId, Wanted>;
-
-/// The plan of node `here` in `region`, given the peers that it can reach.
-pub(crate) fn plan(here: NodeId, region: &Region, alive: &[(NodeId, Region)]) -> Plan {
-    let mut near: Vec<NodeId> = alive.iter().filter(|(_, other)| other == region).map(|(node, _)| *node).collect();
-    near.push(here);
-    near.sort_unstable();
-    let from_neighbour = |neighbour: NodeId| {
-        let others = near.iter().filter(|node| **node != neighbour);
-        Wanted::AllBut(others.copied().collect())
-    };
-    let neighbours = near.iter().filter(|node| **node != here).map(|node| (*node, from_neighbour(*node)));
-    let far = alive.iter().filter(|(_, other)| other != region).map(|(node, _)| *node);
-    let relayed = far.filter(|node| relay(*node, &near) == Some(here)).map(|node| (node, Wanted::Own));
-    neighbours.chain(relayed).collect()
+/// The filter with which node `here` follows a peer, or `None` if it does not. `near` has the nodes of this region that `here` can reach,
+/// and `here` itself, in ascending order.
+pub(crate) fn filter_for(peer: NodeId, here: NodeId, near: &[NodeId]) -> Option<Wanted> {
+    if near.contains(&peer) {
+        let others = near.iter().copied().filter(|node| *node != peer);
+        return Some(Wanted::AllBut(others.collect()));
+    }
+    (relay(peer, near) == Some(here)).then_some(Wanted::Own)
 }
 
 /// The relay of a remote node among the nodes of this region.
@@ -40,30 +30,47 @@ fn relay(far: NodeId, near: &[NodeId]) -> Option<NodeId> {
     near.iter().copied().max_by_key(|node| (mix(far.number() ^ mix(node.number())), *node))
 }
 
-/// Whether a fact with these stamps, its first and its last, passes a filter on the feed of `node`.
+/// Whether a follower has got the earlier forms of the facts in a page. A fact leaves the log when a join or a later tombstone replaces it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EarlierForms {
+    Sent,
+    MaybeMissed,
+}
+
+/// Whether a fact passes a filter on the feed of `node`.
 ///
-/// A fact that was stamped more than once always passes. A node between the two may have added a time or a resolved ref, and no filter
-/// could tell.
-pub(crate) fn is_wanted(wanted: &Wanted, node: NodeId, [first, last]: [Timestamp; 2]) -> bool {
+/// A write always gives its fact the last stamp, so a relay needs only the facts whose last stamp is the feed's own. But if it has missed such a
+/// fact, it needs the replacement, whose stamps may not show that.
+pub(crate) fn is_wanted(wanted: &Wanted, node: NodeId, stamps: Stamps, earlier: EarlierForms) -> bool {
     match wanted {
-        _ if first != last => true,
-        Wanted::Own => first.node == node,
-        Wanted::AllBut(others) => !others.contains(&first.node),
+        Wanted::Own => stamps.last.node == node || (earlier == EarlierForms::MaybeMissed && stamps.may_hide_others()),
+        Wanted::AllBut(others) => !others.contains(&stamps.last.node) || stamps.may_hide_others(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::collections::{BTreeMap, BTreeSet};
 
     use proptest::prelude::*;
 
-    use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_domain::id::Region;
+    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 
     use super::*;
 
-    fn stamped_by(node: NodeId) -> [Timestamp; 2] {
-        [Timestamp { time: UnixNanos::new(1), node }; 2]
+    type Plan = BTreeMap<NodeId, Wanted>;
+
+    fn plan(here: NodeId, region: &Region, alive: &[(NodeId, Region)]) -> Plan {
+        let mut near = Vec::from_iter(alive.iter().filter(|(_, other)| other == region).map(|(node, _)| *node));
+        near.push(here);
+        near.sort_unstable();
+        alive.iter().filter_map(|(peer, _)| Some((*peer, filter_for(*peer, here, &near)?))).collect()
+    }
+
+    fn stamped_by(node: NodeId) -> Stamps {
+        let stamp = Timestamp { time: UnixNanos::new(1), node };
+        Stamps { first: stamp, last: stamp, is_tombstone: false }
     }
 
     fn regions() -> impl Strategy<Value = Vec<(NodeId, Region)>> {
@@ -94,7 +101,7 @@ mod tests {
                 for (at, plan) in plans.iter().enumerate() {
                     let told_by = |from: &usize| {
                         let wanted = plan.get(&nodes[*from].0);
-                        wanted.is_some_and(|wanted| is_wanted(wanted, nodes[*from].0, stamped_by(stamper)))
+                        wanted.is_some_and(|wanted| is_wanted(wanted, nodes[*from].0, stamped_by(stamper), EarlierForms::Sent))
                     };
                     if (0..nodes.len()).filter(told_by).any(|from| has.contains(&from)) {
                         has.insert(at);
@@ -103,7 +110,7 @@ mod tests {
                 prop_assert!(has.len() > before, "it does not reach all");
             }
             for (at, plan) in plans.iter().enumerate() {
-                for (followed, wanted) in plan.iter().filter(|(followed, wanted)| is_wanted(wanted, **followed, stamped_by(stamper))) {
+                for (followed, wanted) in plan.iter().filter(|(followed, wanted)| is_wanted(wanted, **followed, stamped_by(stamper), EarlierForms::Sent)) {
                     let region = &nodes.iter().find(|(node, _)| node == followed).unwrap().1;
                     if *region != nodes[at].1 {
                         crossings.push(nodes[at].1.clone());
@@ -122,9 +129,9 @@ mod tests {
         let region = Region::parse("eu").unwrap();
         let [one, two, gone] = [1, 2, 3].map(NodeId::new);
         let wanted = &plan(one, &region, &[(two, region.clone())])[&two];
-        assert!(is_wanted(wanted, two, stamped_by(gone)));
+        assert!(is_wanted(wanted, two, stamped_by(gone), EarlierForms::Sent));
         let twice = [1, 2].map(|time| Timestamp { time: UnixNanos::new(time), node: one });
-        assert!(is_wanted(wanted, two, twice), "another node may have stamped it in between");
-        assert!(!is_wanted(wanted, two, stamped_by(one)));
+        assert!(is_wanted(wanted, two, twice, EarlierForms::Sent), "another node may have stamped it in between");
+        assert!(!is_wanted(wanted, two, stamped_by(one), EarlierForms::Sent));
     }
 }

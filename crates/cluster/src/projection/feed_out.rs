@@ -13,9 +13,9 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::Moment;
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::ReadError;
-use plimsoll_store::projection::Position;
+use plimsoll_store::projection::{FactPage, Position};
 use plimsoll_wire::peer::v1::{
     Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Tip, Wanted, decode_upstream, encode_downstream, encode_tip,
 };
@@ -28,7 +28,7 @@ use crate::members::roster::Watermark;
 use crate::mutex::lock;
 use crate::net::link::{FrameReader, LinkError};
 use crate::projection::earlier_releases::FactForm;
-use crate::projection::feed_choice::is_wanted;
+use crate::projection::feed_choice::{EarlierForms, is_wanted};
 use crate::projection::promises::Outbox;
 
 /// The target size of a page. It is small because a page is read and compressed on a thread that also serves clients.
@@ -120,6 +120,8 @@ struct FeedSender<'a> {
     promises: Outbox,
     /// The ends of the pages that were sent and are not acknowledged, oldest first.
     unacknowledged: VecDeque<u64>,
+    /// Facts up to this sequence may have replaced others before the follower got those, in this conversation or an earlier one.
+    maybe_missed_up_to: u64,
 }
 
 /// A snapshot of this node's progress with another node's feed.
@@ -151,6 +153,7 @@ impl<'a> FeedSender<'a> {
             relayed: None,
             promises: Outbox::default(),
             unacknowledged: VecDeque::new(),
+            maybe_missed_up_to: context.projections.replacements_up_to(),
         }
     }
 
@@ -221,18 +224,38 @@ impl<'a> FeedSender<'a> {
         Ok(at)
     }
 
+    async fn read_page(&mut self, at: Position) -> Result<FactPage, LinkError> {
+        let earlier =
+            if at.sequence < self.maybe_missed_up_to { EarlierForms::MaybeMissed } else { EarlierForms::Sent };
+        let page = self.read_filtered(at, earlier).await?;
+        if !page.has_gap {
+            return Ok(page);
+        }
+        // The missing fact may have its replacement in this very page.
+        let page = match earlier {
+            EarlierForms::MaybeMissed => page,
+            EarlierForms::Sent => {
+                FactPage { has_gap: true, ..self.read_filtered(at, EarlierForms::MaybeMissed).await? }
+            }
+        };
+        self.maybe_missed_up_to = self.context.projections.replacements_up_to();
+        Ok(page)
+    }
+
+    async fn read_filtered(&self, at: Position, earlier: EarlierForms) -> Result<FactPage, LinkError> {
+        let is_wanted = |stamps| is_wanted(&self.wanted, at.node, stamps, earlier);
+        match self.context.projections.facts(at, PAGE_BYTES_MAX, is_wanted).await {
+            Ok(Some(page)) => Ok(page),
+            Ok(None) => Err(LinkError::Unexpected("an outdated position in the change feed")),
+            Err(error) => Err(unreadable(&error)),
+        }
+    }
+
     /// Sends the next page, unless the filter leaves it empty. Returns the position after it.
     async fn send_page(&mut self, at: Position) -> Result<Position, LinkError> {
         let clock = self.context.clock.time();
         let durable = self.context.projections.position().sequence;
-        let wanted = &self.wanted;
-        let node = at.node;
-        let is_wanted = |first: Timestamp, last: Timestamp| is_wanted(wanted, node, [first, last]);
-        let page = match self.context.projections.facts(at, PAGE_BYTES_MAX, is_wanted).await {
-            Ok(Some(page)) => page,
-            Ok(None) => return Err(LinkError::Unexpected("an outdated position in the change feed")),
-            Err(error) => return Err(unreadable(&error)),
-        };
+        let page = self.read_page(at).await?;
         if page.has_gap {
             let end = self.context.projections.position().sequence;
             self.promises.hold_until(end);

@@ -91,7 +91,7 @@ impl ArtifactIndex {
     async fn index_page(&self, projections: &Projections, feed: Position) -> Result<(), ReadError> {
         let mut tenants = self.tenants.lock().await;
         let after = Position { sequence: self.up_to.load(Ordering::Relaxed), ..feed };
-        let page = projections.facts(after, PAGE_BYTES, |_, _| true).await?.expect("the position is of this feed");
+        let page = projections.facts(after, PAGE_BYTES, |_| true).await?.expect("the position is of this feed");
         for (_, bytes) in &page.facts {
             let StoredFact { tenant, fact } = decode_fact(bytes)?;
             tenants.entry(tenant).or_default().insert(&fact);

@@ -199,7 +199,7 @@ impl Reader<'_> {
 
     async fn read(&self, after: u64) -> Result<Vec<(u64, Vec<u8>)>, ExportError> {
         let mut at = Position { sequence: after, ..self.projections.position() };
-        while let Some(page) = self.projections.facts(at, PAGE_BYTES, |_, _| true).await? {
+        while let Some(page) = self.projections.facts(at, PAGE_BYTES, |_| true).await? {
             if !page.facts.is_empty() || page.up_to <= at.sequence {
                 return Ok(page.facts);
             }

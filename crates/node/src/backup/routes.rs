@@ -222,7 +222,7 @@ async fn get_backup_facts(
     BackupReader(caller): BackupReader,
     Query((FactsAtPoint { position: end }, AfterCursor { after: sequence })): Query<(FactsAtPoint, AfterCursor)>,
 ) -> Result<Response, ApiError> {
-    let read = || app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true);
+    let read = || app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_| true);
     let page = packages.backup_turns.run(&caller, read).await??;
     let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
         ApiError::new(

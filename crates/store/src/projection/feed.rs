@@ -35,6 +35,22 @@ pub struct FactPage {
     pub has_gap: bool,
 }
 
+/// What a peer's filter knows about a fact.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Stamps {
+    pub first: Timestamp,
+    pub last: Timestamp,
+    pub is_tombstone: bool,
+}
+
+impl Stamps {
+    /// Whether the fact may stand for stamps that it does not name. A join keeps only the first and the last stamp, and a tombstone
+    /// replaces the earlier ones of its artifact.
+    pub fn may_hide_others(self) -> bool {
+        self.is_tombstone || self.first != self.last
+    }
+}
+
 /// Which changes a reader wants.
 #[derive(Debug, Clone, Copy)]
 pub struct Interest<'a> {
@@ -188,16 +204,18 @@ impl Projections {
         self.shared.own_facts_up_to.load(Ordering::SeqCst) > sequence
     }
 
-    /// A page for a peer: the facts of every tenant after a position, as far as they are durable, in order, up to about `bytes_max`
-    /// bytes of them; `wanted` tells by a fact's first and last stamp whether it is among them. `None` where the position is not of
-    /// this feed.
-    ///
-    /// Tombstones are always among them: one may have replaced an earlier tombstone that was wanted.
+    /// A sequence after which no fact has replaced an earlier one. Any fact from before the store was opened may have.
+    pub fn replacements_up_to(&self) -> u64 {
+        self.shared.replacements_up_to.load(Ordering::SeqCst)
+    }
+
+    /// A page for a peer: the facts of every tenant after a position that are durable and `wanted`, in order, up to about `bytes_max`
+    /// bytes. `None` if the position is not of this feed.
     pub async fn facts(
         &self,
         after: Position,
         bytes_max: usize,
-        wanted: impl Fn(Timestamp, Timestamp) -> bool,
+        wanted: impl Fn(Stamps) -> bool,
     ) -> Result<Option<FactPage>, ReadError> {
         if !self.knows(after) {
             return Ok(None);
@@ -206,7 +224,7 @@ impl Projections {
         let mut bytes = 0;
         let followed = self.follow(after.sequence, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
-            if wanted(first, last) || v1::decode_is_tombstone(fact)? {
+            if wanted(Stamps { first, last, is_tombstone: v1::decode_is_tombstone(fact)? }) {
                 bytes += fact.len();
                 page.facts.push((sequence, fact.to_vec()));
             }

@@ -45,8 +45,10 @@ async fn a_peer_gets_the_tombstone_of_another_node_that_has_replaced_one_which_i
         store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap();
     }
     absorb(&store, draft("other", "t-2", "x"), 2, 30).await;
-    let page =
-        store.projections.facts(start, usize::MAX, |first, _| first.node == NodeId::new(1)).await.unwrap().unwrap();
+    let wanted = |stamps: crate::projection::Stamps| stamps.first.node == NodeId::new(1) || stamps.may_hide_others();
+    let page = store.projections.facts(start, usize::MAX, wanted).await.unwrap().unwrap();
+    assert!(page.has_gap);
+    assert_eq!(store.projections.replacements_up_to(), 3);
     assert_eq!(page.facts.iter().map(|(sequence, _)| *sequence).collect::<Vec<_>>(), [1, 3]);
     assert!(store.projections.may_have_own_after(2) && !store.projections.may_have_own_after(3));
 }

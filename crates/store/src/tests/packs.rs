@@ -289,12 +289,12 @@ async fn a_feed_page_applies_its_filter_and_its_byte_limit() {
     let start = Position { sequence: 0, ..store.projections.position() };
     let all = store.facts(start).await.unwrap();
     let half = v1::decode_fact_stamps(&all.facts[3].1).unwrap().0;
-    let later = store.projections.facts(start, usize::MAX, |first, _| first >= half).await.unwrap().unwrap();
+    let later = store.projections.facts(start, usize::MAX, |stamps| stamps.first >= half).await.unwrap().unwrap();
     assert_eq!((&later.facts[..], later.up_to), (&all.facts[3..], 6));
-    let none = store.projections.facts(start, usize::MAX, |_, _| false).await.unwrap().unwrap();
+    let none = store.projections.facts(start, usize::MAX, |_| false).await.unwrap().unwrap();
     assert_eq!((none.facts.len(), none.up_to), (0, 6));
     let bytes = all.facts[0].1.len() + 1;
-    let short = store.projections.facts(start, bytes, |_, _| true).await.unwrap().unwrap();
+    let short = store.projections.facts(start, bytes, |_| true).await.unwrap().unwrap();
     assert_eq!((&short.facts[..], short.up_to), (&all.facts[..2], 2));
     store.close();
 }

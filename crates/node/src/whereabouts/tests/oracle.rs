@@ -121,7 +121,7 @@ impl<'a> Oracle<'a> {
             }
         }
         let start = Position { sequence: 0, ..history.projections.position() };
-        for (_, bytes) in history.projections.facts(start, usize::MAX, |_, _| true).await.unwrap().unwrap().facts {
+        for (_, bytes) in history.projections.facts(start, usize::MAX, |_| true).await.unwrap().unwrap().facts {
             let fact = decode_fact(&bytes).unwrap().fact;
             if let Some(transition) = fact.transition() {
                 let (status, numbers) = oracle.artifacts.entry(transition.artifact.to_string()).or_default();

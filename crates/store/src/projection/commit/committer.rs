@@ -296,6 +296,7 @@ impl Group<'_> {
         let Some(removal) = removal else { return usage };
         let bytes = v1::encode_fact(tenant, &removal.known.fact).len() as u64;
         self.discount(tenant, &removal);
+        self.state.shared.replacements_up_to.store(self.next_sequence(), Ordering::SeqCst);
         self.staging.remove_fact(tenant, &mut head.history, removal);
         // The usage of a store that was migrated from format 2 may be inexact.
         StoredUsage { facts: usage.facts.saturating_sub(1), bytes: usage.bytes.saturating_sub(bytes) }
