@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use crate::context::Context;
-use crate::members::roster::Watermark;
+use crate::members::roster::{Peer, Watermark};
 use crate::mutex::lock;
 use crate::net::link::{FrameReader, LinkError};
 use crate::projection::earlier_releases::FactForm;
@@ -40,6 +40,11 @@ const PAGES_UNACKNOWLEDGED_MAX: usize = 1_024;
 
 /// Heartbeats start fast, to measure the clock offset early. The interval then doubles up to the configured one.
 const HEARTBEAT_FIRST: Duration = Duration::from_millis(50);
+
+/// A neighbour learns how current other regions are only from this node's heartbeats, so their interval adds to its staleness. It gets this
+/// many heartbeats in each configured interval, but no more than two a second.
+const RELAY_HEARTBEATS: u32 = 4;
+const RELAY_INTERVAL_MIN: Duration = Duration::from_millis(500);
 
 /// Sends the feed until either side ends it.
 pub(crate) async fn send_feed(
@@ -177,8 +182,14 @@ impl<'a> FeedSender<'a> {
             }
             if Instant::now() >= due {
                 self.send_heartbeat(at, durable, clock).await?;
-                interval = (interval * 2).min(self.context.options.pulse);
-                due = Instant::now() + interval;
+                let interval_max = self.heartbeat_interval();
+                interval = (interval * 2).min(interval_max);
+                due = if interval < interval_max {
+                    Instant::now() + interval
+                } else {
+                    // All feeds share one wakeup.
+                    self.context.clock.ticker().next_tick(interval)
+                };
                 // Sending may have blocked, so read the clock again.
                 continue;
             }
@@ -194,6 +205,14 @@ impl<'a> FeedSender<'a> {
                 () = sleep_until(due) => {}
             }
         }
+    }
+
+    fn heartbeat_interval(&self) -> Duration {
+        let pulse = self.context.options.pulse;
+        let roster = &self.context.roster;
+        let is_remote = |peer: &Peer| !peer.entry.gone && peer.entry.member.region != roster.here().region;
+        let relays = self.wanted != Wanted::Own && roster.view(|peers| peers.values().any(is_remote));
+        if relays { (pulse / RELAY_HEARTBEATS).max(RELAY_INTERVAL_MIN).min(pulse) } else { pulse }
     }
 
     fn has_room(&mut self, acknowledged: u64) -> bool {
@@ -305,7 +324,8 @@ impl<'a> FeedSender<'a> {
         let earlier = self.relayed.take_if(is_due);
         if self.relayed.is_none() {
             let snapshot = self.context.roster.view(|peers| {
-                let relayed = peers.iter().filter(|(node, _)| !left_out.contains(node));
+                let relayed =
+                    peers.iter().filter(|(node, peer)| peer.counts_for_staleness() && !left_out.contains(node));
                 relayed
                     .filter_map(|(node, peer)| {
                         Some(RemoteProgress { node: *node, watermark: peer.watermark, as_of: peer.as_of()? })
