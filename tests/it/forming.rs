@@ -1,6 +1,7 @@
 //! The cluster key, `cluster init`, managed API tokens, and members whose settings differ. The nodes run on loopback.
 
 mod backups;
+mod churn;
 mod init;
 mod key;
 mod machine;
@@ -24,7 +25,7 @@ use self::machine::Machine;
 /// Machines with one key, which all list each other as seeds. No node runs yet.
 fn machines<const COUNT: usize>() -> [Machine; COUNT] {
     let key = new_key();
-    let mut all = std::array::from_fn(|number| Machine::new(["tokyo", "paris", "lima"][number], &key));
+    let mut all = std::array::from_fn(|number| Machine::new(["tokyo", "paris", "lima"][number % 3], &key));
     connect(&mut all);
     all
 }

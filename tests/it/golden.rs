@@ -308,6 +308,8 @@ fn golden_frames_of_a_feed() {
     expect_frame(16, "time", &time, &peer::encode_time(time), peer::decode_time);
     let condition = peer::Condition { refuses_posts: Some(peer::PostsRefused::StampsAhead), is_out_of_ledger: true };
     expect_frame(18, "condition", &condition, &peer::encode_condition(condition), peer::decode_condition);
+    let nodes = vec![NodeId::new(7), NodeId::new(u64::MAX)];
+    expect_frame(21, "nodes", &nodes, &peer::encode_nodes(&nodes), peer::decode_nodes);
     let upstream = peer::Upstream { sequence: 70_000, clock: stamp(4).time.get() };
     expect_frame(1, "upstream", &upstream, &peer::encode_upstream(&upstream), peer::decode_upstream);
 }

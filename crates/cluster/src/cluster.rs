@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 
 use crate::blobs::BlobStore;
 use crate::clock::NodeClock;
-use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
+use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered, VoterReplacement};
 use crate::context::{Context, Origin};
 use crate::managed_tokens::{TokenStore, replication};
 use crate::members::clock_fence;
@@ -73,7 +73,12 @@ impl Cluster {
     }
 
     /// Starts Raft on this node. `seed` must differ from start to start.
-    pub fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
+    pub fn start_ledger(
+        &self,
+        disk: LedgerDisk,
+        voter_replacement: VoterReplacement,
+        seed: u64,
+    ) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
         Box::pin(async move {
             let context = &self.context;
             // A node that has run alone before has a ledger of its own, which would compete with that of the cluster.
@@ -89,6 +94,7 @@ impl Cluster {
                 peers: Arc::new(LedgerLinks::new(Arc::clone(context))),
                 clock: context.clock.clone(),
                 forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
+                voter_replacement,
                 seed,
             };
             let consensus = Consensus::start(options).await?;
@@ -219,6 +225,16 @@ impl Cluster {
     /// Hands this node's data and vote over to other members, and leaves. It can come back only as a new node.
     pub fn leave(&self, time_max: Duration) -> BoxFuture<'_, Result<(), LeaveError>> {
         Box::pin(leaving::leave(&self.context, time_max))
+    }
+
+    /// Until the guard is dropped, other members do not rely on this node to keep their files.
+    pub async fn begin_handover(&self) -> impl Send + use<'_> {
+        self.context.lifecycle.handover.write().await
+    }
+
+    /// Tells this node that it is about to stop. From then on it does not take over the data of a member that leaves.
+    pub fn begin_stopping(&self) {
+        self.context.lifecycle.set_stopping();
     }
 
     /// Removes a dead member. It can come back only as a new node.

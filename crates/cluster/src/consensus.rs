@@ -11,16 +11,20 @@
 //!
 //! - `handle` is the interface and starts the tasks. `shared` has all state that they share. `seat` is the running Raft server.
 //! - A write passes through `submitting`, `command_queue`, `forwarding` and `deciding`. A linearizable read uses `read_index`.
-//! - `election` has pre-vote and heartbeats, `leadership` has check-quorum, and `hand_over` picks the successor of a leader that stops.
-//! - `bootstrap`, `voters` and `quorum_recovery` change the Raft membership. `removal` refuses changes that would cost the quorum.
+//! - `election` has pre-vote and heartbeats, which `learners` paces. `leadership` has check-quorum, and
+//!   `hand_over` picks the successor of a leader that stops.
+//! - `bootstrap`, `admitting`, `voters` and `quorum_recovery` change the Raft membership. `dead_voters` decides when a vote moves, and `removal`
+//!   refuses changes that would cost the quorum.
 //! - `rollback` and `witness` notice a seat on an older copy of its disk, and `split_brain` a second ledger.
 //! - `rpc_handlers` and `raft_handlers` answer peers, `peer_status` polls them, and `snapshot_transfer` catches up a node that is behind the leader's log.
 //! - `leases` has the heartbeats of validation workers, which go to the leader and not into the log.
 //! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft. `log_writes` watches the pace of the disk.
 
+mod admitting;
 mod append_pipeline;
 mod bootstrap;
 mod command_queue;
+mod dead_voters;
 mod deciding;
 mod election;
 mod error;
@@ -28,6 +32,7 @@ mod forwarding;
 mod hand_over;
 mod handle;
 mod leadership;
+mod learners;
 mod leases;
 mod log_store;
 mod log_writes;
@@ -55,6 +60,7 @@ mod translate;
 mod voters;
 mod witness;
 
+pub use dead_voters::VoterReplacement;
 pub use error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 pub(crate) use handle::WeakConsensus;
 pub use handle::{Consensus, ConsensusOptions};

@@ -2,6 +2,7 @@
 
 pub(crate) mod clock_check;
 pub(crate) mod contact;
+pub(crate) mod first_copy;
 pub(crate) mod lifecycle;
 pub(crate) mod proxy;
 pub(crate) mod seeds;
@@ -22,6 +23,7 @@ use tokio::time::Instant;
 
 use self::clock_check::ClockCheck;
 use self::contact::Probes;
+use self::first_copy::FirstCopy;
 use self::lifecycle::Lifecycle;
 use self::proxy::Proxy;
 use self::seeds::Seeds;
@@ -53,8 +55,11 @@ pub(crate) struct Context {
     pub(crate) dialer: Dialer,
     pub(crate) identity: Arc<ClusterIdentity>,
     pub(crate) seeds: Seeds,
+    /// Whether an earlier process has run on this data directory with a peer port.
+    pub(crate) is_restarted: bool,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) roster: Roster,
+    pub(crate) first_copy: FirstCopy,
     pub(crate) acks: Acks,
     /// The closed time that is stored. It counts while some member has made no promise. Only `promises` changes it.
     pub(crate) closed_time: Mutex<ClosedTime>,
@@ -99,6 +104,12 @@ impl Context {
     /// An upper bound of the replication lag behind a peer, if one is known.
     pub(crate) fn age_of(&self, peer: &Peer) -> Option<Duration> {
         peer.as_of().map(|as_of| self.clock.now().since(as_of))
+    }
+
+    /// How long ago a peer was last known to run: from a message of its own, or from a neighbour that follows its feed.
+    pub(crate) fn unheard_for(&self, peer: &Peer) -> Duration {
+        let direct = peer.heard_at.elapsed();
+        self.age_of(peer).map_or(direct, |relayed| relayed.min(direct))
     }
 
     /// Whether the store has any fact.
@@ -147,6 +158,12 @@ impl Context {
     /// The parameters for a new connection. `calls_seed` is whether the called address is one of this node's seeds.
     pub(crate) fn greeting(&self, calls_seed: bool) -> Greeting {
         Greeting { hello: self.hello(), identity: Arc::clone(&self.identity), calls_seed, is_pinged: false }
+    }
+
+    /// Waits for the end of a test partition.
+    pub(crate) async fn until_healed(&self) {
+        // The context owns the sender, so the channel cannot close.
+        drop(self.cut.subscribe().wait_for(|is_cut| !is_cut).await);
     }
 
     /// Merges a peer's roster. Fences this node if the roster says that it is gone, or that a later process has its id.

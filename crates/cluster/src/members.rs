@@ -15,6 +15,8 @@ pub mod leaving;
 pub(crate) mod ledger_links;
 pub(crate) mod ledger_members;
 pub(crate) mod link_pool;
+pub(crate) mod lost_members;
+mod outage;
 pub mod own_settings;
 pub(crate) mod probing;
 pub mod proxy;
@@ -22,6 +24,7 @@ pub(crate) mod reconnecting;
 mod reverse_links;
 pub(crate) mod roster;
 pub(crate) mod roster_sync;
+mod seeding;
 
 /// Renamed.
 #[deprecated(note = "is `proxy`")]

@@ -8,6 +8,7 @@ pub(crate) mod endpoint;
 pub(crate) mod link;
 pub(crate) mod security;
 pub mod tls;
+pub(crate) mod told;
 pub(crate) mod transport;
 
 pub use security::{Network, Security};

@@ -83,11 +83,11 @@ async fn connection(context: Arc<Context>, stream: Box<dyn Stream>) {
         }
         Err(_) => return,
     };
-    serve_stream(context, stream).await;
+    serve_stream(context, stream, || {}).await;
 }
 
 /// Serves an authenticated stream until it closes, or the calling process is superseded.
-pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>) {
+pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>, on_admission: impl FnOnce()) {
     let caller = Arc::new(Caller::new(Arc::clone(&context)));
     let answering = {
         let context = Arc::clone(&context);
@@ -111,7 +111,10 @@ pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>)
         .serve_connection(TokioIo::new(stream), answering);
     let over = async {
         match timeout(GREETING_TIME_MAX, caller.identity.wait()).await {
-            Ok((node, generation)) => superseded(&context, *node, *generation).await,
+            Ok((node, generation)) => {
+                on_admission();
+                superseded(&context, *node, *generation).await;
+            }
             Err(_) => context.counters.callers_refused.add(1),
         }
     };
@@ -172,6 +175,8 @@ async fn route(
     match endpoint {
         Endpoint::Hello => Err(Refused::Status(StatusCode::CONFLICT)),
         Endpoint::Roster => members::roster(context, body).await,
+        Endpoint::RosterChanges => members::roster_changes(context, peer, body).await,
+        Endpoint::Connected => members::connected(context, body).await,
         Endpoint::Swim => members::swim(context, peer, body).await,
         Endpoint::Time => Ok(whole(clock_readings::answer(context))),
         Endpoint::Condition => Ok(whole(condition::answer(context))),

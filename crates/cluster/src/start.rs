@@ -16,6 +16,7 @@ use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
 use crate::context::clock_check::ClockCheck;
 use crate::context::contact::Probes;
+use crate::context::first_copy::FirstCopy;
 use crate::context::lifecycle::Lifecycle;
 use crate::context::proxy::Proxy;
 use crate::context::seeds::Seeds;
@@ -28,7 +29,7 @@ use crate::members::failure_detector::input::Input;
 use crate::members::failure_detector::{self, INPUTS_MAX};
 use crate::members::roster::Roster;
 use crate::members::roster_sync::{ROSTER_NOTE, Snapshot};
-use crate::members::{clock_fence, probing, reconnecting, roster_sync};
+use crate::members::{clock_fence, lost_members, probing, reconnecting, roster_sync};
 use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
@@ -64,6 +65,7 @@ pub(crate) async fn start(
     let (failure_detector, inputs) = mpsc::channel(INPUTS_MAX);
     let context = Arc::new(Context {
         seeds: Seeds::new(options.seeds.clone()),
+        is_restarted: kept.generation > 0,
         options,
         bootstrap,
         origin,
@@ -76,6 +78,7 @@ pub(crate) async fn start(
         identity: Arc::new(identity),
         lifecycle: Lifecycle::default(),
         roster: Roster::new(here, kept.roster),
+        first_copy: FirstCopy::default(),
         acks: Acks::default(),
         closed_time,
         counters: Counters::default(),
@@ -152,6 +155,7 @@ fn spawn_tasks(
     let mut tasks = JoinSet::new();
     tasks.spawn(server::serve(Arc::clone(context), listener));
     tasks.spawn(failure_detector::run(Arc::clone(context), inputs, context.instance));
+    tasks.spawn(lost_members::run(Arc::clone(context)));
     tasks.spawn(reconnecting::run(Arc::clone(context)));
     tasks.spawn(anti_entropy::run(Arc::clone(context)));
     tasks.spawn(data_of_departed::run(Arc::clone(context)));

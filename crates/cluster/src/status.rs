@@ -1,5 +1,6 @@
 //! Reports on the cluster as this node sees it: for `plimsoll status`, probes, metrics and the staleness of reads.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -58,9 +59,9 @@ pub struct MemberStatus {
     pub lag: Option<Duration>,
     /// How far its clock is ahead of this node's; `None` where they have not been compared.
     pub clock_offset: Option<Skew>,
-    /// When it was last heard of; `None` if not since this node started.
+    /// When it was last heard of, directly or through its relay; `None` if not since this node started.
     pub last_seen: Option<UnixNanos>,
-    /// The fingerprint of all its facts, as it said last.
+    /// The fingerprint of all its facts, as it said last. Members whose feeds are not followed say it only to probes.
     pub facts: Option<Fingerprint>,
     pub trouble: Option<String>,
     /// The settings that must be equal on all members, and in which it differs from this node.
@@ -94,12 +95,13 @@ impl Cluster {
         }
     }
 
-    /// Every other member, by node id; those that are gone last.
+    /// Every other member, by node id. Those that are gone come last, beginning with the latest departure.
     pub fn members(&self) -> Vec<MemberStatus> {
-        let mut members: Vec<_> =
-            self.context.roster.view(|peers| peers.values().map(|peer| status(&self.context, peer)).collect());
-        members.sort_by_key(|member: &MemberStatus| (member.is_gone, member.member.node));
-        members
+        self.context.roster.view(|peers| {
+            let (mut gone, present): (Vec<&Peer>, Vec<&Peer>) = peers.values().partition(|peer| peer.entry.gone);
+            gone.sort_by_key(|peer| Reverse((peer.departure, peer.entry.member.generation)));
+            present.into_iter().chain(gone).map(|peer| status(&self.context, peer)).collect()
+        })
     }
 
     pub fn freshness(&self) -> Freshness {
@@ -146,6 +148,11 @@ impl Cluster {
     /// reach.
     pub fn knows_members(&self) -> bool {
         self.context.knows_members()
+    }
+
+    /// Whether this node has left its cluster, or was removed.
+    pub fn has_left(&self) -> bool {
+        self.context.lifecycle.has_left()
     }
 
     /// Whether this node has caught up with its peers.
@@ -232,6 +239,9 @@ fn status(context: &Context, peer: &Peer) -> MemberStatus {
     let unheard = || is_unheard.then(|| "it does not receive this node's writes".to_owned());
     let refuses_posts = peer.report.condition.refuses_posts.map(|why| condition::describe(why).to_owned());
     let of_connection = peer.trouble.clone().or_else(|| tunnel_reason(context, peer)).or_else(unheard);
+    let sampled = peer.time.map(|sample| sample.reading.time);
+    let offset = if peer.heartbeat.is_some() { peer.offset().or(sampled) } else { sampled.or(peer.offset()) };
+    let known_to_run = context.age_of(peer).map(|age| context.clock.time().before(age));
     MemberStatus {
         member: peer.entry.member.clone(),
         liveness: if peer.link.is_some() && peer.liveness == Liveness::Down { Liveness::Alive } else { peer.liveness },
@@ -241,9 +251,9 @@ fn status(context: &Context, peer: &Peer) -> MemberStatus {
         is_out_of_ledger: peer.report.condition.is_out_of_ledger,
         lag_facts: peer.heartbeat.map(|heartbeat| heartbeat.sequence.saturating_sub(peer.watermark.sequence)),
         lag: context.age_of(peer),
-        clock_offset: peer.offset().map(|offset| offset.skew - context.clock.read().time_ahead()),
-        last_seen: peer.last_seen,
-        facts: peer.heartbeat.map(|heartbeat| heartbeat.facts),
+        clock_offset: offset.map(|offset| offset.skew - context.clock.read().time_ahead()),
+        last_seen: peer.last_seen.max(known_to_run),
+        facts: peer.probed_facts.or(peer.heartbeat.map(|heartbeat| heartbeat.facts)),
         different_settings: context.settings.differences(&peer.report.settings),
         failed_reloads: peer.report.failed_reloads.clone(),
         trouble: refuses_posts.into_iter().chain(of_connection).reduce(|one, other| format!("{one}; {other}")),

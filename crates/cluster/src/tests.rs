@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use plimsoll_domain::id::{ArtifactId, Author, ClusterName, NodeId, Region, TenantId};
 use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Submission};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -33,6 +34,12 @@ pub(crate) struct Net {
     listeners: Arc<Mutex<BTreeMap<String, mpsc::Sender<DuplexStream>>>>,
     /// Of each address, how often the pipes to it were made to hang.
     hung: Arc<Mutex<BTreeMap<String, watch::Sender<u64>>>>,
+    /// An address that the nodes of this clone cannot call.
+    pub(crate) unreachable: Option<String>,
+    /// The addresses behind each DNS name.
+    pub(crate) names: Arc<Mutex<BTreeMap<String, Vec<String>>>>,
+    /// How long a new connection carries nothing, as when the called node is overloaded.
+    pub(crate) accept_delay: Arc<Mutex<Duration>>,
 }
 
 struct Handed(SocketAddr, mpsc::Receiver<DuplexStream>);
@@ -56,12 +63,17 @@ impl Connector for Net {
     fn connect<'a>(&'a self, address: &'a str) -> Connecting<'a> {
         Box::pin(async move {
             let listener = self.listeners.lock().unwrap().get(address).cloned();
+            let listener = listener.filter(|_| self.unreachable.as_deref() != Some(address));
             let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
             let (near, mut outgoing) = tokio::io::duplex(64 << 10);
             let (mut incoming, far) = tokio::io::duplex(64 << 10);
             listener.ok_or_else(refused)?.send(far).await.map_err(|_| refused())?;
             let mut hung = self.hung.lock().unwrap().entry(address.to_owned()).or_default().subscribe();
+            let accept_delay = *self.accept_delay.lock().unwrap();
             tokio::spawn(async move {
+                if !accept_delay.is_zero() {
+                    tokio::time::sleep(accept_delay).await;
+                }
                 tokio::select! {
                     biased;
                     _ended = tokio::io::copy_bidirectional(&mut outgoing, &mut incoming) => return,
@@ -72,6 +84,11 @@ impl Connector for Net {
             });
             Ok(Box::new(near) as Box<dyn Stream>)
         })
+    }
+
+    fn resolve<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        let addresses = self.names.lock().unwrap().get(address).cloned();
+        Box::pin(std::future::ready(Ok(addresses.unwrap_or_else(|| vec![address.to_owned()]))))
     }
 }
 
@@ -98,6 +115,7 @@ pub(crate) struct Spec {
     pub(crate) versions: Versions,
     pub(crate) ahead_ms: i64,
     pub(crate) engine: Memory,
+    pub(crate) sync_time: Duration,
     pub(crate) legacy: Vec<RosterEntry>,
 }
 
@@ -115,6 +133,7 @@ impl Spec {
             versions: SPOKEN,
             ahead_ms: 0,
             engine: Memory::new(),
+            sync_time: SYNC_TIME,
             legacy: Vec::new(),
         }
     }
@@ -123,6 +142,8 @@ impl Spec {
 pub(crate) fn address(number: u8) -> String {
     format!("127.0.0.{number}:1")
 }
+
+const SYNC_TIME: Duration = Duration::from_millis(1);
 
 /// A day in April 2026.
 const WALL_AT_START: u64 = 1_776_000_000_000_000_000;
@@ -143,10 +164,14 @@ fn wall_clock(ahead_ms: &Arc<AtomicI64>) -> WallClock {
 
 /// Opens a store, that of a new node with this id where there is none.
 pub(crate) fn open(engine: Memory, identity: u64, clock: &WallClock) -> (Projections, JoinHandle<()>) {
+    open_with(engine, identity, clock, SYNC_TIME)
+}
+
+fn open_with(engine: Memory, identity: u64, clock: &WallClock, sync_time: Duration) -> (Projections, JoinHandle<()>) {
     let options = Options::unlimited(Arc::clone(clock));
     let fresh = StoredIdentity { node: NodeId::new(identity), incarnation: identity };
     let (projections, writer) = Projections::open(Arc::new(engine), fresh, &options).unwrap();
-    (projections, tokio::spawn(writer.run_as_tasks(|| tokio::time::sleep(Duration::from_millis(1)))))
+    (projections, tokio::spawn(writer.run_as_tasks(move || tokio::time::sleep(sync_time))))
 }
 
 impl Net {
@@ -156,7 +181,7 @@ impl Net {
         self.listeners.lock().unwrap().insert(address.clone(), connect);
         let ahead_ms = Arc::new(AtomicI64::new(spec.ahead_ms));
         let clock = NodeClock::start(wall_clock(&ahead_ms));
-        let (projections, writer) = open(spec.engine, spec.identity, &clock.as_wall_clock());
+        let (projections, writer) = open_with(spec.engine, spec.identity, &clock.as_wall_clock(), spec.sync_time);
         let options = ClusterOptions {
             cluster: ClusterName::parse(spec.cluster).unwrap(),
             region: Region::parse(spec.region).unwrap(),
@@ -263,6 +288,24 @@ pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     assert!(tokio::time::timeout(Duration::from_secs(120), waiting).await.is_ok(), "not in time: {what}");
 }
 
+pub(crate) async fn stop_all(members: Vec<Member>) {
+    for member in members {
+        member.stop().await;
+    }
+}
+
+/// Waits until each member is ready, and is connected to all others.
+pub(crate) async fn until_all_connected(members: &[Member]) {
+    let is_connected = |member: &Member| {
+        let connected = member.cluster.members().into_iter().filter(|status| status.is_connected);
+        member.cluster.is_ready() && connected.count() == members.len() - 1
+    };
+    until("all are connected", || members.iter().all(is_connected)).await;
+}
+
+/// Three regions of three nodes.
+pub(crate) const NINE: [&str; 9] = ["eu", "us", "ap", "eu", "us", "ap", "eu", "us", "ap"];
+
 /// Waits until all have the same facts, and as many as are expected.
 pub(crate) async fn converged(members: &[Member], facts: u64) {
     until("all are equal", || {
@@ -275,11 +318,16 @@ pub(crate) async fn converged(members: &[Member], facts: u64) {
 mod age;
 mod clocks;
 mod closed_times;
+mod copies;
+mod departures;
 mod identities;
 mod meeting;
 mod order;
 mod purging;
+mod quiet;
 mod regions;
+mod seeds;
 mod separate_clusters;
+mod slow_disks;
 mod spreading;
 mod tokens;

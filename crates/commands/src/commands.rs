@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::arguments::{
     Arguments, Command, DataCommand, EnvironmentsCommand, PackagesCommand, RepositoriesCommand, command,
 };
-use crate::cluster::{forming, ledger, members, tls};
+use crate::cluster::{forgetting, forming, ledger, members, tls};
 use crate::comparison::CompareArguments;
 use crate::failure::Failure;
 use crate::options::Global;
@@ -88,7 +88,7 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
         DataCommand::Status { .. }
         | DataCommand::Members
         | DataCommand::Leave
-        | DataCommand::Forget { .. }
+        | DataCommand::Forget(_)
         | DataCommand::Ledger(_) => global.as_operator()?.client(PATIENCE, notices),
         _ => global.client(PATIENCE, notices),
     }
@@ -153,12 +153,15 @@ pub(crate) async fn ask(
         DataCommand::Manifest(arguments) => packages::manifest(client, arguments, printer).await,
         DataCommand::Events(events) => ledger::events(client, events, printer).await,
         DataCommand::Ledger(command) => ledger::run(client, command, printer).await,
-        DataCommand::Status { watch } => members::status(client, *watch, printer).await,
+        DataCommand::Status { watch, all } => {
+            let listing = if *all { members::Listing::All } else { members::Listing::Short };
+            members::status(client, *watch, listing, printer).await
+        }
         DataCommand::Init => forming::init(client, printer).await,
         DataCommand::Tokens(command) => tokens::run(client, command, printer).await,
         DataCommand::Members => members::members(client, printer).await,
         DataCommand::Leave => members::leave(client, printer).await,
-        DataCommand::Forget { node_id } => members::forget(client, node_id, printer).await,
+        DataCommand::Forget(arguments) => forgetting::run(client, arguments, printer).await,
     }
 }
 

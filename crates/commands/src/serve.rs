@@ -288,7 +288,13 @@ async fn run(
         Some(signal) => tracing::info!(signal, "stopping"),
         None => tracing::error!("the node has failed; stopping"),
     }
-    stop(node.stop(), &mut signals).await?;
+    let stopping = async {
+        if let Some(time_max) = config.time_to_leave().filter(|_| told.is_some()) {
+            node.leave_before_stop(time_max).await;
+        }
+        node.stop().await
+    };
+    stop(stopping, &mut signals).await?;
     match told {
         Some(_) => {
             tracing::info!("stopped");

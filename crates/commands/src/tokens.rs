@@ -200,7 +200,7 @@ fn list_of(members: &[MemberName]) -> String {
     Vec::from_iter(members.iter().map(ToString::to_string)).join(", ")
 }
 
-fn lifetime_in_seconds(text: &str) -> Result<u64, &'static str> {
+pub(crate) fn lifetime_in_seconds(text: &str) -> Result<u64, &'static str> {
     let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
     let seconds = units
         .into_iter()

@@ -59,6 +59,14 @@ async fn look_up<Found>(lookup: impl Future<Output = io::Result<Found>>) -> io::
     found.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, too_slow))?
 }
 
+/// Looks up all addresses of a host and a port, in the order in which [`connect`] would try them.
+///
+/// # Errors
+/// The name cannot be looked up.
+pub async fn resolve(address: impl ToSocketAddrs) -> io::Result<Vec<SocketAddr>> {
+    Ok(in_turn(look_up(lookup_host(address)).await?))
+}
+
 /// Connects to a host and a port, and switches Nagle's delay off: messages are written whole, so there is nothing to wait for.
 ///
 /// Only the lookup has a timeout: see [`within`].
@@ -66,7 +74,7 @@ async fn look_up<Found>(lookup: impl Future<Output = io::Result<Found>>) -> io::
 /// # Errors
 /// The name cannot be looked up, or none of its addresses can be connected to: the error of the first one.
 pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
-    let stream = race(in_turn(look_up(lookup_host(address)).await?), TcpStream::connect).await?;
+    let stream = race(resolve(address).await?, TcpStream::connect).await?;
     // It fails where the other side is gone already, which the connection will tell.
     let _ = stream.set_nodelay(true);
     Ok(stream)

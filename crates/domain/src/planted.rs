@@ -186,6 +186,9 @@ bugs! {
     /// A member that is down may become the only voter. Breaks *ready*.
     /// Needs a voter that leaves while another is down.
     DeadVoterChosen = "dead-voter-chosen",
+    /// The vote of a dead voter moves to a region that has a voter already. Breaks *spread*.
+    /// Needs a region whose nodes are all down for longer than the grace period.
+    VoteLeavesRegion = "vote-leaves-region",
     /// Each small correction of the wall clock restarts the wait for a minute without a step. Breaks *timely*.
     /// Needs wall clocks that all drift from the monotonic clocks for minutes.
     CorrectionsIgnored = "corrections-ignored",

@@ -1,5 +1,6 @@
 //! The cluster as operators see it: its members, the ledger, and the events. `plimsoll_cluster` has the protocols.
 
+pub(crate) mod leaving;
 pub(crate) mod ledger_metrics;
 pub(crate) mod ledger_tasks;
 pub(crate) mod member_metrics;

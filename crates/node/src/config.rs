@@ -346,8 +346,14 @@ impl Config {
             github: self.github.clone(),
             packages: self.packages.clone(),
             connections_max: self.connections_max,
-            shutdown_grace: self.shutdown_grace,
+            shutdown_grace: self.shutdown_grace.saturating_sub(self.time_to_leave().unwrap_or_default()),
         }
+    }
+
+    /// With `leave_on_stop`, the part of `shutdown_grace` in which the node tries to leave. The rest is for open requests.
+    #[must_use]
+    pub fn time_to_leave(&self) -> Option<Duration> {
+        self.validation.leaves_on_stop.then(|| self.shutdown_grace * 2 / 3)
     }
 
     fn cluster_options(&self) -> ClusterOptions {

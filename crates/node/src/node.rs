@@ -143,7 +143,7 @@ async fn start(
     let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
 
     let alone = Peers::alone(projections.identity().node, &options.region, &clock, lacks_peer_port);
-    let peers = cluster.as_ref().map_or(alone, Peers::Members);
+    let peers = cluster.as_ref().map_or(alone, |cluster| Peers::Members(cluster, validation.voter_replacement));
     let (ledger, ledger_tasks) =
         ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
 
@@ -172,8 +172,7 @@ async fn start(
         identity: app.projections.identity(),
         format: app.projections.format(),
         app,
-        program: Arc::clone(&products.overview.program),
-        is_in_tour: Arc::clone(&products.overview.is_in_tour),
+        overview: Arc::clone(&products.overview),
         reloader,
         stop,
         server: ServerTask::spawn(join_pair(http, grpc).map(drop)),

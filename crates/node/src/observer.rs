@@ -23,6 +23,16 @@ impl Observer {
         *self.app.ledger.as_ref()?.watch_led_term().borrow()
     }
 
+    /// The voters of the ledger as this node knows them, each with its address for clients. One that is no member has an empty one.
+    pub fn voters(&self) -> Vec<String> {
+        let (Some(cluster), Some(ledger)) = (&self.app.cluster, &self.app.ledger) else { return Vec::new() };
+        let members = cluster.members().into_iter().filter(|status| !status.is_gone).map(|status| status.member);
+        let members = Vec::from_iter(members.chain([cluster.here().clone()]));
+        let address = |voter| members.iter().find(|member| member.node == voter).map(|member| member.http.clone());
+        let voters = ledger.status().map(|status| status.voters).unwrap_or_default();
+        voters.into_iter().map(|voter| address(voter).unwrap_or_default()).collect()
+    }
+
     /// Reports the id of each stored transition, and then that of each new one as soon as it is durable. An id may be repeated.
     pub async fn follow_transitions(&self, mut report: impl FnMut(&str)) {
         let store = &self.app.projections;

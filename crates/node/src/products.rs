@@ -2,7 +2,7 @@
 //!
 //! A product comes after those that it uses. [`crate::routes`] mounts their routes, and [`crate::metrics_page`] lists their metrics.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::net::Connector;
 use plimsoll_node_kernel::http::app::App;
@@ -112,12 +112,12 @@ impl Products {
         announcements::start(supervisor, &forges, &environments, &settings.webhooks);
 
         let overview = Arc::new(Overview {
-            is_in_tour: Arc::default(),
+            is_in_tour: false.into(),
             settings: settings.overview,
             index: Arc::clone(&projections.index),
             blobs: packages.blobs.clone(),
             reports: Arc::clone(&reports),
-            program: Arc::default(),
+            program: OnceLock::new(),
         });
 
         let directives = Arc::default();

@@ -2,8 +2,9 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
@@ -21,8 +22,10 @@ use plimsoll_store::format::Format;
 use tokio::sync::watch;
 
 use crate::backup::empty_ledger;
+use crate::cluster::leaving;
 use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
+use crate::cluster::state::Overview;
 use crate::observer::Observer;
 use crate::reloading::Reloader;
 use crate::settings::TOKENS;
@@ -34,8 +37,7 @@ pub struct RunningNode {
     pub(crate) identity: StoredIdentity,
     pub(crate) format: Format,
     pub(crate) app: App,
-    pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
-    pub(crate) is_in_tour: Arc<AtomicBool>,
+    pub(crate) overview: Arc<Overview>,
     pub(crate) reloader: Reloader,
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) server: ServerTask,
@@ -78,7 +80,7 @@ impl RunningNode {
     /// Hands out the program of this process at `GET /client`. A program that only embeds a node would not call this.
     pub fn hand_out_program(&self) {
         match OwnProgram::open() {
-            Ok(program) => drop(self.program.set(Arc::new(program))),
+            Ok(program) => drop(self.overview.program.set(Arc::new(program))),
             Err(error) => tracing::warn!(%error, "cannot open the node's own program, so GET /client will answer 404"),
         }
     }
@@ -100,12 +102,12 @@ impl RunningNode {
     /// Refuses `/cluster/cut` until [`RunningNode::offer_trial`], because the tour of the demo makes cuts of its own.
     #[doc(hidden)]
     pub fn begin_tour(&self) {
-        self.is_in_tour.store(true, Ordering::Relaxed);
+        self.overview.is_in_tour.store(true, Ordering::Relaxed);
     }
 
     /// Lets every visitor of the console try a partition. That is only for a demo on one machine.
     pub fn offer_trial(&self, trial: Arc<dyn Trial>) {
-        self.is_in_tour.store(false, Ordering::Relaxed);
+        self.overview.is_in_tour.store(false, Ordering::Relaxed);
         let _offered_before = self.app.requests.trial.set(trial);
     }
 
@@ -137,6 +139,14 @@ impl RunningNode {
     /// Tells balancers that the node stops soon: it serves on, and is not ready.
     pub fn drain(&self) {
         self.app.draining.store(true, Ordering::Relaxed);
+        self.app.cluster.iter().for_each(Cluster::begin_stopping);
+    }
+
+    /// Leaves the cluster for good, before a stop. If the node cannot hand over within `time_max`, it stays a member and logs the reason.
+    pub async fn leave_before_stop(&self, time_max: Duration) {
+        if let Some(cluster) = &self.app.cluster {
+            leaving::leave_before_stop(&self.app, cluster, &self.overview, time_max).await;
+        }
     }
 
     /// Reloads the cluster key and the certificates now.
@@ -199,6 +209,7 @@ impl RunningNode {
         if self.directory.is_some() {
             empty_ledger::note_if_empty(&self.app).await;
         }
+        drop(self.overview);
         drop(self.reloader);
         drop(self.app);
         let clustered = match self.cluster_tasks {

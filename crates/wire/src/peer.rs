@@ -24,6 +24,7 @@
 //! | 18 | a leader hands over its lead, and a seat is told that its disk was rolled back |
 //! | 19 | facts of [version 4](crate::record::v4) |
 //! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
+//! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
 
 pub mod blobs;
 pub mod ledger;
@@ -38,7 +39,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 20;
+pub const NEWEST: u16 = 21;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -102,6 +103,18 @@ pub const PACES_COPIES: u16 = 20;
 
 /// From this version on nodes know managed tokens, and the other requests of [`management`].
 pub const MANAGES_TOKENS: u16 = 20;
+
+/// From this version on nodes answer the request `roster-changes`.
+pub const TAKES_ROSTER_CHANGES: u16 = 21;
+
+/// From this version on nodes answer the request `connected`.
+pub const TELLS_CONNECTIONS: u16 = 21;
+
+/// From this version on a learner of the ledger needs only one heartbeat a second.
+pub const PACES_LEARNERS: u16 = 21;
+
+/// From this version on nodes understand positions with a digest in place of the departed members.
+pub const ABBREVIATES_DEPARTED: u16 = 21;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -67,6 +67,7 @@ const SEARCHES: [(&str, &str, usize, &str); 52] = [
     ("refusal-overtaken", "late-bytes", 100, "refused"),
     ("rollback-unnoticed", "old-copies", 60, PANIC),
     ("dead-voter-chosen", "planted/dead-voter.toml", 40, "ready"),
+    ("vote-leaves-region", "churn", 40, "spread"),
     ("corrections-ignored", "regressions/corrected-clocks-1.toml", 40, "timely"),
     ("single-peer-fences", "regressions/slow-peer-1.toml", 40, "fenced"),
     ("late-pre-vote", "regressions/silent-leader-2.toml", 40, "available"),

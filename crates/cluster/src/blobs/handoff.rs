@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
+use http::StatusCode;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -15,12 +16,24 @@ use super::sending::{STREAMED_MAX, copy_of};
 use super::{BlobStore, placement};
 use crate::consensus::Consensus;
 use crate::net::endpoint::Endpoint;
+use crate::net::link::LinkError;
 
 /// The timeout for asking a member whether it has a blob.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How long a member keeps a replica after confirming it. Thus two members that ask each other never both evict theirs.
 const PINNED_FOR_NANOS: u64 = 3_600_000_000_000;
+
+/// What a member says about its replica of a blob.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Replica {
+    Kept,
+    /// The member has it, but is leaving or stopping.
+    Going,
+    Missing,
+    /// The member has not answered, or wants no replica.
+    Unavailable,
+}
 
 impl BlobStore {
     /// Whether a blob is on this node, in the bucket, or on another member.
@@ -35,19 +48,24 @@ impl BlobStore {
         }
         let others = self.cluster.as_ref().map(|cluster| placement::others(&cluster.context, &blob.digest));
         for node in others.unwrap_or_default() {
-            if self.has_replica_at(node, tenant, blob).await {
+            if matches!(self.replica_at(node, tenant, blob).await, Replica::Kept | Replica::Going) {
                 return true;
             }
         }
         false
     }
 
-    async fn has_replica_at(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> bool {
-        let Some(cluster) = &self.cluster else { return false };
-        let Ok(connection) = cluster.links.link(node).await else { return false };
+    async fn replica_at(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> Replica {
+        let Some(cluster) = &self.cluster else { return Replica::Unavailable };
+        let Ok(connection) = cluster.links.link(node).await else { return Replica::Unavailable };
         let asked = OfferedBlob { tenant: tenant.clone(), digest: blob.digest, size: blob.size };
         let answer = connection.link.ask(Endpoint::Has, encode_offered_blob(&asked), ANSWER_TIME_MAX).await;
-        answer.inspect_err(|error| connection.on_error(error)).is_ok()
+        match answer.inspect_err(|error| connection.on_error(error)) {
+            Ok(_) => Replica::Kept,
+            Err(LinkError::Status(StatusCode::GONE)) => Replica::Going,
+            Err(LinkError::Status(StatusCode::NOT_FOUND)) => Replica::Missing,
+            Err(_) => Replica::Unavailable,
+        }
     }
 
     /// Sends the local blobs to the members that will own them after this node leaves. Returns the number that reached none.
@@ -71,19 +89,29 @@ impl BlobStore {
         Ok(failed)
     }
 
-    /// Sends a blob to each future owner that lacks it. Returns `false` if the local replica is still needed.
+    /// Sends a blob to its future owners, and to the next members in place of those that do not keep it. Returns `false` if the local replica is still needed.
     async fn hand_off(&self, tenant: &TenantId, blob: &Blob) -> bool {
         let (Some(cluster), Ok(true)) = (&self.cluster, self.is_here(tenant, blob).await) else { return true };
         if let Some(bucket) = &self.bucket {
             return bucket.has(tenant, blob).await.unwrap_or(false);
         }
-        let owners = placement::others(&cluster.context, &blob.digest).into_iter().take(cluster.copies);
-        let sending = owners.map(|node| async move {
-            self.has_replica_at(node, tenant, blob).await
-                || self.send_replica(node, &copy_of(tenant, blob, &[])).await.is_some()
-        });
-        let stored = join_all(sending).await;
-        stored.is_empty() || stored.contains(&true)
+        let mut members = placement::others(&cluster.context, &blob.digest).into_iter();
+        let is_alone = members.len() == 0;
+        let mut kept = 0;
+        while kept < cluster.copies && members.len() > 0 {
+            let sending = members.by_ref().take(cluster.copies - kept).map(|node| self.hand_to(node, tenant, blob));
+            kept += join_all(sending).await.into_iter().filter(|replica| *replica == Replica::Kept).count();
+        }
+        is_alone || kept > 0
+    }
+
+    async fn hand_to(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> Replica {
+        let replica = self.replica_at(node, tenant, blob).await;
+        if replica != Replica::Missing || self.send_replica(node, &copy_of(tenant, blob, &[])).await.is_none() {
+            return replica;
+        }
+        // The member may have begun to leave meanwhile.
+        self.replica_at(node, tenant, blob).await
     }
 
     /// Evicts replicas that this node does not own and all owners have, until the disk has enough free space.
@@ -108,8 +136,8 @@ impl BlobStore {
     async fn try_evict(&self, tenant: &TenantId, blob: &Blob, now: UnixNanos) -> bool {
         let (Some(cluster), Ok(true)) = (&self.cluster, self.is_here(tenant, blob).await) else { return false };
         let owners = placement::others(&cluster.context, &blob.digest).into_iter().take(cluster.copies);
-        let kept = join_all(owners.map(|node| self.has_replica_at(node, tenant, blob))).await;
-        if kept.len() < cluster.copies || kept.contains(&false) {
+        let kept = join_all(owners.map(|node| self.replica_at(node, tenant, blob))).await;
+        if kept.len() < cluster.copies || kept.iter().any(|replica| *replica != Replica::Kept) {
             return false;
         }
         let blobs = self.blobs.clone();

@@ -52,8 +52,10 @@ impl BlobLink {
     /// Discards a dedicated connection after a timeout, because the peer may have died silently. The shared one has heartbeats for
     /// that.
     pub(super) fn on_error(&self, error: &LinkError) {
-        if self.is_dedicated && matches!(error, LinkError::Timeout(_)) {
-            self.link.set_timed_out();
+        if self.is_dedicated
+            && let LinkError::Timeout(time_max) = error
+        {
+            self.link.set_timed_out(*time_max);
         }
     }
 }

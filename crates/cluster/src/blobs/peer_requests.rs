@@ -149,9 +149,14 @@ async fn store_large(blobs: &Blobs, offered: &OfferedBlob, mut pieces: FrameRead
 pub(crate) async fn has(context: &Context, question: &[u8]) -> Result<Reply, FrameError> {
     let OfferedBlob { tenant, digest, size } = decode_offered_blob(question)?;
     let Some(blobs) = context.blobs.get().cloned() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
-    Ok(match blocking(move || blobs.promise(&tenant, &digest, size)).await {
-        Ok(true) => Ok(whole(Vec::new())),
-        Ok(false) => Err(StatusCode::NOT_FOUND),
+    let is_here = blocking(move || blobs.promise(&tenant, &digest, size)).await;
+    // Checked last, so that a handover which begins later finds the replica.
+    let keeps_files = context.lifecycle.keeps_files();
+    Ok(match is_here {
+        Ok(true) if keeps_files => Ok(whole(Vec::new())),
+        Ok(true) => Err(StatusCode::GONE),
+        Ok(false) if keeps_files => Err(StatusCode::NOT_FOUND),
+        Ok(false) => Err(StatusCode::SERVICE_UNAVAILABLE),
         Err(error) => disk_failed(digest, &error, "cannot check whether a file is stored here"),
     })
 }

@@ -16,6 +16,7 @@ use plimsoll_wire::peer::ledger::{Answer, Question};
 use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::{sleep, timeout};
 
+use super::admitting;
 use super::error::{FormError, StartError};
 use super::log_store::LogStore;
 use super::peer_status::{self, PeerStatus, log_rank};
@@ -29,7 +30,6 @@ use super::state_machine::StateMachine;
 use super::status::LedgerState;
 use super::timing::RPC_TIMEOUT;
 use super::translate::Raft;
-use super::voters;
 use super::witness;
 
 /// How long a promise to a new ledger binds a node. It outlasts the proposer's wait for the other promises.
@@ -41,7 +41,7 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a node checks that it is in the Raft membership.
 const TICK: Duration = Duration::from_secs(1);
 
-/// How often a node asks all members for their status although it expects no news.
+/// How often a node asks members for their status although it expects no news.
 const TICKS_PER_ROUTINE_POLL: u64 = 10;
 
 /// Collects the promises of all members, creates the ledger, and waits for them to join.
@@ -138,7 +138,7 @@ fn may_find_ledger(shared: &Shared, seatless: &BTreeSet<NodeId>) -> bool {
 /// Creates a seat in the ledger of the other members, if they have one. Records which of them have answered that they have no seat.
 async fn join(shared: &Shared, seatless: &mut BTreeSet<NodeId>) -> Result<(), StartError> {
     let mut members: BTreeMap<LedgerId, usize> = BTreeMap::new();
-    let mut statuses = peer_status::poll_all(shared).await;
+    let mut statuses = peer_status::poll_sample(shared, |peer| peer.seat.is_some()).await;
     *seatless = statuses.iter().filter(|peer| peer.seat.is_none()).map(|peer| peer.node).collect();
     for seat in statuses.iter().filter_map(|peer| peer.seat) {
         *members.entry(seat.ledger).or_default() += 1;
@@ -166,14 +166,14 @@ async fn ensure_admitted(shared: &Shared, seat: &Seat) -> Result<(), StartError>
     if seat.node_of(seat.id.seat) == Some(shared.node) && has_leader && !leads_alone {
         return Ok(());
     }
-    let statuses = peer_status::poll_all(shared).await;
+    let statuses = peer_status::poll_sample(shared, |peer| peer.is_in_other_than(ledger)).await;
     // A learner is orphaned when its leader has discarded the ledger.
     let is_orphaned = !seat.is_voter() && !statuses.iter().any(|peer| peer.is_in(ledger));
     if (leads_alone || is_orphaned) && is_superseded(shared, ledger, &statuses)? {
         return discard_empty_ledger(shared, seat).await;
     }
     if seat.is_leader() {
-        voters::admit(shared, seat, shared.node, seat.id.seat).await;
+        admitting::admit(shared, seat, shared.node, seat.id.seat).await;
     } else if let Some(leader) = statuses.iter().filter(|peer| peer.is_in(ledger)).find_map(|peer| peer.leader) {
         let question = Question::Join { ledger, seat: seat.id.seat };
         let answer = timeout(RPC_TIMEOUT, shared.peers.ask(leader, question)).await;
@@ -212,7 +212,7 @@ async fn switch_to_recovered(shared: &Shared, seat: &Seat) -> Result<bool, Start
     if !matches!(shared.state(), LedgerState::NoMajority | LedgerState::Forming) {
         return Ok(false);
     }
-    let statuses = peer_status::poll_all(shared).await;
+    let statuses = peer_status::poll_sample(shared, |peer| peer.is_in_other_than(seat.id.ledger)).await;
     let successor = statuses.iter().find_map(|peer| {
         let former = peer.former.iter().find(|former| former.ledger == seat.id.ledger)?;
         Some((peer.seat?.ledger, peer.events, former.last))
@@ -277,7 +277,7 @@ async fn create_seat(shared: &Shared, ledger: LedgerId, role: Role) -> Result<Le
 /// Starts the Raft server of a seat that is on disk. The caller holds the seat's lock, unless no task runs yet.
 pub(super) async fn start_raft(shared: &Shared, id: StoredSeat) -> Result<(), StartError> {
     let config = Arc::new(raft_config(id, shared.disk.log_kept()));
-    let network = Network::new(Arc::clone(&shared.peers), id.ledger, shared.disk.clone());
+    let network = Network::new(Arc::clone(&shared.peers), id.ledger, shared.disk.clone(), Arc::clone(&shared.learners));
     let log = LogStore::new(shared.disk.clone(), Arc::clone(&shared.log_writes), id.seat);
     if let Some(ballot) = shared.ledger().ballot()? {
         log.log_vote(ballot);

@@ -20,14 +20,17 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::command_queue::CommandQueue;
+use super::dead_voters::VoterReplacement;
 use super::error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
+use super::learners::Learners;
 use super::leases::Leases;
 use super::peers::Peers;
-use super::shared::{CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
+use super::shared::{Admissions, CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
 use super::state_machine::Progress;
 use super::status::{LedgerState, LedgerStatus};
 use super::{bootstrap, hand_over, quorum_recovery, read_index, rejoining, rpc_handlers, submitting};
 use crate::clock::NodeClock;
+use crate::counters::Count;
 use crate::mutex::lock;
 
 pub struct ConsensusOptions {
@@ -39,6 +42,7 @@ pub struct ConsensusOptions {
     pub clock: NodeClock,
     /// Whether this node forms a ledger by itself if it has none. That is safe only if it has never known another member.
     pub forms_alone: bool,
+    pub voter_replacement: VoterReplacement,
     /// The seed for ids and election timeouts. It must differ at each start.
     pub seed: u64,
 }
@@ -62,7 +66,7 @@ impl Consensus {
     }
 
     async fn take_seat(options: ConsensusOptions) -> Result<Self, StartError> {
-        let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
+        let ConsensusOptions { node, disk, peers, clock, forms_alone, voter_replacement, seed } = options;
         let mut progress = Progress::default();
         progress.reset_to(&disk.ledger().applied()?);
         let seat = disk.ledger().seat()?;
@@ -72,6 +76,7 @@ impl Consensus {
             disk,
             peers,
             ledger_clock: without_jumps(clock.as_wall_clock()),
+            learners: Arc::new(Learners::new(clock.ticker())),
             clock,
             served_before_start,
             random: SplitMix64::new(seed),
@@ -84,6 +89,9 @@ impl Consensus {
             log_writes: Arc::default(),
             formation: Formation::default(),
             reported_seats: ReportedSeats::default(),
+            admissions: Admissions::default(),
+            voter_replacement,
+            voters_replaced: Count::default(),
             divergence: Divergence::default(),
             freshness: Freshness::default(),
             leases: Leases::default(),
@@ -295,6 +303,11 @@ impl Consensus {
     /// The id of the ledger. Recovery changes it.
     pub fn id(&self) -> Option<LedgerId> {
         self.shared.seat.get().map(|seat| seat.id.ledger)
+    }
+
+    /// How many dead voters this node has replaced as the leader.
+    pub fn voters_replaced(&self) -> u64 {
+        self.shared.voters_replaced.get()
     }
 
     /// The current Raft term, or 0 without a ledger.

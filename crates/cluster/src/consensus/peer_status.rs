@@ -13,13 +13,16 @@ use plimsoll_wire::peer::ledger::{Answer, Question};
 use plimsoll_wire::record::ledger::{FormerLedger, LogPlace, StoredSeat};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::peers::Peers;
+use super::peers::{Asking, Peers};
 use super::rollback;
 use super::shared::Shared;
 use super::timing::RPC_TIMEOUT;
 
 /// Longer than a round trip between any two continents.
 const STRAGGLER_PATIENCE: Duration = Duration::from_millis(500);
+
+/// How many members a routine poll asks besides the voters. Asking all would make the traffic grow with the square of their number.
+const SAMPLE_SIZE: usize = 4;
 
 /// A member's answer to [`Question::Standing`].
 pub(super) struct PeerStatus {
@@ -43,6 +46,10 @@ impl PeerStatus {
     pub(super) fn is_in(&self, ledger: LedgerId) -> bool {
         self.seat.is_some_and(|seat| seat.ledger == ledger)
     }
+
+    pub(super) fn is_in_other_than(&self, ledger: LedgerId) -> bool {
+        self.seat.is_some_and(|seat| seat.ledger != ledger)
+    }
 }
 
 /// Orders logs by how up to date they are, as an election does. It includes the leader because openraft allows several in one term.
@@ -51,7 +58,20 @@ pub(super) fn log_rank(last: Option<LogPlace>) -> Option<(u64, SeatId, u64)> {
 }
 
 pub(super) async fn ask(peers: &dyn Peers, node: NodeId) -> Option<PeerStatus> {
-    let answer = peers.ask(node, Question::Standing).await.ok()?;
+    status_of(node, peers.poll(node, Question::Standing).await.ok()?)
+}
+
+/// Elections depend on the requests between voters, so those must not wait behind feeds.
+fn send<'a>(shared: &'a Shared, fellow_voters: &BTreeSet<NodeId>, node: NodeId, question: Question) -> Asking<'a> {
+    if fellow_voters.contains(&node) { shared.peers.ask(node, question) } else { shared.peers.poll(node, question) }
+}
+
+/// The other voters, if this node is one itself.
+fn fellow_voters(shared: &Shared) -> BTreeSet<NodeId> {
+    shared.seat.get().filter(|seat| seat.is_needed()).map(|seat| seat.other_voters()).unwrap_or_default()
+}
+
+fn status_of(node: NodeId, answer: Answer) -> Option<PeerStatus> {
     let Answer::Standing { seat, leader, former, last, applied, events, digest, fold_version } = answer else {
         return None;
     };
@@ -75,8 +95,9 @@ pub(super) async fn poll_until(
     let seats = shared.seat.get().map(|seat| seat.seats()).unwrap_or_default();
     let witnessed: BTreeMap<SeatId, u64> =
         seats.into_keys().map(|seat| (seat, rollback::witnessed(shared, seat))).collect();
+    let voters = fellow_voters(shared);
     let ask = async |node| {
-        let peer = ask(shared.peers.as_ref(), node).await?;
+        let peer = status_of(node, send(shared, &voters, node, Question::Standing).await.ok()?)?;
         let reached = peer.applied.max(peer.last.map_or(0, |last| last.index));
         match peer.seat {
             Some(seat) if witnessed.get(&seat.seat).is_some_and(|witnessed| reached < *witnessed) => {
@@ -117,8 +138,9 @@ pub(super) async fn fit_to_lead(
             .map(|peer| peer.node)
             .collect();
     }
+    let voters = fellow_voters(shared);
     let ask = async |node| {
-        let answer = timeout(limit, shared.peers.ask(node, Question::MayLead(ledger))).await;
+        let answer = timeout(limit, send(shared, &voters, node, Question::MayLead(ledger))).await;
         matches!(answer, Ok(Ok(Answer::Yes))).then_some(node)
     };
     join_all(nodes.into_iter().map(ask)).await.into_iter().flatten().collect()
@@ -126,4 +148,19 @@ pub(super) async fn fit_to_lead(
 
 pub(super) async fn poll_all(shared: &Shared) -> Vec<PeerStatus> {
     poll(shared, shared.other_members(), RPC_TIMEOUT).await
+}
+
+/// Polls the voters and a few other members at random. If one of the answers `is_news`, it polls all members.
+pub(super) async fn poll_sample(shared: &Shared, is_news: impl Fn(&PeerStatus) -> bool) -> Vec<PeerStatus> {
+    let voters = shared.seat.get().map(|seat| seat.other_voters()).unwrap_or_default();
+    let (mut asked, mut others): (Vec<NodeId>, Vec<NodeId>) =
+        shared.other_members().into_iter().partition(|node| voters.contains(node));
+    if others.len() <= SAMPLE_SIZE {
+        return poll_all(shared).await;
+    }
+    others.retain(|node| shared.peers.may_be_up(*node));
+    others.sort_by_cached_key(|_| shared.random.draw());
+    asked.extend(others.into_iter().take(SAMPLE_SIZE));
+    let statuses = poll(shared, asked, RPC_TIMEOUT).await;
+    if statuses.iter().any(is_news) { poll_all(shared).await } else { statuses }
 }

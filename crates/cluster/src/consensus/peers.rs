@@ -40,6 +40,16 @@ pub trait Peers: Send + Sync + 'static {
     /// Sends an RPC. Dropping the future cancels it.
     fn ask(&self, node: NodeId, question: Question) -> Asking<'_>;
 
+    /// Like [`Peers::ask`], but opens no connection of its own. Most members exchange only such requests.
+    fn poll(&self, node: NodeId, question: Question) -> Asking<'_> {
+        self.ask(node, question)
+    }
+
+    /// Whether a member may be running. RPCs to the others are spared if nothing depends on them.
+    fn may_be_up(&self, _: NodeId) -> bool {
+        true
+    }
+
     /// Sends large packets to a node and back, on the connection of the RPCs. If the network drops them, that connection stalls.
     fn echo(&self, _: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(std::future::ready(()))

@@ -13,6 +13,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
     VoteResponse,
 };
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::LedgerDisk;
@@ -22,6 +23,7 @@ use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::timeout;
 
 use super::append_pipeline::{self, Response};
+use super::learners::{LEARNER_HEARTBEAT, Learners};
 use super::peers::{Peers, Unanswered};
 use super::rollback::{self, Acknowledged};
 use super::timing::WRITE_TIMEOUT;
@@ -36,6 +38,7 @@ pub(super) struct Network {
     ledger: LedgerId,
     disk: LedgerDisk,
     acknowledged: Arc<Acknowledged>,
+    learners: Arc<Learners>,
 }
 
 /// Sends RPCs to one seat. openraft has several clients for each.
@@ -43,11 +46,12 @@ pub(super) struct Client {
     network: Network,
     node: NodeId,
     to: StoredSeat,
+    sends_only_heartbeats: bool,
 }
 
 impl Network {
-    pub(super) fn new(peers: Arc<dyn Peers>, ledger: LedgerId, disk: LedgerDisk) -> Self {
-        Self { peers, ledger, disk, acknowledged: Arc::default() }
+    pub(super) fn new(peers: Arc<dyn Peers>, ledger: LedgerId, disk: LedgerDisk, learners: Arc<Learners>) -> Self {
+        Self { peers, ledger, disk, acknowledged: Arc::default(), learners }
     }
 }
 
@@ -56,7 +60,11 @@ impl RaftNetworkFactory<Types> for Network {
 
     async fn new_client(&mut self, seat: u64, node: &u64) -> Client {
         let to = StoredSeat { ledger: self.ledger, seat: SeatId::new(seat) };
-        Client { network: self.clone(), node: NodeId::new(*node), to }
+        Client { network: self.clone(), node: NodeId::new(*node), to, sends_only_heartbeats: false }
+    }
+
+    async fn new_heartbeat_client(&mut self, seat: u64, node: &u64) -> Client {
+        Client { sends_only_heartbeats: true, ..self.new_client(seat, node).await }
     }
 }
 
@@ -77,7 +85,14 @@ impl Client {
     }
 
     async fn append(&self, request: AppendEntriesRequest<Types>) -> Response {
-        let Network { peers, disk, acknowledged, .. } = &self.network;
+        let Network { peers, disk, acknowledged, learners, .. } = &self.network;
+        if self.sends_only_heartbeats {
+            // openraft sends no other heartbeat meanwhile, and then only the latest.
+            learners.heartbeat_due(self.to.seat).await;
+        }
+        if learners.contains(self.to.seat) && !peers.may_be_up(self.node) {
+            return Err(unanswered(Unanswered::NotHeard).into());
+        }
         if let Some(committed) = request.leader_commit
             && !planted::has(Bug::DecidedUnsynced)
         {
@@ -212,6 +227,9 @@ impl RaftNetworkV2<Types> for Client {
     }
 
     fn backoff(&self) -> Option<Backoff> {
-        Some(Backoff::new(std::iter::repeat(self.network.peers.timing().heartbeat * 2)))
+        let first = self.network.peers.timing().heartbeat * 2;
+        let longest = if self.network.learners.contains(self.to.seat) { LEARNER_HEARTBEAT.max(first) } else { first };
+        let mut back_off = BackOff::new(first, longest);
+        Some(Backoff::new(std::iter::repeat_with(move || back_off.failed())))
     }
 }

@@ -16,12 +16,16 @@ use super::shared::Shared;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Each refresh costs the leader a round of heartbeats, so a cluster with more members than this refreshes half as often.
+const LARGE_CLUSTER: usize = 20;
+
 /// Refreshes the staleness bound, which simply grows while that fails.
 pub(super) async fn run(shared: Arc<Shared>) {
     loop {
         shared.seat.taken().await;
         let _ = catch_up(&shared).await;
-        sleep(REFRESH_INTERVAL).await;
+        let is_large = shared.peers.members().len() > LARGE_CLUSTER;
+        sleep(if is_large { REFRESH_INTERVAL * 2 } else { REFRESH_INTERVAL }).await;
     }
 }
 

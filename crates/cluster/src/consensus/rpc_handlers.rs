@@ -15,7 +15,7 @@ use super::error::AnswerError;
 use super::raft_handlers::{self, Append};
 use super::seat::Seat;
 use super::shared::Shared;
-use super::{bootstrap, read_index, voters};
+use super::{admitting, bootstrap, read_index};
 
 /// The limits of a page, in events and in approximate bytes. Even with a long text added, it is far smaller than a frame.
 const PAGE_MAX: (usize, usize) = (1_000, 256 << 10);
@@ -34,7 +34,7 @@ pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -
         (Question::Standing, _) => status(shared, seat.as_deref())?,
         (Question::Accept(ledger), _) if bootstrap::try_promise(shared, ledger) => Answer::Yes,
         (Question::Join { ledger, seat: joining }, Some(seat)) if ledger == seat.id.ledger => {
-            voters::admit(shared, seat, asker, joining).await
+            admitting::admit(shared, seat, asker, joining).await
         }
         (Question::Vote { to, ballot, last }, Some(seat)) if is_for(to, seat) => {
             raft_handlers::request_vote(shared, seat, ballot, last).await?

@@ -152,6 +152,10 @@ impl Seat {
         Voters(membership.get_joint_config().iter().map(|set| set.iter().filter_map(voter).collect()).collect())
     }
 
+    pub(super) fn learners(&self) -> BTreeSet<SeatId> {
+        self.metrics().membership_config.membership().non_write_voter_ids().map(SeatId::new).collect()
+    }
+
     pub(super) fn other_voters(&self) -> BTreeSet<NodeId> {
         self.voters().all().into_iter().filter(|(voter, _)| *voter != self.id.seat).map(|(_, node)| node).collect()
     }

@@ -17,7 +17,9 @@ use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard, OwnedSemap
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::command_queue::CommandQueue;
+use super::dead_voters::VoterReplacement;
 use super::error::SubmitError;
+use super::learners::{LEARNER_HEARTBEAT, Learners};
 use super::leases::Leases;
 use super::log_writes::LogWrites;
 use super::peers::Peers;
@@ -26,6 +28,7 @@ use super::state_machine::Progress;
 use super::status::LedgerState;
 use super::timing::{QUEUED_MAX, STALL_MAX, Timing, WRITE_TIMEOUT};
 use crate::clock::NodeClock;
+use crate::counters::Count;
 use crate::mutex::lock;
 
 pub(super) struct Shared {
@@ -53,8 +56,15 @@ pub(super) struct Shared {
     pub(super) log_writes: Arc<LogWrites>,
     /// Changed by `bootstrap`.
     pub(super) formation: Formation,
-    /// Changed by `voters`.
+    /// Changed by `voters` and `admitting`.
     pub(super) reported_seats: ReportedSeats,
+    /// Changed by `admitting`.
+    pub(super) admissions: Admissions,
+    /// Changed by `election` on the leader.
+    pub(super) learners: Arc<Learners>,
+    pub(super) voter_replacement: VoterReplacement,
+    /// Counted by `voters`.
+    pub(super) voters_replaced: Count,
     /// Changed by `split_brain` and `raft_handlers`.
     pub(super) divergence: Divergence,
     /// Changed by `read_index`.
@@ -98,7 +108,9 @@ impl Shared {
     }
 
     pub(super) fn heard_leader_within(&self, election_timeouts: u32) -> bool {
-        self.contact.silence().is_some_and(|silence| silence < self.timing().election * election_timeouts)
+        let is_learner = self.seat.get().is_some_and(|seat| !seat.is_voter());
+        let allowance = if is_learner { LEARNER_HEARTBEAT } else { Duration::ZERO };
+        self.contact.silence().is_some_and(|silence| silence < self.timing().election * election_timeouts + allowance)
     }
 
     /// Whether this node is fit to lead: its disk has room, its clock is right, its state has not diverged, all its tasks run, and it is
@@ -372,6 +384,14 @@ impl Formation {
         }
         is_free
     }
+}
+
+/// The seats that have asked this leader to join, and are not in the membership yet.
+#[derive(Default)]
+pub(super) struct Admissions {
+    pub(super) waiting: Mutex<BTreeMap<SeatId, NodeId>>,
+    /// Held during a change of the membership, because Raft makes one at a time.
+    pub(super) changing: AsyncMutex<()>,
 }
 
 /// The seat that each node last reported to this leader: `None` if it has no seat in this ledger, or is leaving.

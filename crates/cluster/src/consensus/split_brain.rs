@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use plimsoll_domain::id::LedgerId;
 use plimsoll_wire::record::ledger::FormerLedger;
 
-use super::peer_status::{PeerStatus, poll_all};
+use super::peer_status::{PeerStatus, poll_sample};
 use super::seat::VOTERS;
 use super::shared::Shared;
 
@@ -31,9 +31,12 @@ pub(super) fn detect(shared: &Shared, own: LedgerId, statuses: &[PeerStatus]) {
 /// Records whether this replica differs from the majority. Each member's digest is compared with this node's at the same applied index.
 pub(super) async fn detect_divergence(shared: &Shared) {
     let Some(seat) = shared.seat.get() else { return };
-    let mut statuses = poll_all(shared).await;
-    statuses.retain(|peer| peer.is_in(seat.id.ledger));
     let compare = |(index, digest)| Some((index, digest, shared.progress.borrow().digest_at(index)? == digest));
+    let differs = |peer: &PeerStatus| {
+        peer.digest.and_then(|digest| compare((peer.applied, digest))).is_some_and(|(.., is_equal)| !is_equal)
+    };
+    let mut statuses = poll_sample(shared, differs).await;
+    statuses.retain(|peer| peer.is_in(seat.id.ledger));
     let compared: Vec<_> = statuses.iter().filter_map(|peer| compare((peer.applied, peer.digest?))).collect();
     // This is the only regular poll of a follower, so it serves for the history too.
     adopt_recovery_history(shared, statuses).await;

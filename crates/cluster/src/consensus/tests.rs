@@ -24,6 +24,7 @@ use tokio::task::JoinHandle;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
+mod dead_voters;
 mod disks;
 mod distance;
 mod failures;

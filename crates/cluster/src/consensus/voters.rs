@@ -1,7 +1,7 @@
-//! Membership changes on the leader: it adds learners, promotes and demotes voters, and removes abandoned seats.
+//! Membership changes on the leader: it promotes and demotes voters, and removes abandoned seats.
 //!
 //! There is one voter until three members have seats, and then there are three, in different regions if possible. A change never
-//! leaves voters of which the majority is down.
+//! leaves voters of which the majority is down. The vote of a dead voter moves only within its region, or to a region without a voter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use plimsoll_domain::id::{NodeId, Region, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_wire::peer::ledger::Answer;
 use tokio::time::{Instant, timeout};
 
-use super::peer_status;
+use super::dead_voters::{Absences, Poll};
+use super::peer_status::{self, PeerStatus};
 use super::seat::{Seat, VOTERS};
 use super::shared::Shared;
 use super::split_brain;
@@ -25,26 +25,24 @@ const UNKNOWN_MEMBER_PATIENCE: Duration = Duration::from_secs(5);
 /// Polls the members and makes one membership change at a time, while this node is the leader.
 pub(super) async fn run(shared: Arc<Shared>) {
     let mut waiting_since = None;
+    let mut absences = Absences::default();
     loop {
         shared.seat.taken().await;
         // Clients wait for the voters of a new ledger. Its founder may not have been elected yet.
         let heartbeats = if shared.seat.get().is_some_and(|seat| shared.lacks_voters(&seat)) { 1 } else { 10 };
         shared.clock.ticker().tick(shared.timing().heartbeat * heartbeats).await;
         let Some(seat) = shared.seat.get().filter(|seat| seat.is_leader()) else { continue };
-        let before = shared.reported_seats.get();
-        let (statuses, fit) = tokio::join!(peer_status::poll_all(&shared), fit_members(&shared, &seat, RPC_TIMEOUT));
-        split_brain::detect(&shared, seat.id.ledger, &statuses);
-        for peer in statuses {
-            let reported = peer.seat.filter(|id| id.ledger == seat.id.ledger).map(|id| id.seat);
-            shared.reported_seats.record_poll(peer.node, reported, &before);
-        }
-        let table = Table::read(&shared, &seat, fit);
+        let Some(table) = survey(&shared, &seat, &mut absences).await else {
+            waiting_since = None;
+            continue;
+        };
         waiting_since = table.awaits_unknown_member().then(|| waiting_since.unwrap_or_else(Instant::now));
         if waiting_since.is_some_and(|since| since.elapsed() < UNKNOWN_MEMBER_PATIENCE) {
             continue;
         }
         let Some(change) = table.next_change() else { continue };
         tracing::info!(?change, "changing the members of the ledger");
+        let replaced = table.replaced_by(&change);
         let numbers = |seats: BTreeSet<SeatId>| seats.into_iter().map(SeatId::number).collect();
         let change = match change {
             Change::SetVoters(seats) => ChangeMembers::ReplaceAllVoters(numbers(seats)),
@@ -52,11 +50,53 @@ pub(super) async fn run(shared: Arc<Shared>) {
         };
         // The call may never return if this leader is deposed meanwhile.
         match timeout(shared.timing().commit, seat.raft.change_membership(change, true)).await {
-            Ok(Ok(_)) => {}
+            Ok(Ok(_)) => {
+                for (dead, successor) in replaced {
+                    shared.voters_replaced.add(1);
+                    tracing::warn!(%dead, %successor, "a voter of the ledger is down, so its vote has moved to another member");
+                }
+            }
             Ok(Err(error)) => tracing::info!(%error, "cannot change the members of the ledger yet"),
             Err(_) => tracing::info!("the change of the ledger's members is not committed yet"),
         }
     }
+}
+
+/// Polls the members. While nothing needs to change, it asks only the voters and a sample, and returns `None`.
+async fn survey(shared: &Shared, seat: &Seat, absences: &mut Absences) -> Option<Table> {
+    let ledger = seat.id.ledger;
+    let began = Instant::now();
+    let is_news = |peer: &PeerStatus| peer.is_in_other_than(ledger) || shared.divergence.other_ledger().is_some();
+    let answered = record_statuses(shared, seat, peer_status::poll_sample(shared, is_news)).await;
+    let mut absent = BTreeSet::from_iter(seat.voters().all().into_keys());
+    // A leader without a quorum may be the one that is cut off.
+    absent.retain(|voter| *voter != seat.id.seat && !answered.contains(voter) && shared.leads());
+    let term = seat.metrics().current_term;
+    let dead = absences.record(Poll { term, began, ended: Instant::now(), absent }, shared.voter_replacement);
+    if dead.is_empty() && Table::read(shared, seat, BTreeSet::new()).is_settled() {
+        return None;
+    }
+    let polling = record_statuses(shared, seat, peer_status::poll_all(shared));
+    let (answered, fit) = tokio::join!(polling, fit_members(shared, seat, RPC_TIMEOUT));
+    Some(Table { dead: &dead - &answered, ..Table::read(shared, seat, fit) })
+}
+
+/// Records what the members of a poll report. Returns the seats that have answered.
+async fn record_statuses(
+    shared: &Shared,
+    seat: &Seat,
+    polling: impl Future<Output = Vec<PeerStatus>>,
+) -> BTreeSet<SeatId> {
+    let before = shared.reported_seats.get();
+    let statuses = polling.await;
+    split_brain::detect(shared, seat.id.ledger, &statuses);
+    let mut answered = BTreeSet::new();
+    for peer in statuses {
+        let reported = peer.seat.filter(|id| id.ledger == seat.id.ledger).map(|id| id.seat);
+        shared.reported_seats.record_poll(peer.node, reported, &before);
+        answered.extend(reported);
+    }
+    answered
 }
 
 /// Whether the other members could take over if this node left now.
@@ -74,31 +114,6 @@ async fn fit_members(shared: &Shared, seat: &Seat, limit: Duration) -> BTreeSet<
     fit
 }
 
-/// Adds a member's seat as a learner, or updates the node id of a known seat.
-pub(super) async fn admit(shared: &Shared, leader: &Seat, node: NodeId, seat: SeatId) -> Answer {
-    if !shared.is_member(node) {
-        return Answer::No;
-    }
-    shared.reported_seats.record_join(node, seat);
-    let changing = async {
-        match leader.node_of(seat) {
-            None => leader.raft.add_learner(seat.number(), node.number(), false).await.map(drop),
-            Some(known) if known == node => Ok(()),
-            Some(_) => {
-                let renamed = BTreeMap::from([(seat.number(), node.number())]);
-                leader.raft.change_membership(ChangeMembers::SetNodes(renamed), true).await.map(drop)
-            }
-        }
-    };
-    // The call may never return if this leader is deposed meanwhile.
-    match timeout(shared.timing().commit, changing).await {
-        Ok(Ok(())) => return Answer::Yes,
-        Ok(Err(error)) => tracing::debug!(%error, %node, "a node was not admitted to the ledger"),
-        Err(_) => tracing::debug!(%node, "the admission of a node to the ledger was not decided in time"),
-    }
-    Answer::No
-}
-
 /// The leader's view of the Raft membership and of the cluster.
 #[derive(Debug)]
 struct Table {
@@ -110,6 +125,8 @@ struct Table {
     members: BTreeMap<NodeId, Region>,
     /// The members that are up, and could lead.
     fit: BTreeSet<NodeId>,
+    /// The voters that have not answered for the whole grace period.
+    dead: BTreeSet<SeatId>,
     leader: SeatId,
     /// Whether an interrupted change has left a joint configuration.
     is_joint: bool,
@@ -138,6 +155,7 @@ impl Table {
             caught_up: caught_up.map(|(seat, _)| seat).chain([leader.id.seat]).collect(),
             members: shared.peers.members().into_iter().collect(),
             fit,
+            dead: BTreeSet::new(),
             leader: leader.id.seat,
             is_joint: voters.is_joint(),
             reported,
@@ -150,10 +168,50 @@ impl Table {
         let abandoned: BTreeSet<_> = self.seats.keys().copied().filter(|seat| !occupied.contains_key(seat)).collect();
         let change = if voters != self.voters || self.is_joint {
             Some(Change::SetVoters(voters))
+        } else if let Some(voters) = self.without_dead_voter(&occupied) {
+            Some(Change::SetVoters(voters))
         } else {
             (!abandoned.is_empty()).then_some(Change::Remove(abandoned))
         };
         change.inspect(|change| self.check(change))
+    }
+
+    /// Whether no change is due, whichever members are fit: all seats are occupied, and three voters cover all regions that they can.
+    fn is_settled(&self) -> bool {
+        let occupied = self.occupied();
+        if self.is_joint || self.voters.len() != VOTERS || occupied.len() != self.seats.len() {
+            return false;
+        }
+        let regions = BTreeSet::from_iter(occupied.values().map(|node| &self.members[node]));
+        self.regions_of_voters(&occupied).len() == regions.len().min(VOTERS)
+    }
+
+    fn regions_of_voters(&self, occupied: &BTreeMap<SeatId, NodeId>) -> BTreeSet<&Region> {
+        self.voters.iter().filter_map(|seat| self.members.get(occupied.get(seat)?)).collect()
+    }
+
+    /// The voters after one dead voter has been replaced: by a learner of its own region, or else of a region without a voter.
+    fn without_dead_voter(&self, occupied: &BTreeMap<SeatId, NodeId>) -> Option<BTreeSet<SeatId>> {
+        let dead = *self.dead.intersection(&self.voters).next()?;
+        let region_of = |seat: &SeatId| &self.members[&occupied[seat]];
+        let is_fit = |seat: &SeatId| self.fit.contains(&occupied[seat]);
+        let learners = occupied.keys().copied().filter(|seat| !self.voters.contains(seat));
+        let candidates = Vec::from_iter(learners.filter(|seat| self.caught_up.contains(seat) && is_fit(seat)));
+        let taken = self.regions_of_voters(occupied);
+        let neighbour = candidates.iter().find(|seat| region_of(seat) == region_of(&dead));
+        let is_allowed = |seat: &&SeatId| !taken.contains(region_of(seat)) || planted::has(Bug::VoteLeavesRegion);
+        let successor = neighbour.or_else(|| candidates.iter().find(is_allowed))?;
+        let voters = BTreeSet::from_iter(self.voters.iter().copied().filter(|seat| *seat != dead).chain([*successor]));
+        let has_quorum = voters.iter().filter(|seat| is_fit(seat)).count() > voters.len() / 2;
+        has_quorum.then_some(voters)
+    }
+
+    /// The dead members that lose their votes by a change, each with the member that gets the vote.
+    fn replaced_by(&self, change: &Change) -> Vec<(NodeId, NodeId)> {
+        let Change::SetVoters(voters) = change else { return Vec::new() };
+        let dead = self.dead.difference(voters).filter_map(|seat| self.occupant(*seat));
+        let successors = voters.difference(&self.voters).filter_map(|seat| self.occupant(*seat));
+        dead.zip(successors).collect()
     }
 
     /// The best set of voters, or `None` if it is better to wait.

@@ -6,7 +6,7 @@
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, RwLock, watch};
 
 /// Every task may read it. Each method that changes it names its caller.
 #[derive(Default)]
@@ -17,6 +17,9 @@ pub(crate) struct Lifecycle {
     has_joined: AtomicBool,
     is_leaving: AtomicBool,
     has_left: AtomicBool,
+    is_stopping: AtomicBool,
+    /// Locked for writing during an attempt to leave, from before the files of packages are handed over.
+    pub(crate) handover: RwLock<()>,
     /// Held during an attempt to leave, so that the rollback of one attempt cannot lift the fence of another.
     pub(crate) leave_attempt: Mutex<()>,
     /// Held while the roster and these flags are stored, so that an older state cannot replace a newer one.
@@ -87,6 +90,21 @@ impl Lifecycle {
     /// Called by `leaving`, and by `Context::fence_gone`.
     pub(crate) fn set_left(&self) {
         self.has_left.store(true, SeqCst);
+    }
+
+    /// Whether the process is about to end. Never goes back.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(SeqCst)
+    }
+
+    /// Called by the owner of the node.
+    pub(crate) fn set_stopping(&self) {
+        self.is_stopping.store(true, SeqCst);
+    }
+
+    /// Whether another member may rely on this node for its files. They could arrive too late for this node's own handover.
+    pub(crate) fn keeps_files(&self) -> bool {
+        self.handover.try_read().is_ok() && self.is_staying() && !self.is_stopping()
     }
 
     /// Whether the node is a member and is not leaving.

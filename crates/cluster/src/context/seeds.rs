@@ -2,10 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
+use std::time::Duration;
+
+use plimsoll_domain::id::NodeId;
+use plimsoll_wire::peer::v1::Member;
+use tokio::time::Instant;
 
 use crate::mutex::lock;
 
-/// Only `reconnecting` changes it.
+/// A refused member calls again after 10 s, so it is remembered for longer than three of its calls.
+const STRANGER_KEPT_FOR: Duration = Duration::from_secs(35);
+
+/// A few are enough to tell an operator.
+const STRANGERS_MAX: usize = 3;
+
+/// Only `seeding` changes it, except for the strangers.
 pub(crate) struct Seeds {
     pub(crate) addresses: Vec<String>,
     unanswered: Mutex<BTreeSet<String>>,
@@ -13,6 +24,10 @@ pub(crate) struct Seeds {
     refusals: Mutex<BTreeMap<String, String>>,
     /// The seeds with which no handshake has succeeded yet, each with the latest reason.
     unmet: Mutex<BTreeMap<String, String>>,
+    /// The node that has answered at each address of a seed that has several.
+    pub(crate) nodes_by_address: Mutex<BTreeMap<String, NodeId>>,
+    /// The members of a running cluster that have called and were refused, by address, with their latest calls (`admission`).
+    strangers: Mutex<BTreeMap<String, (Member, Instant)>>,
 }
 
 impl Seeds {
@@ -22,6 +37,8 @@ impl Seeds {
             unmet: Mutex::new(unmet),
             unanswered: Mutex::new(addresses.iter().cloned().collect()),
             refusals: Mutex::default(),
+            nodes_by_address: Mutex::default(),
+            strangers: Mutex::default(),
             addresses,
         }
     }
@@ -52,6 +69,30 @@ impl Seeds {
         if let Some(latest) = lock(&self.unmet).get_mut(seed) {
             *latest = reason;
         }
+    }
+
+    pub(crate) fn record_stranger(&self, caller: &Member) {
+        let mut strangers = lock(&self.strangers);
+        strangers.retain(|_, (_, called_at)| called_at.elapsed() < STRANGER_KEPT_FOR);
+        if strangers.len() < STRANGERS_MAX || strangers.contains_key(&caller.peer) {
+            strangers.insert(caller.peer.clone(), (caller.clone(), Instant::now()));
+        }
+    }
+
+    /// The members of a running cluster that have called lately, each with its address and the advice for an empty node.
+    ///
+    /// The node does not join them by itself: an address may have moved from one cluster to another.
+    pub(crate) fn strangers(&self) -> Vec<(String, String)> {
+        let strangers = lock(&self.strangers);
+        let recent = strangers.values().filter(|(_, called_at)| called_at.elapsed() < STRANGER_KEPT_FOR);
+        let advice = |caller: &Member| {
+            format!(
+                "{} is a member of a running cluster, and is calling. To join that cluster, add its address to `seed` and restart. \
+                 Otherwise stop that cluster, or remove this address from its seeds and members",
+                caller.name()
+            )
+        };
+        recent.map(|(caller, _)| (caller.peer.clone(), advice(caller))).collect()
     }
 
     /// A seed that refuses this node, and its reason.

@@ -22,6 +22,16 @@ pub(crate) async fn admit(context: &Context, hello: &Hello) -> Result<u16, Hello
     Ok(version)
 }
 
+/// The caller's side of admission. Returns the node that has answered.
+pub(crate) async fn accept_called(context: &Context, hello: Hello) -> Result<NodeId, HelloRefusal> {
+    admit(context, &hello).await?;
+    check_cluster_without_id(context, &hello)?;
+    let node = hello.member.node;
+    make_room(context, node)?;
+    record_peer(context, hello);
+    Ok(node)
+}
+
 /// The checks that need no request to another node.
 fn check_hello(context: &Context, hello: &Hello) -> Result<u16, HelloRefusal> {
     let here = context.roster.here();
@@ -90,11 +100,14 @@ pub(crate) fn agree_on_cluster(
         // Protocol 4: `record_peer` infers whether the caller is settled.
         None => (!is_stranger(context, hello, own)).then_some((own.id, false)),
     });
+    if decided.is_none() && claim.is_some_and(|theirs| theirs.is_settled) {
+        context.seeds.record_stranger(&hello.member);
+    }
     decided.ok_or_else(|| other_cluster(context))
 }
 
 /// Refuses a called node of protocol 4, which has no cluster id, if it seems to belong to another cluster.
-pub(crate) fn check_cluster_without_id(context: &Context, hello: &Hello) -> Result<(), HelloRefusal> {
+fn check_cluster_without_id(context: &Context, hello: &Hello) -> Result<(), HelloRefusal> {
     let has_id = hello.member.versions.newest >= HAS_CLUSTER_ID;
     if has_id || !is_stranger(context, hello, context.identity.claim()) { Ok(()) } else { Err(other_cluster(context)) }
 }

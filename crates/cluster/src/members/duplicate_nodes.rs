@@ -40,5 +40,5 @@ pub(crate) async fn check_process(context: &Context, hello: &Hello) -> Result<()
 pub(crate) async fn superseded(context: &Context, node: NodeId, generation: u64) {
     let is_later = || context.roster.peer(node, |peer| peer.entry.member.generation > generation) == Some(true);
     // The roster owns the sender, so the channel cannot close.
-    drop(context.roster.watch().wait_for(|()| is_later()).await);
+    drop(context.roster.watch_entries().wait_for(|()| is_later()).await);
 }

@@ -3,6 +3,8 @@
 //! SWIM knows only ids and generations; addresses and regions are in the roster. A datagram travels as a request on the peer
 //! connection, and the reply to it as the response. The verdict is shown to operators and spares waiting for dead members. It never
 //! decides what is stored, and removes no member.
+//!
+//! SWIM alone can take minutes to reach a verdict at all nodes of a large cluster. `lost_members` bounds that time.
 
 pub(crate) mod input;
 
@@ -11,7 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut};
-use foca::{Codec, Config, Foca, Header, NoCustomBroadcast, Notification, PeriodicParams, Runtime, State, Timer};
+use foca::{
+    Codec, Config, Foca, Header, Member, NoCustomBroadcast, Notification, PeriodicParams, Runtime, State, Timer,
+};
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::v1::{Datagrams, decode_datagrams, encode_datagrams};
 use plimsoll_wire::peer::{FrameError, decode_bare, encode_bare};
@@ -43,6 +47,8 @@ const ANNOUNCE_TO_DOWN: Duration = Duration::from_secs(30);
 /// The most bytes of a datagram: some hundreds of members' states.
 const DATAGRAM_BYTES_MAX: usize = 8 << 10;
 
+type Swim = Foca<SwimId, SwimCodec, StdRng, NoCustomBroadcast>;
+
 struct SwimCodec;
 
 impl Codec<SwimId> for SwimCodec {
@@ -56,11 +62,11 @@ impl Codec<SwimId> for SwimCodec {
         decode(buffer)
     }
 
-    fn encode_member(&mut self, member: &foca::Member<SwimId>, mut buffer: impl BufMut) -> Result<(), FrameError> {
+    fn encode_member(&mut self, member: &Member<SwimId>, mut buffer: impl BufMut) -> Result<(), FrameError> {
         put(&encode_bare(member), &mut buffer)
     }
 
-    fn decode_member(&mut self, buffer: impl Buf) -> Result<foca::Member<SwimId>, FrameError> {
+    fn decode_member(&mut self, buffer: impl Buf) -> Result<Member<SwimId>, FrameError> {
         decode(buffer)
     }
 }
@@ -127,15 +133,22 @@ pub(crate) async fn run(context: Arc<Context>, mut inputs: mpsc::Receiver<Input>
     while let Some(input) = inputs.recv().await {
         let mut effects = Effects::default();
         let mut caller = None;
+        if let Err(error) = dismiss_departed(&context, &mut protocol, &mut effects) {
+            tracing::debug!(%error, "cannot remove a departed member from the failure detector");
+        }
         let outcome = match input {
             Input::Met { node, generation } => {
                 let id = SwimId { node: node.number(), generation: generation.saturating_mul(RENEWALS_MAX) };
-                protocol.announce(id, &mut effects)
+                // The answer to an announcement lists all members, so it is spared if gossip has brought this process already.
+                let is_known =
+                    |member: &Member<SwimId>| member.id().node == id.node && member.id().generation >= id.generation;
+                if protocol.iter_members().any(is_known) { Ok(()) } else { protocol.announce(id, &mut effects) }
             }
             Input::Received(datagrams, asked) => {
                 caller = asked;
                 datagrams.iter().try_for_each(|datagram| protocol.handle_data(datagram, &mut effects))
             }
+            Input::Lost(lost) => declare_down(&mut protocol, |node| node == lost, &mut effects),
             Input::Due(Due(timer)) => protocol.handle_timer(timer, &mut effects),
             Input::Leave => protocol.leave_cluster(&mut effects),
         };
@@ -148,6 +161,27 @@ pub(crate) async fn run(context: Arc<Context>, mut inputs: mpsc::Receiver<Input>
         dispatch(&context, effects.sends, caller);
         record_liveness(&context, &protocol);
     }
+}
+
+/// Stops probing the members that are gone, and forgets them once the roster has. Their probes would delay those of the others.
+fn dismiss_departed(context: &Context, protocol: &mut Swim, effects: &mut Effects) -> Result<(), foca::Error> {
+    let is_evicted = |id: &SwimId| context.roster.peer(NodeId::new(id.node), |_| ()).is_none();
+    let down = protocol.iter_membership_state().filter(|member| member.state() == State::Down);
+    for id in Vec::from_iter(down.map(|member| *member.id()).filter(is_evicted)) {
+        protocol.handle_timer(Timer::RemoveDown(id), &mut *effects)?;
+    }
+    declare_down(protocol, |node| context.roster.peer(node, |peer| peer.entry.gone) == Some(true), effects)
+}
+
+/// The verdict is not gossiped, because each node reaches it by itself. A member that is alive refutes it with its next message.
+fn declare_down(
+    protocol: &mut Swim,
+    is_down: impl Fn(NodeId) -> bool,
+    effects: &mut Effects,
+) -> Result<(), foca::Error> {
+    let ids = protocol.iter_members().map(|member| *member.id());
+    let down = Vec::from_iter(ids.filter(|id| is_down(NodeId::new(id.node))).map(Member::down));
+    if down.is_empty() { Ok(()) } else { protocol.apply_many(down.into_iter(), false, effects) }
 }
 
 fn schedule(context: &Arc<Context>, timer: Timer<SwimId>, after: Duration) {
@@ -191,7 +225,7 @@ async fn send(context: &Context, to: NodeId, datagram: Vec<u8>) {
 }
 
 /// Copies SWIM's verdicts to the roster.
-fn record_liveness(context: &Context, protocol: &Foca<SwimId, SwimCodec, StdRng, NoCustomBroadcast>) {
+fn record_liveness(context: &Context, protocol: &Swim) {
     for member in protocol.iter_membership_state() {
         let node = NodeId::new(member.id().node);
         let liveness = match member.state() {

@@ -4,7 +4,8 @@
 //! be missing. The caller keeps no state between rounds, so a call can be repeated after a crash, and two calls can run at once.
 //!
 //! A member promises by storing its roster, which has the caller. Two calls that share a member therefore learn of each other, and nodes
-//! that know each other agree on one cluster id. A seed that is silent may have the real cluster, so it stops the call.
+//! that know each other agree on one cluster id. A seed that is silent may have the real cluster, so it stops the call. So does
+//! a member of a running cluster that calls a waiting node.
 
 mod plan;
 pub(crate) mod promise;
@@ -14,20 +15,25 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use plimsoll_domain::id::{ClusterId, LedgerId, NodeId};
 use plimsoll_wire::peer::management::{Frame as _, InitPromise, InitRequest};
-use plimsoll_wire::peer::v1::{HelloRefusal, Member, encode_roster};
+use plimsoll_wire::peer::v1::{HelloRefusal, Member};
 use tokio::time::{Instant, sleep};
 
 pub use self::plan::InitError;
 use self::plan::{Step, Survey};
 use crate::context::Context;
-use crate::members::reconnecting::{self, Seed};
+use crate::members::outage::{BACKOFF_MAX, REFUSED_BACKOFF};
 use crate::members::roster_sync;
+use crate::members::seeding::{self, Seed};
 use crate::net::endpoint::Endpoint;
-use crate::net::link::LinkError;
+use crate::net::link::{Call, LinkError};
+use crate::projection::joining::must_join;
 
 /// How long a call waits for the promises, and how long for the whole cluster to accept writes.
 const PROMISES_TIME_MAX: Duration = Duration::from_secs(15);
 const TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The time that a call of another node may take, on top of its back-off.
+const CALL_TIME: Duration = Duration::from_secs(1);
 
 const ROUND_PAUSE: Duration = Duration::from_millis(250);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
@@ -44,7 +50,16 @@ pub struct Formed {
     pub members: Vec<Member>,
 }
 
+/// How long after its start a node has been called by the members of a running cluster. Its previous process may have refused them.
+fn called_within(context: &Context) -> Duration {
+    let back_off = if context.is_restarted { REFUSED_BACKOFF } else { BACKOFF_MAX };
+    back_off + CALL_TIME
+}
+
 pub(crate) async fn run(context: &Context) -> Result<Formed, InitError> {
+    if must_join(context) {
+        sleep(called_within(context).saturating_sub(context.clock.uptime())).await;
+    }
     let began = Instant::now();
     let mut had_all_promises = false;
     loop {
@@ -87,7 +102,7 @@ async fn survey(context: &Context, began: Instant) -> Survey {
     let members = all_members(context);
     let (known_seeds, other_seeds): (Vec<&String>, Vec<&String>) =
         context.seeds.addresses.iter().partition(|seed| members.iter().any(|member| member.peer == **seed));
-    let calls = other_seeds.iter().map(|seed| reconnecting::meet_seed(context, seed));
+    let calls = other_seeds.iter().map(|seed| seeding::meet_seed(context, Call::to(seed)));
     let requests = members.iter().map(|member| ask(context, member.node, InitRequest::PromiseOnly));
     let (calls, answers) = join(join_all(calls), join_all(requests)).await;
 
@@ -109,6 +124,10 @@ async fn survey(context: &Context, began: Instant) -> Survey {
         if let Err(error) = call {
             survey.failures.push(format!("the seed {seed}: {error}"));
         }
+    }
+    if must_join(context) {
+        let strangers = context.seeds.strangers().into_iter();
+        survey.failures.extend(strangers.map(|(address, reason)| format!("{address}: {reason}")));
     }
     for (member, answer) in members.iter().zip(answers) {
         match answer {
@@ -135,7 +154,7 @@ async fn ask(context: &Context, member: NodeId, request: InitRequest) -> Result<
     };
     let asking = async {
         let promise = link.ask_for(Endpoint::Init, request.encode(), ANSWER_TIME_MAX, InitPromise::decode).await?;
-        roster_sync::exchange(context, &link, encode_roster(&context.roster.entries())).await.map(|()| promise)
+        roster_sync::exchange(context, &link).await.map(|()| promise)
     };
     asking.await.map_err(|error| error.to_string())
 }

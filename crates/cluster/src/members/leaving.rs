@@ -1,5 +1,6 @@
 //! Decommissioning: `plimsoll cluster leave` for a running node, and `plimsoll cluster forget` for a dead one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -143,6 +144,7 @@ async fn hands_ledger_over(context: &Context, patience: Duration) -> bool {
 
 /// Asks one member after another to run anti-entropy with this node, because feeds are filtered and may not have carried all.
 async fn is_fetched(context: &Context, patience: Duration) -> bool {
+    let mut reported = BTreeSet::new();
     let fetching = async {
         while context.projections.fence() != Some(Fence::Identity) {
             let horizon = context.projections.horizon();
@@ -151,9 +153,10 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
                     for (node, link) in context.roster.links() {
                         match link.with_horizon(horizon).ask(Endpoint::Fetch, encode_fingerprint(own), patience).await {
                             Ok(_) => return,
-                            Err(error) => {
+                            Err(error) if reported.insert(node) => {
                                 tracing::warn!(peer = %node, %error, "a member cannot fetch the data of this node");
                             }
+                            Err(_) => {}
                         }
                     }
                 }

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use crate::consensus::{Asking, Peers, Timing, Unanswered};
 use crate::context::Context;
 use crate::members::link_pool::{LinkPool, Slot, Turn};
-use crate::members::roster::Peer;
+use crate::members::roster::{Liveness, Peer};
 use crate::mutex::lock;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
@@ -38,6 +38,9 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 /// How long a detour that works is kept after a connection fell silent. A new connection might fail in the same way, as when the link
 /// drops only large packets.
 const DETOUR_KEPT_FOR: Duration = Duration::from_secs(30);
+
+/// A member that sends requests by a detour is up, even before the failure detector knows it.
+const HEARD_LATELY: Duration = Duration::from_secs(10);
 
 /// The size of an `echo` in both directions: more than a packet of any common network, jumbo frames included.
 pub(crate) const ECHO_BYTES: usize = 9_216;
@@ -69,21 +72,34 @@ enum RouteKind {
     Detour(Turn),
 }
 
+/// Whether a request is a reason to open the ledger's own connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Urgency {
+    Urgent,
+    Routine,
+}
+
 impl LedgerLinks {
     pub(crate) fn new(context: Arc<Context>) -> Self {
         Self { context, pool: Arc::default(), connecting: Mutex::default(), without_ledger: Mutex::default() }
     }
 
-    fn route(&self, node: NodeId) -> Option<Route> {
+    fn route(&self, node: NodeId, urgency: Urgency) -> Option<Route> {
         let address = |peer: &Peer| {
             let member = &peer.entry.member;
             (!peer.entry.gone && member.versions.newest >= HAS_LEDGER).then(|| member.peer.clone())
         };
         let address = self.context.roster.peer(node, address)??;
+        if urgency == Urgency::Routine
+            && self.pool.with_slot(node, |slot| !slot.link.as_ref().is_some_and(Link::is_open))
+        {
+            return self.shared_route(node);
+        }
         let silence_max = self.timing().quorum + SILENCE_MARGIN;
         let (pooled, turn) = self.pool.with_slot(node, |slot| {
             give_up_dead_route(slot, silence_max);
-            if slot.link.is_none() && slot.may_connect() {
+            if slot.link.is_none() && slot.may_connect() && !slot.is_connecting {
+                slot.is_connecting = true;
                 slot.retry_at = Some(Instant::now() + RETRY);
                 self.connect(node, address);
             }
@@ -98,6 +114,16 @@ impl LedgerLinks {
             self.pool.with_slot(node, |slot| next_fallback(slot, turn));
         }
         route
+    }
+
+    /// The roster's connection, or a detour if the member is up without one.
+    fn shared_route(&self, node: NodeId) -> Option<Route> {
+        let turn = self.pool.with_slot(node, |slot| slot.fallback);
+        match self.context.roster.link(node) {
+            Some(link) => Some(Route { link, kind: RouteKind::Roster(turn) }),
+            None if self.may_be_up(node) => self.fallback(node, turn),
+            None => None,
+        }
     }
 
     /// A route without the pool's connection.
@@ -122,14 +148,15 @@ impl LedgerLinks {
             if let Err(error) = pool.connect(&context.dialer, node, &address, || context.greeting(false)).await {
                 tracing::debug!(peer = %node, %error, "no connection for the ledger");
             }
+            pool.with_slot(node, |slot| slot.is_connecting = false);
         });
     }
 
-    async fn ask_on(&self, node: NodeId, question: Question) -> Result<Answer, Unanswered> {
+    async fn ask_on(&self, node: NodeId, question: Question, urgency: Urgency) -> Result<Answer, Unanswered> {
         if *self.context.cut.borrow() || self.context.is_out_of_ledger() {
             return Err(Unanswered::NotHeard);
         }
-        let Route { link, kind } = self.route(node).ok_or(Unanswered::NotHeard)?;
+        let Route { link, kind } = self.route(node, urgency).ok_or(Unanswered::NotHeard)?;
         let endpoint = match kind {
             RouteKind::Pooled | RouteKind::Roster(_) => Endpoint::Ledger,
             RouteKind::Detour(_) => Endpoint::LedgerTo(node),
@@ -248,7 +275,18 @@ impl Peers for LedgerLinks {
     }
 
     fn ask(&self, node: NodeId, question: Question) -> Asking<'_> {
-        Box::pin(self.ask_on(node, question))
+        Box::pin(self.ask_on(node, question, Urgency::Urgent))
+    }
+
+    fn poll(&self, node: NodeId, question: Question) -> Asking<'_> {
+        Box::pin(self.ask_on(node, question, Urgency::Routine))
+    }
+
+    fn may_be_up(&self, node: NodeId) -> bool {
+        let may_be_up = |peer: &Peer| {
+            peer.link.is_some() || peer.liveness != Liveness::Down || peer.heard_at.elapsed() < HEARD_LATELY
+        };
+        self.context.roster.peer(node, may_be_up) == Some(true)
     }
 
     fn echo(&self, node: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {

@@ -5,16 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
 use tokio::time::Instant;
 
 use crate::mutex::lock;
-use crate::net::link::{Greeting, Link, LinkError};
+use crate::net::link::{Call, Greeting, Link, LinkError};
 use crate::net::security::Dialer;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// At most one connection to each member.
 #[derive(Default)]
@@ -27,6 +24,8 @@ pub(crate) struct Slot {
     pub(crate) unanswered_since: Option<Instant>,
     /// The end of the back-off before the next attempt to connect.
     pub(crate) retry_at: Option<Instant>,
+    /// Whether the ledger is making a connection. Under overload that takes longer than its back-off.
+    pub(crate) is_connecting: bool,
     /// The route that the ledger takes without `link`.
     pub(crate) fallback: Turn,
 }
@@ -69,7 +68,7 @@ impl LinkPool {
         address: &str,
         greeting: impl FnOnce() -> Greeting,
     ) -> Result<Link, LinkError> {
-        let (link, hello) = Link::connect(dialer, address, CONNECT_TIMEOUT, greeting).await?;
+        let (link, hello) = Link::connect(dialer, Call::to(address), greeting).await?;
         if hello.member.node != node {
             return Err(LinkError::AnotherNode);
         }

@@ -17,14 +17,11 @@ use crate::context::Context;
 use crate::context::contact::{Contact, ContactTracker, Contacts, PROBE_INTERVAL, SILENT_AFTER};
 use crate::members::roster::Peer;
 use crate::mutex::lock;
-use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
+use crate::projection::anti_entropy::{RunError, fingerprint_of};
 
 /// Probes go on for this long after a request, so that a client which polls finds them running.
 const LINGER: Duration = Duration::from_secs(6);
-
-/// A timeout replaces the connection, so it is no shorter than that of the other questions.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 const VERDICT_TIME_MAX: Duration = SILENT_AFTER.saturating_add(Duration::from_secs(1));
 
@@ -38,7 +35,12 @@ pub(crate) fn start(context: &Context) -> watch::Receiver<Contacts> {
 /// Starts the probes, and waits until each member has answered or counts as silent.
 pub(crate) async fn start_and_wait(context: &Context) {
     let is_settled = |contacts: &Contacts| {
-        let is_known = |peer: &Peer| contacts.contains_key(&peer.entry.member.node) || disconnected_for(peer).is_some();
+        let is_known = |peer: &Peer| match contacts.get(&peer.entry.member.node) {
+            _ if disconnected_for(peer).is_some() => true,
+            Some(Contact::Answering) => peer.probed_facts.is_some() || peer.heartbeat.is_some(),
+            Some(Contact::SilentSince(_)) => true,
+            None => false,
+        };
         context.roster.view(|peers| peers.values().all(|peer| peer.entry.gone || is_known(peer)))
     };
     let mut receiver = start(context);
@@ -74,6 +76,9 @@ pub(crate) async fn run(context: Arc<Context>) {
         context.probes.asked.notified().await;
         probe_while_wanted(&context).await;
         context.probes.contacts.send_replace(Contacts::new());
+        for (node, _) in context.roster.links() {
+            context.roster.update(node, |peer| peer.probed_facts = None);
+        }
     }
 }
 
@@ -107,7 +112,7 @@ async fn probe_while_wanted(context: &Context) {
                     // A member has one probe in flight at most.
                     if probed.insert(node) {
                         context.counters.probes_sent.add(1);
-                        probes.push(probe(node, link));
+                        probes.push(probe(context, node, link));
                     }
                 }
             }
@@ -131,8 +136,9 @@ fn last_seen(context: &Context) -> BTreeMap<NodeId, Option<UnixNanos>> {
     })
 }
 
-/// Any response counts: an earlier release refuses the question.
-async fn probe(node: NodeId, link: Link) -> (NodeId, bool) {
-    let answer = link.ask(Endpoint::Time, Vec::new(), ANSWER_TIME_MAX).await;
-    (node, matches!(answer, Ok(_) | Err(LinkError::Status(_))))
+/// Asks for the fingerprint of a member's facts, because only the members whose feeds are followed report it by themselves.
+async fn probe(context: &Context, node: NodeId, link: Link) -> (NodeId, bool) {
+    let answer = fingerprint_of(context, &link).await;
+    context.roster.update(node, |peer| peer.probed_facts = answer.as_ref().ok().copied());
+    (node, matches!(answer, Ok(_) | Err(RunError::Link(LinkError::Status(_) | LinkError::OtherHorizon))))
 }

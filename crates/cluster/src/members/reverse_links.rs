@@ -39,16 +39,7 @@ pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: Nod
         let opened = Instant::now();
         match link.open_tunnel().await {
             Ok(stream) => {
-                let address = &context.roster.here().peer;
-                tracing::warn!(
-                    peer = %node, address,
-                    "a member cannot reach this node at the advertised address: it shares a connection that this \
-                     node made"
-                );
-                let trouble =
-                    format!("it cannot reach this node at {address}: it shares a connection that this node made");
-                context.roster.update(node, |peer| peer.tunnel_reason = Some(trouble));
-                server::serve_stream(Arc::clone(context), stream).await;
+                server::serve_stream(Arc::clone(context), stream, || report_use(context, node)).await;
                 context.roster.update(node, |peer| peer.tunnel_reason = None);
             }
             Err(error) => {
@@ -62,6 +53,17 @@ pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: Nod
         }
         sleep(back_off.next_pause()).await;
     }
+}
+
+/// The peer uses a tunnel only after it has failed to connect. Until then it may just be slow.
+fn report_use(context: &Context, node: NodeId) {
+    let address = &context.roster.here().peer;
+    tracing::warn!(
+        peer = %node, address,
+        "a member cannot reach this node at the advertised address: it shares a connection that this node made"
+    );
+    let trouble = format!("it cannot reach this node at {address}: it shares a connection that this node made");
+    context.roster.update(node, |peer| peer.tunnel_reason = Some(trouble));
 }
 
 /// Returns once the peer has no connection to this node, although it has had the time to make one.

@@ -83,8 +83,10 @@ pub(crate) struct Peer {
     pub(crate) tunnel: Option<Tunnel>,
     /// Why a tunnel is in use, for operators (`reconnecting`, `reverse_links`).
     pub(crate) tunnel_reason: Option<String>,
-    /// Set by `feed_in`, and cleared with the connection.
+    /// Set by `feed_in`, and cleared when its feed is no longer followed.
     pub(crate) heartbeat: Option<Heartbeat>,
+    /// The fingerprint of its facts in its answer to the latest probe, while probes run (`probing`).
+    pub(crate) probed_facts: Option<Fingerprint>,
     /// Whether its latest feed ended at a stamp from the future (`feed_in`).
     pub(crate) has_stamps_ahead: bool,
     /// Samples of its time against this node's steady clock (`feed_in`).
@@ -105,12 +107,16 @@ pub(crate) struct Peer {
     pub(crate) compared_wall_ahead: Skew,
     /// When its latest message arrived (any receiver).
     pub(crate) last_seen: Option<UnixNanos>,
+    /// The same by the steady clock, or else when this node learned of it.
+    pub(crate) heard_at: Instant,
     /// Whether another node answers at its address (`reconnecting`).
     pub(crate) is_replaced: bool,
     /// Its latest error, for operators (set by `reconnecting`, cleared by `feed_in` too).
     pub(crate) trouble: Option<String>,
     /// The roster's `departures` at the start of the latest complete reconciliation with it (`data_of_departed`).
     reconciled_departures: u64,
+    /// The roster's `departures` when this node learned that it is gone, or 0 if that was before the start.
+    pub(crate) departure: u64,
     /// Whether it is gone, and all its surviving facts are here (`data_of_departed`).
     is_collected: bool,
 }
@@ -129,6 +135,7 @@ impl Peer {
             tunnel: None,
             tunnel_reason: None,
             heartbeat: None,
+            probed_facts: None,
             clock: ClockFilter::default(),
             time: None,
             report: Report::default(),
@@ -138,10 +145,12 @@ impl Peer {
             fetching: Arc::default(),
             compared_wall_ahead: Skew::default(),
             last_seen: None,
+            heard_at: Instant::now(),
             is_replaced: false,
             has_stamps_ahead: false,
             trouble: None,
             reconciled_departures: 0,
+            departure: 0,
             is_collected: false,
         }
     }
@@ -183,6 +192,7 @@ pub(crate) struct Roster {
     /// Whether this node was restored, and other members may have facts that it has lost. That counts as a departure: of its former self.
     lacks_own_facts: AtomicBool,
     changed: watch::Sender<()>,
+    entries_changed: watch::Sender<()>,
     acknowledged: watch::Sender<()>,
 }
 
@@ -205,6 +215,7 @@ impl Roster {
             departures: AtomicU64::new(gone as u64),
             lacks_own_facts: AtomicBool::new(false),
             changed: watch::Sender::new(()),
+            entries_changed: watch::Sender::new(()),
             acknowledged: watch::Sender::new(()),
         }
     }
@@ -253,7 +264,10 @@ impl Roster {
     }
 
     pub(crate) fn set_last_seen(&self, node: NodeId, now: UnixNanos) {
-        self.update(node, |peer| peer.last_seen = Some(now));
+        self.update(node, |peer| {
+            peer.last_seen = Some(now);
+            peer.heard_at = Instant::now();
+        });
     }
 
     pub(crate) fn take_tunnel(&self, node: NodeId) -> Option<Tunnel> {
@@ -296,6 +310,11 @@ impl Roster {
         self.changed.subscribe()
     }
 
+    /// Signals only new and changed entries.
+    pub(crate) fn watch_entries(&self) -> watch::Receiver<()> {
+        self.entries_changed.subscribe()
+    }
+
     /// Signals each acknowledgement.
     pub(crate) fn watch_acknowledged(&self) -> watch::Receiver<()> {
         self.acknowledged.subscribe()
@@ -331,7 +350,9 @@ impl Roster {
                 Some(peer) => {
                     let joined = join(&peer.entry, &entry);
                     if joined != peer.entry {
-                        self.departures.fetch_add((joined.gone && !peer.entry.gone).into(), Ordering::Relaxed);
+                        if joined.gone && !peer.entry.gone {
+                            peer.departure = self.departures.fetch_add(1, Ordering::Relaxed) + 1;
+                        }
                         peer.entry = joined;
                         merged = Merged::Changed;
                     }
@@ -341,6 +362,7 @@ impl Roster {
         self.check(&peers);
         drop(peers);
         if merged == Merged::Changed {
+            self.entries_changed.send_replace(());
             self.changed.send_replace(());
         }
         merged

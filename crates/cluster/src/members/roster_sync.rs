@@ -1,12 +1,14 @@
-//! Stores the roster whenever it changes, and gossips it to all connected peers.
+//! Stores the roster whenever it changes, and sends each connected peer the entries that it may lack.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_store::error::{Fence, WriteError};
+use plimsoll_wire::peer::TAKES_ROSTER_CHANGES;
 use plimsoll_wire::peer::v1::{Kept, RosterEntry, decode_roster, encode_cluster_id, encode_kept, encode_roster};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::context::Context;
 use crate::members::cluster_id::{self, Claim};
@@ -19,8 +21,11 @@ pub(crate) const ROSTER_NOTE: &str = "cluster";
 /// How long a peer may take to exchange rosters.
 pub(super) const EXCHANGE_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The pause after storing or sending has failed.
+/// The pause after storing has failed.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// The pause after each request with changes. While many nodes start, their entries then share requests.
+const SEND_BACK_OFF: BackOff = BackOff::new(Duration::from_millis(250), Duration::from_secs(10));
 
 /// The state whose changes trigger a write.
 #[derive(PartialEq)]
@@ -68,7 +73,7 @@ pub(crate) async fn store(context: &Context) -> Result<(), WriteError> {
     context.projections.set_notes(notes).await
 }
 
-/// Stores and sends each change from the given snapshot on.
+/// Stores each change from the given snapshot on.
 pub(crate) async fn run(context: Arc<Context>, mut stored: Snapshot) {
     let mut changed = context.roster.watch();
     let mut ready = context.lifecycle.watch_ready();
@@ -76,19 +81,12 @@ pub(crate) async fn run(context: Arc<Context>, mut stored: Snapshot) {
     loop {
         let latest = Snapshot::of(&context);
         if latest != stored {
-            let is_news = (&latest.roster, &latest.identity) != (&stored.roster, &stored.identity);
-            match store(&context).await {
-                Ok(()) if !is_news || gossip(&context, &latest.roster).await => stored = latest,
-                Ok(()) => {
-                    sleep(RETRY).await;
-                    continue;
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot store the list of members");
-                    sleep(RETRY).await;
-                    continue;
-                }
+            if let Err(error) = store(&context).await {
+                tracing::warn!(%error, "cannot store the list of members");
+                sleep(RETRY).await;
+                continue;
             }
+            stored = latest;
         }
         tokio::select! {
             biased;
@@ -99,24 +97,59 @@ pub(crate) async fn run(context: Arc<Context>, mut stored: Snapshot) {
     }
 }
 
-/// Exchanges rosters with a peer: `frame` is this node's.
-pub(crate) async fn exchange(context: &Context, link: &Link, frame: Vec<u8>) -> Result<(), LinkError> {
+/// Exchanges whole rosters with a peer.
+pub(crate) async fn exchange(context: &Context, link: &Link) -> Result<(), LinkError> {
+    send_and_merge(context, link, &context.roster.entries()).await
+}
+
+/// Merges the whole roster of a peer.
+pub(crate) async fn fetch(context: &Context, link: &Link) -> Result<(), LinkError> {
+    send_and_merge(context, link, &[]).await
+}
+
+async fn send_and_merge(context: &Context, link: &Link, entries: &[RosterEntry]) -> Result<(), LinkError> {
+    let frame = encode_roster(entries);
     context.merge_roster(link.ask_for(Endpoint::Roster, frame, EXCHANGE_TIME_MAX, decode_roster).await?);
     Ok(())
 }
 
-/// Exchanges rosters with all peers. Returns whether all have answered.
-async fn gossip(context: &Context, entries: &[RosterEntry]) -> bool {
-    let frame = encode_roster(entries);
-    let exchanges = context.roster.links().into_iter().map(|(node, link)| {
-        let frame = frame.clone();
-        async move {
-            let exchanged = exchange(context, &link, frame).await;
-            exchanged
-                .inspect_err(|error| tracing::debug!(peer = %node, %error, "cannot exchange the list of members"))
-                .is_ok()
+/// Keeps a peer's roster current for as long as the connection lasts. The handshake has carried both rosters.
+pub(crate) async fn keep_telling(context: &Context, link: &Link) -> Infallible {
+    let mut entries = context.roster.watch_entries();
+    let mut identity = context.identity.watch();
+    let mut back_off = SEND_BACK_OFF;
+    loop {
+        if let Err(error) = tell_changes(context, link).await {
+            tracing::debug!(%error, "cannot send the changes of the list of members");
+            sleep(back_off.failed()).await;
+            continue;
         }
+        back_off.reset();
+        sleep(back_off.next_pause()).await;
+        // The context owns both senders, so the channels cannot close.
+        tokio::select! {
+            biased;
+            _changed = entries.changed() => {}
+            _changed = identity.changed() => {}
+        }
+    }
+}
+
+/// Returns once the peer has all that this node knows about the members and the cluster id.
+pub(crate) async fn tell_changes(context: &Context, link: &Link) -> Result<(), LinkError> {
+    let mut told = link.told.lock().await;
+    let claim = context.identity.claim();
+    let changes = context.roster.view(|peers| {
+        told.retain(|node| peers.contains_key(node));
+        Vec::from_iter(peers.values().map(|peer| &peer.entry).filter(|entry| told.lacks(entry)).cloned())
     });
-    let answered = timeout(EXCHANGE_TIME_MAX, join_all(exchanges)).await;
-    answered.is_ok_and(|answered| answered.into_iter().all(|answered| answered))
+    if changes.is_empty() && told.has_claim(claim) {
+        return Ok(());
+    }
+    // Earlier releases merge a part of a roster too, but respond with all of theirs.
+    let endpoint = if link.version() >= TAKES_ROSTER_CHANGES { Endpoint::RosterChanges } else { Endpoint::Roster };
+    let theirs = link.ask_for(endpoint, encode_roster(&changes), EXCHANGE_TIME_MAX, decode_roster).await?;
+    told.record(changes.iter().chain(&theirs), claim);
+    context.merge_roster(theirs);
+    Ok(())
 }

@@ -17,6 +17,10 @@ pub(crate) enum Endpoint {
     Hello,
     /// Sends roster entries, and gets the whole roster back.
     Roster,
+    /// Sends the roster entries that the node may lack. The response has only the caller's own entry, and only if it is gone.
+    RosterChanges,
+    /// Asks to which of some members the node is connected.
+    Connected,
     /// Delivers datagrams of the failure detector.
     Swim,
     /// Reads the node's clock.
@@ -75,6 +79,8 @@ pub(crate) enum Endpoint {
 const NAMES: &[(Endpoint, &str)] = &[
     (Endpoint::Hello, "hello"),
     (Endpoint::Roster, "roster"),
+    (Endpoint::RosterChanges, "roster-changes"),
+    (Endpoint::Connected, "connected"),
     (Endpoint::Swim, "swim"),
     (Endpoint::Time, "time"),
     (Endpoint::Condition, "condition"),
@@ -115,7 +121,7 @@ impl Endpoint {
 
     /// Whether the request and its response have the header with the cluster id.
     pub(crate) const fn carries_cluster_id(self) -> bool {
-        matches!(self, Self::Hello | Self::Roster)
+        matches!(self, Self::Hello | Self::Roster | Self::RosterChanges)
     }
 
     /// Whether it transfers facts, which needs the same purge horizon at both nodes.

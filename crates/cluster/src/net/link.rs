@@ -1,11 +1,11 @@
 //! The client side of a peer connection: HTTP/2, beginning with the `hello` handshake. Only the node that made a connection sends
 //! requests on it, so a pair of nodes has one in each direction.
 
+mod error;
+
 use std::convert::Infallible;
-use std::error::Error as _;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,18 +17,18 @@ use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use plimsoll_domain::projection::{Fingerprint, Horizon};
-use plimsoll_store::error::{ReadError, WriteError};
-use plimsoll_wire::peer::v1::{Hello, HelloRefusal, ROSTER_MAX, Welcome, decode_welcome, encode_hello};
+use plimsoll_wire::peer::v1::{Hello, Welcome, decode_welcome, encode_hello};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
-use thiserror::Error;
 use tokio::sync::mpsc::{self, Sender};
-use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::sync::{SetOnce, watch};
+use tokio::time::{Instant, timeout};
 
+pub(crate) use self::error::{LinkError, RefusedByPeer, RefusedByUs};
 use crate::members::cluster_id::{self, Claim, ClusterIdentity};
 use crate::net::endpoint::Endpoint;
 use crate::net::security::Dialer;
 use crate::net::tls::KeyMismatch;
+use crate::net::told::Told;
 use crate::net::transport::Stream;
 
 /// The flow-control windows, which bound the memory for a slow reader.
@@ -38,8 +38,12 @@ pub(crate) const CONNECTION_WINDOW: u32 = 2 << 20;
 /// The header with the caller's purge horizon, if it has one.
 pub(crate) const HORIZON_HEADER: &str = "plimsoll-horizon";
 
-/// The timeout for TLS and `hello` together.
-const HELLO_TIME_MAX: Duration = Duration::from_secs(5);
+/// The usual timeouts: for TCP, and for TLS and `hello` together.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A busy peer can miss a shorter timeout, so that is no reason to replace the connection.
+const CONCLUSIVE_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 /// Keep-alive for connections without feeds. Otherwise a dead one would be noticed only after the timeout of a large file.
 const PING_AFTER: Duration = Duration::from_secs(5);
@@ -68,118 +72,12 @@ pub(crate) fn streamed() -> (Sender<Bytes>, Body) {
     (sender, StreamBody::new(frames).boxed_unsync())
 }
 
-/// A request to a peer failed. In the messages, "it" is the peer.
-#[derive(Debug, Error)]
-pub(crate) enum LinkError {
-    #[error("cannot connect: {0}")]
-    Connect(#[source] std::io::Error),
-    #[error("no connection within {} ms", .0.as_millis())]
-    ConnectTimeout(Duration),
-    #[error(transparent)]
-    Key(KeyMismatch),
-    #[error("the connection failed: {}", RootCause(.0))]
-    Http(#[from] hyper::Error),
-    #[error("{0}")]
-    Frame(#[from] FrameError),
-    #[error("it refused the connection: {}", RefusedByPeer(.0))]
-    Refused(HelloRefusal),
-    #[error("it answered with status {0}")]
-    Status(StatusCode),
-    #[error("it has not purged the retired artifacts yet that this node has purged")]
-    OtherHorizon,
-    #[error(
-        "it has purged retired artifacts while this node was offline, before it was upgraded: export the data of this node, then start \
-         it with an empty data directory"
-    )]
-    MissedPurge,
-    #[error("cannot read the store: {0}")]
-    Read(#[from] ReadError),
-    #[error("cannot write to the store: {0}")]
-    Write(#[from] WriteError),
-    #[error("no answer within {} ms", .0.as_millis())]
-    Timeout(Duration),
-    #[error("this node refuses to connect to it: {}", RefusedByUs(.0))]
-    Unwelcome(HelloRefusal),
-    #[error("another node has its address now: if it will not come back, remove it with `plimsoll cluster forget`")]
-    AnotherNode,
-    #[error("it sent an unexpected answer: {0}")]
-    Unexpected(&'static str),
-    #[error("it closed the connection")]
-    Ended,
-    #[error("it can be reached at its address again")]
-    Reached,
-    #[error("it was restarted")]
-    Superseded,
-}
-
-/// Displays an error with its innermost source. hyper's own messages say what it was doing, and not what went wrong.
-struct RootCause<'a>(&'a hyper::Error);
-
-impl fmt::Display for RootCause<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match std::iter::successors(self.0.source(), |error| (*error).source()).last() {
-            Some(cause) => write!(formatter, "{}: {cause}", self.0),
-            None => self.0.fmt(formatter),
-        }
-    }
-}
-
-pub(crate) struct RefusedByUs<'a>(pub(crate) &'a HelloRefusal);
-
-impl fmt::Display for RefusedByUs<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            HelloRefusal::OtherCluster { .. } => formatter.write_str("it belongs to another cluster"),
-            HelloRefusal::NoCommonVersion { .. } => {
-                formatter.write_str("it supports no version of the peer protocol that this node supports")
-            }
-            HelloRefusal::Yourself => formatter.write_str(
-                "this node has its address now: if it will not come back, remove it with `plimsoll cluster forget`",
-            ),
-            HelloRefusal::SameNode => {
-                formatter.write_str("another node has its id: one data directory is a copy of the other")
-            }
-            HelloRefusal::Gone => formatter.write_str("it left or was removed"),
-            HelloRefusal::Full => {
-                write!(formatter, "the cluster has its limit of {ROSTER_MAX} members, and none of them is down")
-            }
-        }
-    }
-}
-
-pub(crate) struct RefusedByPeer<'a>(pub(crate) &'a HelloRefusal);
-
-impl fmt::Display for RefusedByPeer<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            HelloRefusal::OtherCluster { cluster } => write!(formatter, "it belongs to another cluster, {cluster:?}"),
-            HelloRefusal::NoCommonVersion { oldest, newest } => {
-                write!(formatter, "it supports versions {oldest} to {newest} of the peer protocol")
-            }
-            HelloRefusal::Yourself => formatter.write_str(
-                "this node has its address now: if it will not come back, remove it with `plimsoll cluster forget`",
-            ),
-            HelloRefusal::SameNode => {
-                formatter.write_str("another node has this node's id: one data directory is a copy of the other")
-            }
-            HelloRefusal::Full => write!(
-                formatter,
-                "the cluster has its limit of {ROSTER_MAX} members, and none of them is down: remove those that will \
-                 not come back with `plimsoll cluster forget`"
-            ),
-            HelloRefusal::Gone => formatter.write_str(
-                "this node left or was removed: it can rejoin only as a new node, with an empty data directory",
-            ),
-        }
-    }
-}
-
 /// A connection whose handshake has succeeded. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Link {
     requests: SendRequest<Body>,
-    /// Whether a request has timed out.
-    timed_out: Arc<AtomicBool>,
+    /// Why the connection should be replaced: it has ended, or a request has timed out.
+    failure: Arc<SetOnce<String>>,
     /// Set to fail all pending requests.
     aborted: Arc<watch::Sender<bool>>,
     version: u16,
@@ -189,6 +87,24 @@ pub(crate) struct Link {
     /// Sent with `hello` and `roster`, and updated from their responses.
     identity: Arc<ClusterIdentity>,
     calls_seed: bool,
+    /// What the peer has heard from this node, or has said itself.
+    pub(crate) told: Arc<tokio::sync::Mutex<Told>>,
+}
+
+/// Where to connect, and how long to wait.
+#[derive(Clone, Copy)]
+pub(crate) struct Call<'a> {
+    pub(crate) address: &'a str,
+    /// The address whose host the certificate must name. It differs from `address` if a name was resolved beforehand.
+    pub(crate) name: &'a str,
+    pub(crate) connect_timeout: Duration,
+    pub(crate) handshake_timeout: Duration,
+}
+
+impl<'a> Call<'a> {
+    pub(crate) const fn to(address: &'a str) -> Self {
+        Self { address, name: address, connect_timeout: CONNECT_TIMEOUT, handshake_timeout: HANDSHAKE_TIMEOUT }
+    }
 }
 
 /// Identifies one process of a node.
@@ -215,7 +131,7 @@ pub(crate) struct Greeting {
 
 impl fmt::Debug for Link {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Link").field("timed_out", &self.timed_out).finish_non_exhaustive()
+        formatter.debug_struct("Link").field("failure", &self.failure.get()).finish_non_exhaustive()
     }
 }
 
@@ -225,23 +141,35 @@ impl Link {
     /// A greeting copies the whole roster, so it is made only for a peer that is there.
     pub(crate) async fn connect(
         dialer: &Dialer,
-        address: &str,
-        time_max: Duration,
+        call: Call<'_>,
         greeting: impl FnOnce() -> Greeting,
     ) -> Result<(Self, Hello), LinkError> {
-        let connecting = plimsoll_dial::within(time_max, dialer.connector.connect(address)).await;
-        let stream = connecting.map_err(|_| LinkError::ConnectTimeout(time_max))?.map_err(LinkError::Connect)?;
+        let Call { address, name, connect_timeout, handshake_timeout } = call;
+        let connecting = plimsoll_dial::within(connect_timeout, dialer.connector.connect(address)).await;
+        let stream = connecting.map_err(|_| LinkError::ConnectTimeout(connect_timeout))?.map_err(LinkError::Connect)?;
         let handshakes = async {
-            let stream = dialer.security.connect(host_of(address), stream).await;
+            let stream = dialer.security.connect(host_of(name), stream).await;
             let stream =
                 stream.map_err(|error| KeyMismatch::of(&error).map_or(LinkError::Connect(error), LinkError::Key))?;
-            Self::handshake(stream, greeting()).await
+            Self::handshake(stream, greeting(), handshake_timeout).await
         };
-        timeout(HELLO_TIME_MAX, handshakes).await.map_err(|_| LinkError::Timeout(HELLO_TIME_MAX))?
+        let began = Instant::now();
+        match timeout(handshake_timeout, handshakes).await {
+            Err(_) | Ok(Err(LinkError::Timeout(_))) => Err(LinkError::HandshakeTimeout(handshake_timeout)),
+            // The peer has a timeout of its own, after which it closes the connection.
+            Ok(Err(LinkError::Connect(_) | LinkError::Http(_))) if began.elapsed() >= HANDSHAKE_TIMEOUT => {
+                Err(LinkError::HandshakeTimeout(began.elapsed()))
+            }
+            Ok(outcome) => outcome,
+        }
     }
 
     /// Runs the `hello` handshake on a stream that is authenticated already.
-    pub(crate) async fn handshake(stream: Box<dyn Stream>, greeting: Greeting) -> Result<(Self, Hello), LinkError> {
+    pub(crate) async fn handshake(
+        stream: Box<dyn Stream>,
+        greeting: Greeting,
+        time_max: Duration,
+    ) -> Result<(Self, Hello), LinkError> {
         let Greeting { hello, identity, calls_seed, is_pinged } = greeting;
         let mut http2 = http2::Builder::new(TokioExecutor::new());
         http2.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
@@ -252,29 +180,36 @@ impl Link {
         }
         let (requests, connection) = http2.handshake(TokioIo::new(stream)).await?;
         // The task ends when the last handle is dropped or the peer disconnects. Pending requests get the error.
-        tokio::spawn(async move { drop(connection.await) });
+        let failure = Arc::new(SetOnce::new());
+        let cause = Arc::clone(&failure);
+        tokio::spawn(async move {
+            let error = connection.await.map_or_else(LinkError::Http, |()| LinkError::Ended);
+            let _is_first = cause.set(error.to_string());
+        });
         let mut link = Self {
             requests,
-            timed_out: Arc::default(),
+            failure,
             aborted: Arc::new(watch::Sender::new(false)),
             version: 0,
             process: Process::default(),
             horizon: Horizon::default(),
             identity,
             calls_seed,
+            told: Arc::default(),
         };
         loop {
-            let claimed = link.identity.id();
-            match link.ask_for(Endpoint::Hello, encode_hello(&hello), HELLO_TIME_MAX, decode_welcome).await? {
+            let claimed = link.identity.claim();
+            match link.ask_for(Endpoint::Hello, encode_hello(&hello), time_max, decode_welcome).await? {
                 Welcome::Refused(refusal) => return Err(LinkError::Refused(refusal)),
                 // This node has adopted the peer's cluster id, and is admitted once it says hello with that id.
-                Welcome::Welcome { .. } if link.identity.id() != claimed => {}
+                Welcome::Welcome { .. } if link.identity.id() != claimed.id => {}
                 Welcome::Welcome { version, hello: theirs } => {
                     if hello.member.versions.common(theirs.member.versions) != Some(version) {
                         return Err(LinkError::Unexpected("a protocol version that this node does not support"));
                     }
                     link.version = version;
                     link.process = Process::of(&theirs);
+                    link.told.lock().await.record(hello.roster.iter().chain(&theirs.roster), claimed);
                     return Ok((link, *theirs));
                 }
             }
@@ -297,7 +232,7 @@ impl Link {
 
     /// Whether it is connected, and no request has timed out.
     pub(crate) fn is_open(&self) -> bool {
-        !self.requests.is_closed() && !self.timed_out.load(Ordering::Relaxed)
+        !self.requests.is_closed() && self.failure.get().is_none()
     }
 
     /// Whether it is connected, even if a request has timed out.
@@ -306,8 +241,13 @@ impl Link {
     }
 
     /// Marks it after a timeout, so that its owner replaces it.
-    pub(crate) fn set_timed_out(&self) {
-        self.timed_out.store(true, Ordering::Relaxed);
+    pub(crate) fn set_timed_out(&self, time_max: Duration) {
+        let _is_first = self.failure.set(LinkError::Timeout(time_max).to_string());
+    }
+
+    /// Waits until the connection is no longer [open](Link::is_open), and returns the cause.
+    pub(crate) async fn failure(&self) -> LinkError {
+        LinkError::Failed(self.failure.wait().await.clone())
     }
 
     /// Fails all pending and later calls of [`Link::ask`].
@@ -315,8 +255,8 @@ impl Link {
         self.aborted.send_replace(true);
     }
 
-    /// Sends a request, and returns the body of the response. After a timeout the connection is replaced, unless a feed on it still
-    /// delivers heartbeats.
+    /// Sends a request, and returns the body of the response. After a long timeout the connection is replaced, unless a feed on it
+    /// still delivers heartbeats.
     pub(crate) async fn ask(
         &self,
         endpoint: Endpoint,
@@ -337,7 +277,9 @@ impl Link {
             // `self` holds the sender, so the channel cannot close.
             _ended = aborted.wait_for(|is_aborted| *is_aborted) => Err(LinkError::Ended),
             answer = timeout(time_max, asking) => answer.unwrap_or_else(|_| {
-                self.timed_out.store(true, Ordering::Relaxed);
+                if time_max >= CONCLUSIVE_TIMEOUT_MIN {
+                    self.set_timed_out(time_max);
+                }
                 Err(LinkError::Timeout(time_max))
             }),
         }

@@ -6,6 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -29,6 +30,11 @@ pub trait Listener: Send + 'static {
 pub trait Connector: Send + Sync + 'static {
     /// Connects to `<host>:<port>`.
     fn connect<'a>(&'a self, address: &'a str) -> Connecting<'a>;
+
+    /// The addresses behind `<host>:<port>`, in the same form. A seed may be one name for many nodes.
+    fn resolve<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        Box::pin(std::future::ready(Ok(vec![address.to_owned()])))
+    }
 }
 
 /// A stream that a member has opened for requests in the reverse direction.
@@ -61,6 +67,10 @@ pub struct Tcp;
 impl Connector for Tcp {
     fn connect<'a>(&'a self, address: &'a str) -> Connecting<'a> {
         Box::pin(async move { Ok(Box::new(plimsoll_dial::connect(address).await?) as Box<dyn Stream>) })
+    }
+
+    fn resolve<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        Box::pin(async move { Ok(plimsoll_dial::resolve(address).await?.iter().map(ToString::to_string).collect()) })
     }
 }
 

@@ -13,14 +13,16 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::reconcile::{self, Answer, Question, Range, Reconciliation};
 use plimsoll_domain::projection::{Fingerprint, Transition};
+use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_store::error::{ReadError, WriteError};
-use plimsoll_wire::peer::v1::{ANSWER_BYTES_MAX, decode_answer, encode_answer, encode_question};
+use plimsoll_wire::peer::HAS_PROMISES;
+use plimsoll_wire::peer::v1::{ANSWER_BYTES_MAX, Tip, decode_answer, decode_tip, encode_answer, encode_question};
 use plimsoll_wire::record::v1::StoredFact;
 use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::context::Context;
-use crate::members::roster::{Liveness, Peer};
+use crate::members::roster::{Liveness, Peer, Watermark};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 use crate::projection::earlier_releases::FactForm;
@@ -45,8 +47,14 @@ const CATCHING_UP_INTERVAL: Duration = Duration::from_secs(600);
 /// here.
 const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(5), Duration::from_secs(600));
 
+/// How many of the peers whose feeds are not followed are compared in one round. Under load all of them differ, and each has almost all
+/// facts.
+const UNFOLLOWED_PER_ROUND: usize = 4;
+
 /// How long a peer may take to answer one question.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
+
+const TIP_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Fetched facts are stored together once they are this many, or have this size. Each write waits for a sync, and an answer may have
 /// only a few facts.
@@ -76,6 +84,8 @@ pub(crate) struct Run {
     pub(crate) facts: u64,
     /// How many of the facts were new here.
     pub(crate) new: u64,
+    /// How many of those no feed would have brought.
+    pub(crate) missed: u64,
 }
 
 /// Fetches all facts that a peer has and this node lacks, and returns once they are durable.
@@ -113,13 +123,26 @@ async fn store(context: &Context, facts: Vec<StoredFact>, run: &mut Run) -> Resu
         return Ok(());
     }
     run.facts += facts.len() as u64;
-    for outcome in context.projections.absorb(facts).await? {
+    let stamps = Vec::from_iter(facts.iter().map(|stored| stored.fact.last));
+    for (outcome, stamp) in context.projections.absorb(facts).await?.into_iter().zip(stamps) {
         // A fact from the future, or a full disk, ends the run. The next run finds the fact again.
         let accepted = outcome.inspect_err(|_| context.counters.facts_refused.add(1))?;
-        run.new += u64::from(!accepted.repeated);
-        context.counters.repair_facts.add(usize::from(!accepted.repeated));
+        if !accepted.repeated {
+            run.new += 1;
+            if !is_in_transit(context, stamp) {
+                run.missed += 1;
+                context.counters.repair_facts.add(1);
+            }
+        }
     }
     Ok(())
+}
+
+/// Whether a feed is probably about to bring the fact with this stamp. Under load each run finds such facts, and they show no fault.
+fn is_in_transit(context: &Context, stamp: Timestamp) -> bool {
+    let silence_max = context.options.silence_max();
+    let is_flowing = |peer: &Peer| peer.link.is_some() && context.age_of(peer).is_some_and(|age| age <= silence_max);
+    context.clock.time().since(stamp.time) <= silence_max && context.roster.peer(stamp.node, is_flowing) == Some(true)
 }
 
 async fn ask(link: &Link, question: &Question) -> Result<Answer, LinkError> {
@@ -175,9 +198,13 @@ pub(crate) async fn run(context: Arc<Context>) {
     let mut asked = Instant::now();
     let mut unfollowed_asked = Instant::now();
     let mut latest = None;
+    let mut latest_unfollowed = None;
     let mut back_offs: BTreeMap<NodeId, (Instant, BackOff)> = BTreeMap::new();
     loop {
         context.clock.ticker().tick(POLL_INTERVAL).await;
+        if context.first_copy.is_running() {
+            continue;
+        }
         let Ok(own) = context.projections.fingerprint() else { continue };
         let differing = differing(&context, own);
         let needs_detour = needs_detour(&context);
@@ -224,7 +251,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         let pause = if needs_detour && is_ready { BACK_OFF.next_pause() } else { interval(!is_ready) };
         if unfollowed_asked.elapsed() >= pause {
             unfollowed_asked = Instant::now();
-            compare_unfollowed(&context, own).await;
+            latest_unfollowed = compare_unfollowed(&context, own, latest_unfollowed).await;
         }
         before = differing
             .iter()
@@ -240,7 +267,14 @@ fn needs_detour(context: &Context) -> bool {
     let is_silent = |peer: &Peer| peer.last_seen.is_some_and(|seen| now.since(seen) > silence_max);
     let is_unheard = |peer: &Peer| peer.link.is_none() || (peer.heartbeat.is_some() && is_silent(peer));
     let is_alive = |peer: &&Peer| !peer.entry.gone && peer.liveness != Liveness::Down;
-    context.roster.view(|peers| peers.values().filter(is_alive).any(is_unheard)) && !planted::has(Bug::NoDetour)
+    let unheard: Vec<(NodeId, Option<Duration>)> = context.roster.view(|peers| {
+        let unheard = peers.values().filter(is_alive).filter(|peer| is_unheard(peer));
+        unheard.map(|peer| (peer.entry.member.node, context.age_of(peer))).collect()
+    });
+    let is_relayed = |(node, age): (NodeId, Option<Duration>)| {
+        context.roster.filter_for(node).is_none() && age.is_some_and(|age| age <= silence_max)
+    };
+    !unheard.into_iter().all(is_relayed) && !planted::has(Bug::NoDetour)
 }
 
 fn differing(context: &Context, own: Fingerprint) -> Vec<Differing> {
@@ -263,18 +297,23 @@ fn differing(context: &Context, own: Fingerprint) -> Vec<Differing> {
 }
 
 /// Polls the peers whose feeds this node does not follow. They send it no heartbeats, and their relay may fail to pass facts on.
-async fn compare_unfollowed(context: &Context, own: Fingerprint) {
-    let unfollowed: Vec<(NodeId, Link)> = context.roster.view(|peers| {
+/// It takes the next few after `latest`, and returns the last of them.
+async fn compare_unfollowed(context: &Context, own: Fingerprint, latest: Option<NodeId>) -> Option<NodeId> {
+    let mut unfollowed: Vec<(NodeId, Link)> = context.roster.view(|peers| {
         let links = peers.iter().filter(|(_, peer)| peer.heartbeat.is_none() && !peer.entry.gone);
         links.filter_map(|(node, peer)| Some((*node, peer.link.clone()?))).collect()
     });
-    for (node, link) in unfollowed {
-        match root_of(context, &link).await {
+    let done = unfollowed.partition_point(|(node, _)| Some(*node) <= latest);
+    unfollowed.rotate_left(done);
+    unfollowed.truncate(UNFOLLOWED_PER_ROUND);
+    for (node, link) in &unfollowed {
+        match fingerprint_of(context, link).await {
             Ok(theirs) if theirs == own => {}
-            Ok(theirs) => drop(repair(context, &link, (node, theirs)).await),
+            Ok(theirs) => drop(repair(context, link, (*node, theirs)).await),
             Err(error) => tracing::debug!(peer = %node, %error, "a peer did not report its state"),
         }
     }
+    unfollowed.last().map(|(node, _)| *node)
 }
 
 /// The fingerprint of all a peer has.
@@ -291,13 +330,29 @@ pub(crate) async fn fetch_all(context: &Context, link: &Link) -> Result<(), RunE
     run_with(context, link, theirs).await.map(drop)
 }
 
+pub(crate) async fn ask_tip(link: &Link) -> Result<Tip, LinkError> {
+    link.ask_for(Endpoint::Tip, Vec::new(), TIP_TIME_MAX, decode_tip).await
+}
+
+/// Fetches all that a peer has now. Returns the end of its feed, up to which all facts are then here.
+pub(crate) async fn fetch_to_tip(context: &Context, link: &Link) -> Result<Watermark, RunError> {
+    let Tip { incarnation, sequence, facts } = ask_tip(link).await?;
+    run_with(context, link, facts).await?;
+    Ok(Watermark { incarnation, sequence })
+}
+
+/// The fingerprint of all that a peer has now.
+pub(crate) async fn fingerprint_of(context: &Context, link: &Link) -> Result<Fingerprint, RunError> {
+    if link.version() >= HAS_PROMISES { Ok(ask_tip(link).await?.facts) } else { root_of(context, link).await }
+}
+
 /// Runs anti-entropy, and logs the result.
 async fn repair(context: &Context, link: &Link, (peer, theirs): (NodeId, Fingerprint)) -> Option<Run> {
     let run = run_with(context, link, theirs).await;
     match &run {
-        Ok(Run { new: 0, .. }) => {}
-        Ok(Run { questions, new, .. }) => {
-            tracing::info!(peer = %peer, facts = new, questions, "anti-entropy fetched missing changes from a peer");
+        Ok(Run { missed: 0, .. }) => {}
+        Ok(Run { questions, missed, .. }) => {
+            tracing::info!(peer = %peer, facts = missed, questions, "anti-entropy fetched missing changes from a peer");
         }
         Err(error) => tracing::warn!(peer = %peer, %error, "cannot compare the data with a peer"),
     }

@@ -1,27 +1,29 @@
 //! Translates a position that another member has given to a reader. It finds where to continue in this node's feed, and whether this
 //! node has every fact that the reader may have seen.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::{Bookmark, ClosedTime, Portable, Position};
-use plimsoll_wire::peer::v1::{Tip, decode_tip};
+use plimsoll_wire::peer::ABBREVIATES_DEPARTED;
+use plimsoll_wire::peer::v1::ROSTER_MAX;
 use thiserror::Error;
 use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 use crate::members::roster::Watermark;
-use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
-use crate::projection::anti_entropy::{RunError, run_with};
+use crate::projection::anti_entropy::{RunError, fetch_to_tip};
 use crate::projection::promises;
 
 /// How often a waiting read looks at the closed time, and tries again to fetch.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+/// A position stays abbreviated correctly while this many members join a full roster. After that its reader gets some changes again.
+const EVICTIONS_SURVIVED: usize = 16;
 
 /// A time that no closed time ever reaches. Positions are released as text, and their format has no other way to say so.
 const NEVER_REACHED: UnixNanos = UnixNanos::new(u64::MAX);
@@ -87,7 +89,25 @@ impl Cluster {
         let end = self.context.projections.progress();
         // If a member has joined since `seen`, no closed time of the earlier members covers its facts.
         let latest = if self.all_members_are_in(&seen) { end.latest } else { NEVER_REACHED };
-        Portable { seen, end: end.durable, latest }
+        Portable { seen: self.abbreviated(seen), end: end.durable, latest }
+    }
+
+    /// Once a member's data is collected, all other members have been told that it is gone.
+    fn abbreviated(&self, seen: ClosedTime) -> ClosedTime {
+        let collected = self.context.roster.departed(|peer| !peer.counts_for_staleness());
+        if collected.is_empty() || self.has_member_before(ABBREVIATES_DEPARTED) {
+            return seen;
+        }
+        // A full roster evicts the oldest of them, and a digest that covers an evicted member cannot be expanded.
+        let evicted_soon = (self.context.roster.view(BTreeMap::len) + EVICTIONS_SURVIVED).saturating_sub(ROSTER_MAX);
+        seen.abbreviated(collected.get(evicted_soon..).unwrap_or_default())
+    }
+
+    /// A reader's position with all members named again. The other methods need it in that form.
+    pub fn expanded(&self, bookmark: &Bookmark) -> Bookmark {
+        let departed = self.context.roster.departed(|_| true);
+        let expand = |portable: Portable| Portable { seen: portable.seen.expanded(&departed), ..portable };
+        Bookmark { position: bookmark.position, portable: bookmark.portable.clone().map(expand) }
     }
 
     /// A position in this node's feed before which `seen` covers every fact.
@@ -145,10 +165,8 @@ impl Cluster {
             return Ok(());
         }
         let link = context.roster.link(node).ok_or(LinkError::Ended)?;
-        let Tip { incarnation, sequence, facts } =
-            link.ask_for(Endpoint::Tip, Vec::new(), ANSWER_TIME_MAX, decode_tip).await?;
-        run_with(context, &link, facts).await?;
-        context.roster.update(node, |peer| peer.fetched = Watermark { incarnation, sequence });
+        let fetched = fetch_to_tip(context, &link).await?;
+        context.roster.update(node, |peer| peer.fetched = fetched);
         Ok(())
     }
 }

@@ -13,11 +13,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::v1::encode_roster;
 use tokio::time::{Instant, sleep_until};
 
 use crate::context::Context;
-use crate::members::roster_sync::exchange;
+use crate::members::roster_sync;
 use crate::net::link::Link;
 use crate::projection::anti_entropy::{RunError, fetch_all};
 
@@ -82,8 +81,10 @@ async fn compare_with(context: &Context, departures: u64, due: Vec<(NodeId, Link
     join_all(comparing).await;
 }
 
-/// Sends the roster first, so that the peer accepts no more facts from the gone members.
+/// Sends the roster first, so that the peer accepts no more facts from the gone members. The peer's roster may have a new member
+/// that holds some of them.
 async fn compare(context: &Context, link: &Link) -> Result<(), RunError> {
-    exchange(context, link, encode_roster(&context.roster.entries())).await?;
+    roster_sync::tell_changes(context, link).await?;
+    roster_sync::fetch(context, link).await?;
     fetch_all(context, link).await
 }

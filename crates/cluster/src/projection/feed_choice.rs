@@ -125,12 +125,25 @@ mod tests {
     }
 
     #[test]
+    fn a_relay_gets_the_replacement_of_a_fact_only_if_it_may_have_missed_that_fact() {
+        let [own, other] = [1, 2].map(NodeId::new);
+        let tombstone = Stamps { is_tombstone: true, ..stamped_by(other) };
+        let joined = Stamps { last: stamped_by(other).last, ..stamped_by(own) };
+        for stamps in [tombstone, joined] {
+            assert!(is_wanted(&Wanted::Own, other, stamps, EarlierForms::Sent));
+            assert!(!is_wanted(&Wanted::Own, own, stamps, EarlierForms::Sent));
+            assert!(is_wanted(&Wanted::Own, own, stamps, EarlierForms::MaybeMissed));
+        }
+        assert!(!is_wanted(&Wanted::Own, own, stamped_by(other), EarlierForms::MaybeMissed));
+    }
+
+    #[test]
     fn facts_from_a_departed_origin_are_relayed_within_a_region() {
         let region = Region::parse("eu").unwrap();
         let [one, two, gone] = [1, 2, 3].map(NodeId::new);
         let wanted = &plan(one, &region, &[(two, region.clone())])[&two];
         assert!(is_wanted(wanted, two, stamped_by(gone), EarlierForms::Sent));
-        let twice = [1, 2].map(|time| Timestamp { time: UnixNanos::new(time), node: one });
+        let twice = Stamps { last: Timestamp { time: UnixNanos::new(2), node: one }, ..stamped_by(one) };
         assert!(is_wanted(wanted, two, twice, EarlierForms::Sent), "another node may have stamped it in between");
         assert!(!is_wanted(wanted, two, stamped_by(one), EarlierForms::Sent));
     }

@@ -29,8 +29,8 @@ use crate::net::link::{FrameReader, Link, LinkError};
 use crate::projection::feed_queue::{FeedQueue, NotStored, Progress};
 use crate::projection::horizon::negotiate;
 
-/// How long a peer may take to say where its feed begins.
-const BEGINNING_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long a feed may take to begin. That includes a sync of the local disk.
+const BEGINNING_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The first few heartbeats are answered, and then every eighth, to keep the clock offset current.
 const ECHO_EVERY: u64 = 8;

@@ -125,7 +125,7 @@ struct FeedSender<'a> {
     promises: Outbox,
     /// The ends of the pages that were sent and are not acknowledged, oldest first.
     unacknowledged: VecDeque<u64>,
-    /// Facts up to this sequence may have replaced others before the follower got those, in this conversation or an earlier one.
+    /// Facts up to this sequence may have replaced writes of this node before the follower got those, in this conversation or an earlier one.
     maybe_missed_up_to: u64,
 }
 
@@ -158,7 +158,7 @@ impl<'a> FeedSender<'a> {
             relayed: None,
             promises: Outbox::default(),
             unacknowledged: VecDeque::new(),
-            maybe_missed_up_to: context.projections.replacements_up_to(),
+            maybe_missed_up_to: context.projections.own_replacements_up_to(),
         }
     }
 
@@ -244,20 +244,18 @@ impl<'a> FeedSender<'a> {
     }
 
     async fn read_page(&mut self, at: Position) -> Result<FactPage, LinkError> {
+        let projections = &self.context.projections;
         let earlier =
             if at.sequence < self.maybe_missed_up_to { EarlierForms::MaybeMissed } else { EarlierForms::Sent };
-        let page = self.read_filtered(at, earlier).await?;
+        let mut page = self.read_filtered(at, earlier).await?;
         if !page.has_gap {
             return Ok(page);
         }
         // The missing fact may have its replacement in this very page.
-        let page = match earlier {
-            EarlierForms::MaybeMissed => page,
-            EarlierForms::Sent => {
-                FactPage { has_gap: true, ..self.read_filtered(at, EarlierForms::MaybeMissed).await? }
-            }
-        };
-        self.maybe_missed_up_to = self.context.projections.replacements_up_to();
+        if earlier == EarlierForms::Sent && at.sequence < projections.own_replacements_up_to() {
+            page = FactPage { has_gap: true, ..self.read_filtered(at, EarlierForms::MaybeMissed).await? };
+        }
+        self.maybe_missed_up_to = projections.own_replacements_up_to();
         Ok(page)
     }
 

@@ -16,7 +16,8 @@ use crate::members::roster::{Liveness, Peer};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError, header_of};
 
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+/// The answer waits for a sync of the peer's disk.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Whether a caller's header names this node's horizon.
 pub(crate) fn is_common(context: &Context, header: Option<&str>) -> bool {

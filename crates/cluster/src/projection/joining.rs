@@ -38,7 +38,8 @@ const GATHERING_UNREADY: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How often a node says that it still waits for its cluster.
+/// How often a node that waits for its cluster looks for a ready member, and says that it still waits.
+const WAITING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How long anti-entropy may take before it is hedged with another peer. Doubles each time.
@@ -90,6 +91,9 @@ pub(crate) fn describe_wait(context: &Context) -> String {
     if has_ready_peer(context) {
         return "this node is new, and fetches the data of its cluster".to_owned();
     }
+    if let Some((address, reason)) = context.seeds.strangers().into_iter().next() {
+        return format!("this node is empty, and must not start a cluster because of {address}: {reason}");
+    }
     let seeds = context.seeds.addresses.join(", ");
     format!(
         "this node is empty, and waits for a ready member of its cluster at {seeds}. If the cluster is new, run \
@@ -111,7 +115,7 @@ async fn join(context: &Context) {
                 tracing::warn!("{}", describe_wait(context));
                 log_at = Instant::now() + WAITING_LOG_INTERVAL;
             }
-            sleep(POLL_INTERVAL).await;
+            sleep(WAITING_POLL_INTERVAL).await;
             if !must_join(context) {
                 return;
             }
@@ -204,7 +208,7 @@ impl<'a> InitialSync<'a> {
     }
 
     fn is_over(&mut self, missing: u64, joined: bool) -> bool {
-        if self.context.lifecycle.missed_purge() {
+        if self.context.lifecycle.missed_purge() || self.context.first_copy.is_running() {
             return false;
         }
         let Some(met) = self.met else {

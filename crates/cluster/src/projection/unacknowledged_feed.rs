@@ -35,8 +35,9 @@ pub(crate) async fn run(context: Arc<Context>) {
         let is_replicated = now.iter().any(|(node, up_to)| *up_to >= sequence || acknowledged.get(node) < Some(up_to));
         acknowledged = now;
         let is_alone = context.roster.size() == 1;
+        let has_handed_over = context.lifecycle.has_left() && context.lifecycle.is_leaving();
         let before = *lock(&context.acks.missing_since);
-        if is_alone || is_replicated {
+        if is_alone || is_replicated || has_handed_over {
             (sequence, since) = (context.projections.position().sequence, Instant::now());
             if before.is_some() {
                 tracing::info!("other members receive this node's writes again");

@@ -77,9 +77,9 @@ pub(super) async fn fetch(context: &Context, peer: NodeId, body: Incoming) -> Re
     let theirs = decode_fingerprint(&frame_of(body).await?)?;
     let unavailable = Refused::Status(StatusCode::SERVICE_UNAVAILABLE);
     let leaves_too = || {
-        let leaves_too = !context.lifecycle.is_staying();
+        let leaves_too = !context.lifecycle.is_staying() || context.lifecycle.is_stopping();
         if leaves_too {
-            tracing::info!(%peer, "refused the data of a leaving member: this node is leaving, too");
+            tracing::debug!(%peer, "refused the data of a leaving member: this node is leaving or stopping, too");
         }
         leaves_too
     };

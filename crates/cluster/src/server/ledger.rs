@@ -6,6 +6,7 @@ use http::StatusCode;
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer;
+use tokio::time::Instant;
 
 use super::request::{Refused, bytes_of, frame_of};
 use crate::consensus::WeakConsensus;
@@ -42,5 +43,6 @@ pub(super) async fn answer_relayed_rpc(context: &Context, asker: NodeId, body: I
     if context.roster.peer(asker, |peer| !peer.entry.gone) != Some(true) {
         return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
     }
+    context.roster.update(asker, |peer| peer.heard_at = Instant::now());
     answer_rpc(context, asker, body).await
 }

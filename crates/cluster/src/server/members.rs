@@ -4,7 +4,9 @@ use http::StatusCode;
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::management::{AskReport, AskTokens, Frame as _, InitRequest, Tokens};
-use plimsoll_wire::peer::v1::{decode_datagrams, decode_roster, encode_datagrams, encode_roster};
+use plimsoll_wire::peer::v1::{
+    decode_datagrams, decode_nodes, decode_roster, encode_datagrams, encode_nodes, encode_roster,
+};
 use tokio::sync::oneshot;
 
 use super::request::{Refused, frame_of};
@@ -18,6 +20,19 @@ use crate::net::link::{Body, whole};
 pub(super) async fn roster(context: &Context, body: Incoming) -> Result<Body, Refused> {
     context.merge_roster(decode_roster(&frame_of(body).await?)?);
     Ok(whole(encode_roster(&context.roster.entries())))
+}
+
+pub(super) async fn roster_changes(context: &Context, caller: NodeId, body: Incoming) -> Result<Body, Refused> {
+    context.merge_roster(decode_roster(&frame_of(body).await?)?);
+    // No member connects to a node that is gone, so it can learn that only from a response.
+    let gone = context.roster.peer(caller, |peer| peer.entry.gone.then(|| peer.entry.clone())).flatten();
+    Ok(whole(encode_roster(gone.as_slice())))
+}
+
+pub(super) async fn connected(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let mut nodes = decode_nodes(&frame_of(body).await?)?;
+    nodes.retain(|node| context.roster.link(*node).is_some());
+    Ok(whole(encode_nodes(&nodes)))
 }
 
 pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {

@@ -29,12 +29,6 @@ async fn all_have_closed(members: &[Member], time: UnixNanos) {
         .await;
 }
 
-async fn stop_all(members: Vec<Member>) {
-    for member in members {
-        member.stop().await;
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn an_idle_cluster_closes_its_last_write_also_through_relays() {
     let members = Net::default().start_all(&["eu", "eu", "eu", "us", "us"]).await;
@@ -193,5 +187,28 @@ async fn positions_are_not_portable_beside_an_earlier_release() {
     assert!(members.iter().all(|member| member.cluster.closed_time().is_none()));
     let plain = Bookmark { position: members[1].projections.position(), portable: None };
     assert_eq!(members[0].cluster.check_peer_position(&plain).err(), Some(Unusable::NotPortable));
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn positions_do_not_grow_as_members_come_and_go_and_still_work_at_other_nodes() {
+    let net = Net::default();
+    let mut members = net.start_all(&["eu", "us"]).await;
+    let mut sizes = Vec::new();
+    for number in 3..15 {
+        members.push(net.start(Spec { seeds: vec![address(1)], ..Spec::new(number, "ap") }).await);
+        until_all_connected(&members).await;
+        let guest = members.pop().unwrap();
+        guest.post("spec", &format!("t-{number}")).await;
+        guest.cluster.leave(LONG).await.unwrap();
+        guest.stop().await;
+        sleep(LONG).await;
+        all_have_closed(&members, latest(&members[0])).await;
+        sizes.push(bookmark(&members[0]).to_string().len());
+    }
+    assert!(sizes[11] <= sizes[5] + 2, "{sizes:?}");
+    let bookmark = members[1].cluster.expanded(&bookmark(&members[0]));
+    assert_eq!(bookmark.portable.as_ref().unwrap().seen, closed(&members[0]));
+    assert!(members[1].cluster.has_reached(members[1].cluster.check_peer_position(&bookmark).unwrap()));
     stop_all(members).await;
 }

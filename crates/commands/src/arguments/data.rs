@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 use super::nouns::{EnvironmentsCommand, PackagesCommand, RepositoriesCommand};
+use crate::cluster::forgetting::ForgetArguments;
 use crate::cluster::ledger::{EventsArguments, LedgerCommand};
 use crate::comparison::CompareArguments;
 use crate::directives::DirectiveCommand;
@@ -360,6 +361,7 @@ Example:
     ///
     /// For each other member, the output shows the replication lag, the clock offset, and whether its data matches this node's. Members
     /// report every few seconds, so data can briefly differ during writes. A member is silent if it has not answered for two seconds.
+    /// With more than ten members, the output has a line for each region, and lists only the members that need attention.
     /// Requires the cluster key or an API token with the admin scope.
     #[command(after_help = "\
 Examples:
@@ -369,6 +371,9 @@ Examples:
         /// Refresh every second until Ctrl-C. JSON output has one object per line.
         #[arg(long)]
         watch: bool,
+        /// List every member, and the latest ones that have left.
+        #[arg(long)]
+        all: bool,
     },
     /// List the members of the cluster with their addresses and versions
     ///
@@ -393,12 +398,9 @@ Example:
     #[command(
         alias = "remove",
         after_help = "\
-Example:
-  $ plimsoll cluster forget d2aaf198"
+Examples:
+  $ plimsoll cluster forget d2aaf198
+  $ plimsoll cluster forget --down-for 1h"
     )]
-    Forget {
-        /// The id of the member, or its first digits, from `plimsoll status`.
-        #[arg(value_name = "NODE")]
-        node_id: String,
-    },
+    Forget(ForgetArguments),
 }

@@ -1,4 +1,4 @@
-//! `plimsoll status`, `members`, `leave` and `forget`.
+//! `plimsoll status`, `members` and `leave`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,14 +10,15 @@ use plimsoll_client::wire::http::v1::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{reports, tokens};
+use super::{regions, reports, tokens};
 use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::printer::age::age;
 use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Format, Lines, Printer, counted};
 
-const ID_DIGITS: usize = 16;
+/// A larger cluster is summarised by region.
+const LISTED_MEMBERS_MAX: usize = 10;
 
 /// How often a status that is watched is asked for.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,7 +29,20 @@ const TELLING: Duration = Duration::from_secs(5);
 /// How soon a node is asked again that may be waiting for a write.
 const TELLING_INTERVAL: Duration = Duration::from_millis(250);
 
-pub(crate) async fn status(client: &Client, is_watched: bool, printer: &mut Printer) -> Result<(), Failure> {
+/// Which members `status` lists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listing {
+    /// All members of a small cluster, and in a large one those that need attention.
+    Short,
+    All,
+}
+
+pub(crate) async fn status(
+    client: &Client,
+    is_watched: bool,
+    listing: Listing,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
     let mut differences = Differences::default();
     loop {
         match client.cluster_probed().await {
@@ -38,7 +52,7 @@ pub(crate) async fn status(client: &Client, is_watched: bool, printer: &mut Prin
                     sleep(TELLING_INTERVAL).await;
                     continue;
                 }
-                show(&status, &differences, is_watched, printer)?;
+                show(&status, &differences, is_watched, listing, printer)?;
             }
             Err(error) if is_watched && error.is_transient() => {
                 printer.remark(format!("plimsoll: cannot reach the node at the moment ({error}); still trying"));
@@ -99,6 +113,7 @@ fn show(
     status: &ClusterStatus,
     differences: &Differences,
     is_watched: bool,
+    listing: Listing,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     if is_watched {
@@ -117,7 +132,7 @@ fn show(
         let seeds = seed_lines(status);
         Lines::of(&format!(
             "{}\n\n{summary}{seeds}{}{}{}",
-            status_table(status, differences),
+            tables(status, differences, listing),
             ledger
                 .as_deref()
                 .unwrap_or("\nthis node runs without the ledger: it has --only projections, or its log says why"),
@@ -149,32 +164,6 @@ pub(crate) async fn leave(client: &Client, printer: &mut Printer) -> Result<(), 
     })
 }
 
-pub(crate) async fn forget(client: &Client, wanted: &str, printer: &mut Printer) -> Result<(), Failure> {
-    let node_id = &complete_id(client, wanted).await?;
-    client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
-    printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))
-}
-
-/// The id of the one member that begins with these digits. Any other text is left to the checks of the request.
-async fn complete_id(client: &Client, wanted: &str) -> Result<String, Failure> {
-    let prefix = wanted.to_ascii_lowercase();
-    let is_prefix = (1..ID_DIGITS).contains(&prefix.len()) && prefix.bytes().all(|byte| byte.is_ascii_hexdigit());
-    if !is_prefix {
-        return Ok(prefix);
-    }
-    let status = client.cluster().await.map_err(Failure::request("list the members"))?;
-    let matching = Vec::from_iter(status.names().map(|name| name.node_id).filter(|id| id.starts_with(&prefix)));
-    match &matching[..] {
-        [id] => Ok(id.clone()),
-        [] => Err(Failure::Missing {
-            detail: format!("no member has an id that begins with {prefix}: see `plimsoll status`"),
-        }),
-        ids => Err(Failure::Ambiguous {
-            detail: format!("several members match, so give more digits: {}", ids.join(", ")),
-        }),
-    }
-}
-
 fn members_table(status: &ClusterStatus) -> String {
     let peer = status.peer.clone().unwrap_or_else(|| NOTHING.to_owned());
     let here = [
@@ -193,7 +182,24 @@ fn members_table(status: &ClusterStatus) -> String {
     table([header, here].into_iter().chain(status.members.iter().map(member)))
 }
 
-fn status_table(status: &ClusterStatus, differences: &Differences) -> String {
+fn tables(status: &ClusterStatus, differences: &Differences, listing: Listing) -> String {
+    let mut members = Vec::from_iter(&status.members);
+    if listing == Listing::All {
+        members.sort_by_key(|member| (is_gone(member), &member.region));
+        return status_table(status, &members, differences);
+    }
+    members.retain(|member| !is_gone(member));
+    if members.len() < LISTED_MEMBERS_MAX {
+        return status_table(status, &members, differences);
+    }
+    let has_problem = |member: &ClusterMember| what_is_wrong(member, status, differences).is_some();
+    let by_region = regions::summary(status, &members, has_problem);
+    members.retain(|member| has_problem(member));
+    let listed = status_table(status, &members, differences);
+    format!("{by_region}\n\n{listed}\nOther members have no problems, and are not listed. Use --all to see them.")
+}
+
+fn status_table(status: &ClusterStatus, members: &[&ClusterMember], differences: &Differences) -> String {
     let header = ["node", "region", "state", "http", "version", "behind", "clock", "last seen", "data"];
     let here = [
         status.node_id.clone(),
@@ -206,7 +212,7 @@ fn status_table(status: &ClusterStatus, differences: &Differences) -> String {
         NOTHING.to_owned(),
         counted(status.facts, "fact"),
     ];
-    let members = status.members.iter().map(|member| status_row(member, differences.describe(member, status)));
+    let members = members.iter().map(|member| status_row(member, differences.describe(member, status)));
     table([header.map(str::to_owned), here].into_iter().chain(members))
 }
 
@@ -444,7 +450,29 @@ node  region  state  http             version  behind           clock  last seen
 n-1   eu      ready  this node        0.1.0    -                -      -                     7 facts
 n-2   us      alive  us.example:7171  0.1.0    0 facts, 120 ms  -3 ms  2026-04-22T18:04:11Z  equal
 n-3   us      down   us.example:7171  0.1.0    -                -      -                     unknown";
-        assert_eq!(status_table(&status(vec![member("n-2"), unheard]), &Differences::default()), expected);
+        assert_eq!(tables(&status(vec![member("n-2"), unheard]), &Differences::default(), Listing::Short), expected);
+    }
+
+    #[test]
+    fn a_large_cluster_has_a_line_for_each_region_and_for_each_member_with_a_problem() {
+        let mut members = Vec::from_iter((2..=12).map(|number| member(&format!("n-{number}"))));
+        members[0].region = "eu".to_owned();
+        members[1].version = "0.2.0".to_owned();
+        members[2].lag_ms = Some(2_500);
+        members[3].silent_ms = Some(3_000);
+        members[4].state = "gone".to_owned();
+        let status = status(members);
+        let expected = "\
+region  members  with problems  behind  versions
+eu      2        0              120 ms  0.1.0
+us      9        1              2.5 s   0.1.0, 0.2.0
+
+node  region  state   http             version  behind           clock  last seen             data
+n-1   eu      ready   this node        0.1.0    -                -      -                     7 facts
+n-5   us      silent  us.example:7171  0.1.0    0 facts, 120 ms  -3 ms  2026-04-22T18:04:11Z  unknown
+Other members have no problems, and are not listed. Use --all to see them.";
+        assert_eq!(tables(&status, &Differences::default(), Listing::Short), expected);
+        assert_eq!(tables(&status, &Differences::default(), Listing::All).lines().count(), 13);
     }
 
     #[test]

@@ -90,7 +90,17 @@ mod tests {
         let node = NodeId::new(1);
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
         let clock = NodeClock::start(Arc::new(UnixNanos::default));
-        Consensus::start(ConsensusOptions { node, disk, peers, clock, forms_alone: false, seed: 1 }).await.unwrap()
+        Consensus::start(ConsensusOptions {
+            node,
+            disk,
+            peers,
+            clock,
+            forms_alone: false,
+            voter_replacement: Default::default(),
+            seed: 1,
+        })
+        .await
+        .unwrap()
     }
 
     #[tokio::test(start_paused = true)]

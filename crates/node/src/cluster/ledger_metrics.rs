@@ -14,6 +14,8 @@ pub(crate) fn render(ledger: Option<&Consensus>, text: &mut String) {
         .value(u8::from(status.leader == Some(ledger.node())));
     counter(text, "plimsoll_ledger_term", "The term of the ledger: it grows with each election.").value(ledger.term());
     gauge(text, "plimsoll_ledger_voters", "Voters of the ledger.").value(status.voters.len());
+    counter(text, "plimsoll_ledger_voters_replaced_total", "Dead voters that this node has replaced as the leader.")
+        .value(ledger.voters_replaced());
     gauge(text, "plimsoll_ledger_events", "Events of all tenants that this node has applied.").value(status.applied);
     gauge(text, "plimsoll_ledger_others", "1 if a member has another ledger (split-brain).")
         .value(u8::from(status.other.is_some()));

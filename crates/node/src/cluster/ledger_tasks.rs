@@ -6,7 +6,7 @@ use std::thread;
 
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTask};
+use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTask, VoterReplacement};
 use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
 use plimsoll_node_kernel::tasks::health::LEDGER;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
@@ -42,7 +42,7 @@ enum StartError {
 /// The nodes that share the ledger.
 pub(crate) enum Peers<'a> {
     /// The members of its cluster.
-    Members(&'a Cluster),
+    Members(&'a Cluster, VoterReplacement),
     /// No other node.
     Alone {
         node: NodeId,
@@ -58,7 +58,7 @@ impl Peers<'_> {
     /// `false` if the node is limited to a protocol version without the ledger.
     fn have_ledgers(&self) -> bool {
         match self {
-            Self::Members(cluster) => cluster.here().versions.newest >= HAS_LEDGER,
+            Self::Members(cluster, _) => cluster.here().versions.newest >= HAS_LEDGER,
             Self::Alone { .. } => true,
         }
     }
@@ -79,7 +79,7 @@ pub(crate) async fn start(
         platform.ledger = None;
     }
     let Some(storage) = platform.ledger.take() else {
-        if let Peers::Members(cluster) = peers {
+        if let Peers::Members(cluster, _) = peers {
             cluster.run_without_ledger();
         }
         return None;
@@ -130,10 +130,18 @@ async fn try_to_start(
         }
     }
     let consensus = match peers {
-        Peers::Members(cluster) => cluster.start_ledger(disk, seed).await?,
+        Peers::Members(cluster, voter_replacement) => cluster.start_ledger(disk, voter_replacement, seed).await?,
         Peers::Alone { node, region, lacks_peer_port, clock } => {
             let peers = Arc::new(Alone { node, region });
-            let options = ConsensusOptions { node, disk, peers, clock, forms_alone: !lacks_peer_port, seed };
+            let options = ConsensusOptions {
+                node,
+                disk,
+                peers,
+                clock,
+                forms_alone: !lacks_peer_port,
+                voter_replacement: VoterReplacement::Never,
+                seed,
+            };
             Consensus::start(options).await?
         }
     };

@@ -19,7 +19,15 @@ pub(crate) fn alone() -> Alone {
 pub(crate) fn options(engine: Memory, clock: NodeClock, tasks: &mut JoinSet<()>) -> ConsensusOptions {
     let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(engine)).unwrap());
     tasks.spawn(work.run_as_task(|| async {}));
-    ConsensusOptions { node: NODE, disk, peers: Arc::new(alone()), clock, forms_alone: true, seed: 1 }
+    ConsensusOptions {
+        node: NODE,
+        disk,
+        peers: Arc::new(alone()),
+        clock,
+        forms_alone: true,
+        voter_replacement: Default::default(),
+        seed: 1,
+    }
 }
 
 /// Starts the ledger. Its tasks join `tasks`.

@@ -26,7 +26,7 @@ pub(crate) struct Overview {
     pub(crate) blobs: Option<BlobStore>,
     pub(crate) reports: Arc<Reports>,
     /// Set by the owner of the node, if its program is the command line.
-    pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+    pub(crate) program: OnceLock<Arc<OwnProgram>>,
     /// Set by the owner of the node while the tour of the demo makes cuts of its own.
-    pub(crate) is_in_tour: Arc<AtomicBool>,
+    pub(crate) is_in_tour: AtomicBool,
 }

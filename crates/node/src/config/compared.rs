@@ -12,7 +12,8 @@ use toml::Value;
 const OF_ALL_NODES: [&str; 4] = ["retention_s", "max_drift_ms", "default_tenant", "issuers"];
 
 /// A node that runs only projections does not use these.
-const OF_THE_LEDGER: [&str; 13] = [
+const OF_THE_LEDGER: [&str; 14] = [
+    "replace_voter_after_s",
     "retention_classes",
     "expired_files_s",
     "blob_copies",

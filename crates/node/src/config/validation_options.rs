@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use plimsoll_cluster::cluster::Bootstrap;
+use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::TenantId;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
@@ -32,6 +33,9 @@ pub struct ValidationOptions {
     pub(crate) bootstrap: Bootstrap,
     /// Whether `bootstrap` was set. Otherwise it depends on the cluster key.
     pub(crate) is_bootstrap_set: bool,
+    pub(crate) voter_replacement: VoterReplacement,
+    /// Whether the node is to leave its cluster when it is stopped.
+    pub(crate) leaves_on_stop: bool,
     pub(crate) cluster_key_file: Option<PathBuf>,
     pub(crate) default_tenant: Option<TenantId>,
     /// Whether the node is to run the projection store and nothing else.

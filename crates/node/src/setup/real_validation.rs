@@ -68,6 +68,7 @@ impl ValidationSetup {
         Self {
             issuers: options.issuers.clone(),
             bootstrap: options.bootstrap,
+            voter_replacement: options.voter_replacement,
             cluster_key_file: options.cluster_key_file.clone(),
             compared: options.compared.clone(),
             ..Self::default()

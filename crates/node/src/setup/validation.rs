@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use plimsoll_cluster::cluster::Bootstrap;
+use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_cluster::net::Listener;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
@@ -36,6 +37,7 @@ pub struct ValidationSetup {
     pub(crate) grpc: Option<Box<dyn Listener>>,
     pub(crate) issuers: Vec<IssuerOptions>,
     pub(crate) bootstrap: Bootstrap,
+    pub(crate) voter_replacement: VoterReplacement,
     pub(crate) cluster_key_file: Option<PathBuf>,
     pub(crate) compared: ComparedSettings,
     /// Where the secrets of managed API tokens come from. The default is the operating system.

@@ -4,7 +4,10 @@
 //! *closed* that time, and any other node can tell which of its own facts that covers. `cluster` finds out what is closed; the store keeps
 //! it over restarts, with marks that say where in the log to begin looking.
 
+use std::collections::BTreeSet;
+
 use plimsoll_domain::id::NodeId;
+use plimsoll_domain::split_mix::mix;
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1;
 
@@ -16,6 +19,9 @@ use crate::projection::projections::Projections;
 
 /// The least number of facts from one mark to the next: a page of the feed.
 const FACTS_BETWEEN_MARKS: u64 = 1_000;
+
+/// The number of tags that stand for the departed members in an abbreviated closed time.
+const DIGEST_TAGS: usize = 4;
 
 /// Every fact that one of some members has stamped up to a time. The default covers no fact.
 ///
@@ -65,12 +71,50 @@ impl ClosedTime {
         self.time >= time && other.members.iter().all(|tag| self.has_tag(*tag))
     }
 
+    /// Names these members by one digest, so that positions do not grow as members come and go. `departed` is in an order that all
+    /// nodes share.
+    ///
+    /// The digest has the form of tags. A node that cannot [expand](Self::expanded) it takes them for members that it does not know, and
+    /// so assumes that the reader has seen less.
+    #[must_use]
+    pub fn abbreviated(self, departed: &[NodeId]) -> Self {
+        let named = Vec::from_iter(departed.iter().copied().filter(|node| self.includes(*node)));
+        let is_unambiguous = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| !self.has_tag(*tag));
+        let longest = digests_of_prefixes(&named).skip(DIGEST_TAGS).filter(is_unambiguous).last();
+        let Some((count, digest)) = longest else { return self };
+        let replaced = BTreeSet::from_iter(named[..count].iter().copied().map(tag));
+        let kept = self.members.into_iter().filter(|tag| !replaced.contains(tag));
+        Self::of_tags(self.time, kept.chain(digest).collect())
+    }
+
+    /// Undoes [`Self::abbreviated`], given the members that have departed by now. Those that started later come last, so the digest is
+    /// that of a prefix of the ones that are not named.
+    #[must_use]
+    pub fn expanded(self, departed: &[NodeId]) -> Self {
+        let unnamed = Vec::from_iter(departed.iter().copied().filter(|node| !self.includes(*node)));
+        let is_named = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| self.has_tag(*tag));
+        let Some((count, digest)) = digests_of_prefixes(&unnamed).skip(DIGEST_TAGS).find(is_named) else { return self };
+        let kept = self.members.into_iter().filter(|tag| !digest.contains(tag));
+        Self::of_tags(self.time, kept.chain(unnamed[..count].iter().copied().map(tag)).collect())
+    }
+
     /// What both cover.
     #[must_use]
     pub fn common(&self, other: &Self) -> Self {
         let members = self.members.iter().copied().filter(|tag| other.has_tag(*tag));
         Self { time: self.time.min(other.time), members: members.collect() }
     }
+}
+
+type Digest = [u16; DIGEST_TAGS];
+
+/// The digest of each prefix that is not empty, with the length of the prefix.
+fn digests_of_prefixes(nodes: &[NodeId]) -> impl Iterator<Item = (usize, Digest)> {
+    let hashes = nodes.iter().scan(0, |hash, node| {
+        *hash = mix(*hash ^ node.number());
+        Some(*hash)
+    });
+    (1..).zip(hashes.map(|hash: u64| [0, 16, 32, 48].map(|shift| (hash >> shift & 0xffff) as u16)))
 }
 
 const fn tag(node: NodeId) -> u16 {
@@ -126,7 +170,34 @@ mod tests {
         assert!(!closed.covers(stamp(3, 7), stamp(4, 1)));
     }
 
+    #[test]
+    fn members_that_are_left_out_of_the_digest_may_be_evicted() {
+        let nodes = Vec::from_iter((1..=20).map(NodeId::new));
+        let closed = ClosedTime::new(UnixNanos::new(1), nodes.iter().copied());
+        let short = closed.clone().abbreviated(&nodes[5..]);
+        assert_eq!(short.members.len(), 5 + DIGEST_TAGS);
+        for evicted in 0..=5 {
+            assert_eq!(short.clone().expanded(&nodes[evicted..]), closed);
+        }
+    }
+
     proptest! {
+        /// The reading node may know of more departures than the writing one, or of fewer.
+        #[test]
+        fn an_abbreviation_expands_to_the_same_members_or_is_left_as_it_is(
+            numbers in prop::collection::btree_set(1..u64::from(u16::MAX), 0..60).prop_map(Vec::from_iter).prop_shuffle(),
+            collected in 0..60_usize,
+            known in 0..60_usize,
+        ) {
+            let nodes = Vec::from_iter(numbers.into_iter().map(NodeId::new));
+            let (collected, known) = (collected.min(nodes.len()), known.min(nodes.len()));
+            let closed = ClosedTime::new(UnixNanos::new(1), nodes.iter().copied());
+            let short = closed.clone().abbreviated(&nodes[..collected]);
+            prop_assert!(short.members.len() <= nodes.len() - collected + 2 * DIGEST_TAGS);
+            let expanded = short.clone().expanded(&nodes[..known]);
+            prop_assert!(expanded == closed || (known < collected && expanded == short));
+        }
+
         #[test]
         fn the_common_part_covers_exactly_what_both_cover(one in closed_times(), other in closed_times(), time in 0..8_u64, node in 0..4_u64) {
             let covers = |closed: &ClosedTime| closed.covers(stamp(time, node), stamp(time, node));

@@ -204,9 +204,9 @@ impl Projections {
         self.shared.own_facts_up_to.load(Ordering::SeqCst) > sequence
     }
 
-    /// A sequence after which no fact has replaced an earlier one. Any fact from before the store was opened may have.
-    pub fn replacements_up_to(&self) -> u64 {
-        self.shared.replacements_up_to.load(Ordering::SeqCst)
+    /// A sequence after which no fact has replaced a write of this node, directly or in several steps. Any fact from before the store was opened may have.
+    pub fn own_replacements_up_to(&self) -> u64 {
+        self.shared.own_replacements_up_to.load(Ordering::SeqCst)
     }
 
     /// A page for a peer: the facts of every tenant after a position that are durable and `wanted`, in order, up to about `bytes_max`

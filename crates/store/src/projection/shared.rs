@@ -78,8 +78,8 @@ pub(crate) struct Shared {
     pub(crate) conflicts: ConflictCounts,
     /// No fact after this sequence was stamped by this node. A feed of only such facts need not read the log beyond it.
     pub(crate) own_facts_up_to: AtomicU64,
-    /// No fact after this sequence has replaced an earlier one.
-    pub(crate) replacements_up_to: AtomicU64,
+    /// No fact after this sequence has replaced a write of this node.
+    pub(crate) own_replacements_up_to: AtomicU64,
     /// Transitions purged since the store was opened.
     pub(crate) purged_transitions: AtomicU64,
     /// The cut-off of the latest purge, in nanoseconds since 1970.
@@ -119,7 +119,7 @@ impl Shared {
             fingerprints,
             conflicts: ConflictCounts::default(),
             own_facts_up_to: AtomicU64::new(durable),
-            replacements_up_to: AtomicU64::new(durable),
+            own_replacements_up_to: AtomicU64::new(durable),
             purged_transitions: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),

@@ -48,9 +48,23 @@ async fn a_peer_gets_the_tombstone_of_another_node_that_has_replaced_one_which_i
     let wanted = |stamps: crate::projection::Stamps| stamps.first.node == NodeId::new(1) || stamps.may_hide_others();
     let page = store.projections.facts(start, usize::MAX, wanted).await.unwrap().unwrap();
     assert!(page.has_gap);
-    assert_eq!(store.projections.replacements_up_to(), 3);
     assert_eq!(page.facts.iter().map(|(sequence, _)| *sequence).collect::<Vec<_>>(), [1, 3]);
     assert!(store.projections.may_have_own_after(2) && !store.projections.may_have_own_after(3));
+}
+
+#[tokio::test]
+async fn only_replacements_of_own_writes_are_tracked_even_over_several_steps() {
+    let store = Fixture::memory();
+    let own = store.projections.position().node.number();
+    for (node, time) in [(own + 1, 10), (own + 2, 20)] {
+        absorb(&store, draft("theirs", "t-1", "x"), node, time).await;
+    }
+    assert_eq!(store.projections.own_replacements_up_to(), 0);
+    absorb(&store, draft("ours", "t-2", "x"), own, 30).await;
+    for (node, time) in [(own + 1, 40), (own + 2, 50)] {
+        absorb(&store, draft("ours", "t-2", "x"), node, time).await;
+        assert_eq!(store.projections.own_replacements_up_to(), store.projections.position().sequence);
+    }
 }
 
 #[tokio::test]

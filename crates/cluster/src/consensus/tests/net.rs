@@ -40,6 +40,7 @@ pub(super) struct World {
     pub(super) held: Option<(NodeId, NodeId, Question)>,
     /// How much longer than a moment a request and its answer take.
     pub(super) round_trip: Duration,
+    pub(super) voter_replacement: VoterReplacement,
     /// A node that runs only projections.
     pub(super) without_ledger: Option<NodeId>,
 }
@@ -159,6 +160,7 @@ impl Net {
             peers: Arc::new(NodePeers(self.clone(), id)),
             clock: crate::clock::NodeClock::start(Arc::new(wall_clock)),
             forms_alone,
+            voter_replacement: self.0.lock().unwrap().voter_replacement,
             seed,
         };
         let consensus = Consensus::start(options).await.unwrap();

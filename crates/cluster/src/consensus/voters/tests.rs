@@ -12,6 +12,7 @@ fn table(regions: &[&str], voters: &[u64]) -> Table {
         caught_up: nodes().map(|(number, _)| SeatId::new(number)).collect(),
         members: nodes().map(|(number, region)| (NodeId::new(number), Region::parse(*region).unwrap())).collect(),
         fit: nodes().map(|(number, _)| NodeId::new(number)).collect(),
+        dead: BTreeSet::new(),
         leader: SeatId::new(1),
         is_joint: false,
         reported: BTreeMap::new(),
@@ -27,16 +28,50 @@ fn any_table() -> impl Strategy<Value = Table> {
     let region = (0..3).prop_map(|number| Region::parse(format!("region-{number}")).unwrap());
     let raft = (btree_map(seat(), node(), 0..7), btree_set(seat(), 0..5), btree_set(seat(), 0..7), any::<bool>());
     let cluster = (btree_map(node(), region, 3..7), btree_map(node(), proptest::option::of(seat()), 0..7));
-    let living = (btree_set(node(), 0..7), seat());
-    (raft, cluster, living).prop_map(|((seats, voters, caught_up, is_joint), (members, reported), (fit, leader))| {
-        Table { fit, leader, seats, voters, caught_up, members, is_joint, reported }
-    })
+    let living = (btree_set(node(), 0..7), btree_set(seat(), 0..3), seat());
+    (raft, cluster, living).prop_map(
+        |((seats, voters, caught_up, is_joint), (members, reported), (fit, dead, leader))| Table {
+            fit,
+            dead,
+            leader,
+            seats,
+            voters,
+            caught_up,
+            members,
+            is_joint,
+            reported,
+        },
+    )
+}
+
+/// Seats 1 to 3 vote, in any regions, and any members are fit.
+fn three_voters() -> impl Strategy<Value = Table> {
+    let regions = proptest::collection::vec(proptest::sample::select(&["eu", "us", "ap", "sa"]), 3..9);
+    (regions, btree_set((1..9_u64).prop_map(NodeId::new), 0..8))
+        .prop_map(|(regions, fit)| Table { fit, ..table(&regions, &[1, 2, 3]) })
 }
 
 proptest! {
     #[test]
     fn no_report_of_a_peer_leads_to_an_unsafe_change(table in any_table()) {
         table.next_change().inspect(|change| table.check(change));
+    }
+
+    #[test]
+    fn a_settled_table_has_no_change_whoever_is_fit(table in three_voters()) {
+        prop_assert!(!table.is_settled() || table.next_change().is_none());
+    }
+
+    #[test]
+    fn replacing_a_dead_voter_never_puts_the_voters_into_fewer_regions(mut table in three_voters()) {
+        table.dead.insert(SeatId::new(3));
+        table.fit.remove(&NodeId::new(3));
+        let occupied = table.occupied();
+        let before = table.regions_of_voters(&occupied).len();
+        if let Some(Change::SetVoters(voters)) = table.next_change() {
+            table.voters = voters;
+            prop_assert!(table.regions_of_voters(&occupied).len() >= before);
+        }
     }
 }
 
@@ -177,4 +212,27 @@ fn a_learner_with_a_new_node_id_is_promoted_before_its_former_id_is_forgotten() 
         table.reported = [former, NodeId::new(3)].map(|node| (node, Some(SeatId::new(3)))).into();
         assert_eq!(table.next_change(), set_voters(&[1, 2, 3]));
     }
+}
+
+fn with_dead_third_voter(regions: &[&str]) -> Table {
+    let mut table = table(regions, &[1, 2, 3]);
+    table.fit.remove(&NodeId::new(3));
+    table.dead.insert(SeatId::new(3));
+    table
+}
+
+#[test]
+fn the_vote_of_a_dead_voter_stays_in_its_region_or_moves_to_one_without_a_voter() {
+    assert_eq!(with_dead_third_voter(&["eu", "us", "ap", "eu", "sa", "ap"]).next_change(), set_voters(&[1, 2, 6]));
+    assert_eq!(with_dead_third_voter(&["eu", "us", "ap", "eu", "sa"]).next_change(), set_voters(&[1, 2, 5]));
+    assert_eq!(with_dead_third_voter(&["eu", "us", "ap", "eu", "us"]).next_change(), None);
+    assert_eq!(with_dead_third_voter(&["eu", "eu", "eu", "eu"]).next_change(), set_voters(&[1, 2, 4]));
+}
+
+#[test]
+fn the_vote_of_a_dead_voter_moves_only_to_a_member_that_is_up_and_has_caught_up() {
+    let mut table = with_dead_third_voter(&["eu", "us", "ap", "ap", "ap"]);
+    table.caught_up.remove(&SeatId::new(4));
+    table.fit.remove(&NodeId::new(5));
+    assert_eq!(table.next_change(), None);
 }

@@ -41,6 +41,8 @@ pub(crate) enum Input {
     },
     /// Datagrams have arrived. If they came in a request, with its sender and the channel for the response.
     Received(Datagrams, Option<(NodeId, oneshot::Sender<Datagrams>)>),
+    /// No member is connected to this one any more: see `lost_members`.
+    Lost(NodeId),
     Due(Due),
     Leave,
 }

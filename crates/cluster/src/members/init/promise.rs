@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use crate::consensus::{Consensus, LedgerState, WeakConsensus};
 use crate::context::{Context, Origin};
 use crate::members::{condition, roster_sync};
+use crate::projection::joining::must_join;
 
 /// This note exists once an `init` has succeeded.
 const FORMED_NOTE: &str = "formed";
@@ -29,12 +30,16 @@ pub(crate) async fn give(context: &Context, request: InitRequest) -> Result<Init
         (InitRequest::PromiseOnly, _) | (InitRequest::FormLedger, None) => {}
     }
     let runs_ledger = !context.runs_without_ledger.load(Ordering::Relaxed);
+    let mut unmet_seeds = context.unmet_seeds();
+    if must_join(context) {
+        unmet_seeds.extend(context.seeds.strangers());
+    }
     let promise = InitPromise {
         cluster: context.identity.id(),
         stage: stage(context, ledger.as_ref())?,
         refusal: refusal(context).map(str::to_owned),
         ledger: runs_ledger.then(|| ledger.as_ref().and_then(describe_ledger).unwrap_or_default()),
-        unmet_seeds: context.unmet_seeds(),
+        unmet_seeds,
     };
     // Last, so that a crash cannot take back the stage that was reported.
     roster_sync::store(context).await?;

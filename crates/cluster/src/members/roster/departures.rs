@@ -23,6 +23,14 @@ impl Roster {
         self.lacks_own_facts.load(Ordering::Relaxed)
     }
 
+    /// The members that are gone and match, in the order of their last starts, which is the same at all nodes.
+    pub(crate) fn departed(&self, matches: impl Fn(&Peer) -> bool) -> Vec<NodeId> {
+        let peers = self.lock();
+        let mut gone = Vec::from_iter(peers.values().filter(|peer| peer.entry.gone && matches(peer)));
+        gone.sort_by_key(|peer| (peer.entry.member.generation, peer.entry.member.node));
+        gone.into_iter().map(|peer| peer.entry.member.node).collect()
+    }
+
     fn has_facts_to_collect(&self, peers: &BTreeMap<NodeId, Peer>) -> bool {
         self.lacks_own_facts() || peers.values().any(|peer| peer.entry.gone && peer.counts_for_staleness())
     }

@@ -64,6 +64,11 @@ impl<'a> Origin<'a> {
     }
 }
 
+/// Undoes the abbreviation of departed members.
+pub(super) fn expanded(app: &App, bookmark: &Bookmark) -> Bookmark {
+    app.cluster.as_ref().map_or_else(|| bookmark.clone(), |cluster| cluster.expanded(bookmark))
+}
+
 pub(super) fn gone(why: Unusable) -> ApiError {
     ApiError::new(Kind::PositionGone, format!("{why}, or it is cut short: follow from now on, and then read the list"))
 }
@@ -88,6 +93,7 @@ impl AtLeast {
     /// Waits for the position, until the deadline that the client has asked for.
     pub(super) async fn reach(&self, app: &App, caller: &Caller, deadline: Option<Instant>) -> Result<(), ApiError> {
         let Some(bookmark) = &self.position else { return Ok(()) };
+        let bookmark = &expanded(app, bookmark);
         let Origin::Member(cluster, position) = Origin::of(app, bookmark)? else { return Ok(()) };
         if cluster.has_reached(position) {
             return Ok(());

@@ -7,7 +7,7 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Position};
 
-use super::position::{Origin, gone};
+use super::position::{Origin, expanded, gone};
 use crate::http::app::App;
 use crate::http::error::ApiError;
 
@@ -30,6 +30,7 @@ impl ReaderProgress {
             let position = Position { sequence: next.1, ..app.projections.position() };
             return Ok(Self { position, seen: next.0.clone(), next, seen_elsewhere: None });
         };
+        let bookmark = &expanded(app, bookmark);
         let (position, seen_elsewhere) = match Origin::of(app, bookmark)? {
             // The reader may have been in the middle of passing over what it has seen.
             Origin::Here => {

@@ -10,8 +10,6 @@ use http::StatusCode;
 use plimsoll_cluster::Liveness;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
-use plimsoll_cluster::consensus::QuorumRisk;
-use plimsoll_cluster::members::leaving::LeaveError;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::{NodeId, NotHex};
 use plimsoll_node_kernel::http::app::App;
@@ -24,8 +22,8 @@ use plimsoll_wire::http::v1::{
     self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, UnreachableSeed,
 };
 use plimsoll_wire::problem::Kind;
-use tokio::time::timeout;
 
+use crate::cluster::leaving;
 use crate::cluster::state::Overview;
 
 parameters! {
@@ -69,9 +67,13 @@ problems! {
     OfForgetting: NoSuchRoute, NoSuchMember, MemberConnected, QuorumAtRisk, InvalidField;
 }
 
+/// A script may wait for a member to be gone, so the latest departures stay in the list.
+const DEPARTED_SHOWN_MAX: usize = 8;
+
 /// Show the cluster
 ///
-/// The state of this node, and of all other members as this node sees them. Of the sources, it has those of the caller's tenant.
+/// The state of this node, and of all other members as this node sees them. Of the members that are gone, it has the latest eight.
+/// Of the sources, it has those of the caller's tenant.
 #[utoipa::path(
     get,
     path = "/cluster",
@@ -91,7 +93,8 @@ pub(super) async fn get_cluster(
     let facts = unless_damaged(&app, app.projections.fingerprint())?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
-    let members: Vec<_> = app.cluster.iter().flat_map(|cluster| cluster.members()).collect();
+    let mut members: Vec<_> = app.cluster.iter().flat_map(|cluster| cluster.members()).collect();
+    members.truncate(members.partition_point(|member| !member.is_gone) + DEPARTED_SHOWN_MAX);
     let ledger = app.ledger.as_ref().map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants));
     let ledger = unless_damaged(&app, ledger.transpose())?;
     let unmet_seeds = app.cluster.iter().flat_map(Cluster::unmet_seeds);
@@ -212,9 +215,6 @@ pub(super) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// How long a node that leaves waits for another member to have all that it has.
-const LEAVING_TIME_MAX: Duration = Duration::from_secs(30);
-
 /// Leave the cluster
 ///
 /// The node leaves for good: it stops accepting writes, another member receives all of its data, and the others are told that it has left.
@@ -233,38 +233,8 @@ pub(super) async fn post_leave(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
-    if app.has_closed_ledger {
-        let detail = "its ledger and its files are closed, and cannot be handed over: start it without `--only projections`. \
-                      This node has not left";
-        return Err(ApiError::new(Kind::UnderReplicated, detail));
-    }
-    if app.has_lost_ledger {
-        return Err(failed(LeaveError::QuorumAtRisk(QuorumRisk::Closed)));
-    }
-    let _empty = overview.reports.backlog.hold_empty().await.map_err(|reports| {
-        let detail = format!(
-            "its backlog has reports that the ledger lacks ({reports}): see `plimsoll status`. This node has not left"
-        );
-        ApiError::new(Kind::UnderReplicated, detail)
-    })?;
-    hand_files_over(&app, &overview).await?;
-    cluster.leave(LEAVING_TIME_MAX).await.map_err(failed)?;
+    leaving::leave(&app, cluster, &overview).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
-}
-
-/// Waits until other members have the files of packages that are here. Copying continues after the request has ended, as it may take hours.
-async fn hand_files_over(app: &App, overview: &Overview) -> Result<(), ApiError> {
-    let (Some(blobs), Some(ledger)) = (overview.blobs.clone(), app.ledger.clone()) else { return Ok(()) };
-    let handing = tokio::spawn(async move { blobs.hand_over(ledger.ledger()).await });
-    let detail = match timeout(LEAVING_TIME_MAX, handing).await {
-        Ok(Ok(left)) => match left? {
-            0 => return Ok(()),
-            left => format!("{left} files of packages could not be copied to another member"),
-        },
-        Ok(Err(_)) => return Err(ApiError::stopping()),
-        Err(_) => "the files of packages are still being copied to other members: try again".to_owned(),
-    };
-    Err(ApiError::new(Kind::UnderReplicated, format!("{detail}. This node has not left")))
 }
 
 parameters! {
@@ -294,25 +264,12 @@ pub(super) async fn delete_member(
 ) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
     let rule = |rule: NotHex| invalid("node_id", rule);
-    cluster.forget(node_id.parse().map_err(rule)?).await.map_err(failed)?;
+    cluster.forget(node_id.parse().map_err(rule)?).await.map_err(leaving::problem)?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 pub(super) fn alone() -> ApiError {
     ApiError::new(Kind::NoSuchRoute, "this node runs alone: it was started without peer_listen")
-}
-
-fn failed(error: LeaveError) -> ApiError {
-    let detail = error.to_string();
-    match error {
-        LeaveError::Unreplicated { .. } | LeaveError::LeadsLedger { .. } => {
-            ApiError::new(Kind::UnderReplicated, detail)
-        }
-        LeaveError::NoSuchMember(_) | LeaveError::NoMember => ApiError::new(Kind::NoSuchMember, detail),
-        LeaveError::Connected(_) | LeaveError::SharedId => ApiError::new(Kind::MemberConnected, detail),
-        LeaveError::QuorumAtRisk(_) => ApiError::new(Kind::QuorumAtRisk, detail),
-        LeaveError::Write(error) => error.into(),
-    }
 }
 
 /// Disconnect the node from the other nodes, for a test

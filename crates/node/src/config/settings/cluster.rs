@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_cluster::cluster::Bootstrap;
+use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::{ClusterName, Region};
 use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::{entries, host_and_port, number, path, socket_address};
@@ -76,6 +77,34 @@ pub(crate) const SETTINGS: &[Setting] = &[
             let is_allowed = text.parse().map_err(|_| "must be true or false")?;
             config.validation.bootstrap = if is_allowed { Bootstrap::Allowed } else { Bootstrap::Never };
             config.validation.is_bootstrap_set = true;
+            Ok(())
+        },
+    },
+    Setting {
+        key: "leave_on_stop",
+        value: "BOOL",
+        default: "false",
+        meaning: "Whether the node leaves its cluster for good when it is stopped, as with `plimsoll cluster leave`. Set it only if \
+                  each start has an empty data directory, as in an autoscaling group. A node that cannot hand over within two thirds of \
+                  `shutdown_grace_s` stays a member.",
+        has_flag: true,
+        set: |config, text| {
+            config.validation.leaves_on_stop = text.parse().map_err(|_| "must be true or false")?;
+            Ok(())
+        },
+    },
+    Setting {
+        key: "replace_voter_after_s",
+        value: "S",
+        default: "60",
+        meaning: "How long a voter of the ledger may be down before its vote moves to another member, from 1 to 86400 seconds; 0 for \
+                  never. Keep it above the time of a restart. Use the same value on every node.",
+        has_flag: true,
+        set: |config, text| {
+            config.validation.voter_replacement = match number(text, 0, 86_400)? {
+                0 => VoterReplacement::Never,
+                seconds => VoterReplacement::After(Duration::from_secs(seconds)),
+            };
             Ok(())
         },
     },

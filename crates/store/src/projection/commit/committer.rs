@@ -215,8 +215,7 @@ impl Group<'_> {
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.state.sequence = self.next_sequence();
         head.sequence = self.state.sequence;
-        let passes_every_filter = merged.fact.first != merged.fact.last || merged.fact.transition().is_none();
-        if merged.fact.first.node == self.state.node || passes_every_filter {
+        if merged.fact.first.node == self.state.node || may_replace_others(&merged.fact) {
             self.state.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
         }
         let key = FactKey::of(tenant, &merged.fact);
@@ -296,10 +295,19 @@ impl Group<'_> {
         let Some(removal) = removal else { return usage };
         let bytes = v1::encode_fact(tenant, &removal.known.fact).len() as u64;
         self.discount(tenant, &removal);
-        self.state.shared.replacements_up_to.store(self.next_sequence(), Ordering::SeqCst);
+        if self.may_stand_for_own_write(&removal.known) {
+            self.state.shared.own_replacements_up_to.store(self.next_sequence(), Ordering::SeqCst);
+        }
         self.staging.remove_fact(tenant, &mut head.history, removal);
         // The usage of a store that was migrated from format 2 may be inexact.
         StoredUsage { facts: usage.facts.saturating_sub(1), bytes: usage.bytes.saturating_sub(bytes) }
+    }
+
+    /// Whether this node has stamped a fact last, or the fact may have replaced such a one.
+    fn may_stand_for_own_write(&self, known: &LocatedFact) -> bool {
+        let replacements_up_to = self.state.shared.own_replacements_up_to.load(Ordering::SeqCst);
+        let may_be_replacement = may_replace_others(&known.fact) && known.location.sequence <= replacements_up_to;
+        known.fact.last.node == self.state.node || may_be_replacement
     }
 
     /// Takes a fact out of the fingerprints. If a checkpoint holds it, that is noted with the commit: after a restart
@@ -423,4 +431,9 @@ impl Group<'_> {
 
 pub(crate) fn token_of(projection: &Projection, artifact: &ArtifactId) -> Token {
     projection.token(artifact).expect("an artifact with a fact has a token")
+}
+
+/// Whether a fact is a join or a tombstone.
+fn may_replace_others(fact: &Fact) -> bool {
+    fact.first != fact.last || fact.transition().is_none()
 }

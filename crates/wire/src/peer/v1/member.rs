@@ -9,6 +9,9 @@ use crate::http::v1::MemberName;
 
 pub const ROSTER_MAX: usize = 256;
 
+/// The version that brought the request `connected`.
+const SCHEMA_NODES: u8 = 21;
+
 /// The most bytes of an address: a host name of 253 and a port.
 const ADDRESS_BYTES_MAX: usize = 260;
 
@@ -226,6 +229,19 @@ pub fn encode_roster(entries: &[RosterEntry]) -> Vec<u8> {
 
 pub fn decode_roster(frame: &[u8]) -> Result<Vec<RosterEntry>, FrameError> {
     parse_roster(decode(FIRST, frame)?)
+}
+
+/// Writes the request `connected` or its response, with its length.
+pub fn encode_nodes(nodes: &[NodeId]) -> Vec<u8> {
+    encode(SCHEMA_NODES, &Vec::from_iter(nodes.iter().map(|node| node.number())))
+}
+
+pub fn decode_nodes(frame: &[u8]) -> Result<Vec<NodeId>, FrameError> {
+    let numbers: Vec<u64> = decode(SCHEMA_NODES, frame)?;
+    if numbers.len() > ROSTER_MAX {
+        return Err(FrameError::Field { field: "nodes", rule: format!("must be at most {ROSTER_MAX}") });
+    }
+    Ok(numbers.into_iter().map(NodeId::new).collect())
 }
 
 /// Writes the id of a cluster, as a node keeps it, with its length.

@@ -1,0 +1,163 @@
+//! `plimsoll cluster forget`: removes one dead member, or all that have been down for some time.
+
+use std::io::{self, IsTerminal as _};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use clap::Args;
+use plimsoll_client::Client;
+use plimsoll_client::wire::http::v1::{ClusterMember, MemberState};
+use serde_json::json;
+
+use crate::failure::Failure;
+use crate::printer::age::age;
+use crate::printer::{Format, Printer, counted};
+use crate::tokens::lifetime_in_seconds;
+
+const ID_DIGITS: usize = 16;
+
+#[derive(Debug, Args)]
+pub(crate) struct ForgetArguments {
+    /// The id of the member, or its first digits, from `plimsoll status`.
+    #[arg(value_name = "NODE", required_unless_present = "down_for", conflicts_with_all = ["down_for", "yes"])]
+    node_id: Option<String>,
+    /// Remove all members that have been down for at least this long, such as 30m, 12h or 7d. The command lists them and asks first. It
+    /// refuses unless the node reaches most members, because the node could be the one that is cut off.
+    #[arg(long, value_name = "TIME", value_parser = lifetime_in_seconds)]
+    down_for: Option<u64>,
+    /// Do not ask before removing them.
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &mut Printer) -> Result<(), Failure> {
+    if let Some(wanted) = &arguments.node_id {
+        return forget(client, &complete_id(client, wanted).await?, printer).await;
+    }
+    let down_for = Duration::from_secs(arguments.down_for.expect("clap requires it without a node"));
+    let mut dead = look_for_dead(client, down_for).await?;
+    if dead.is_empty() {
+        let down_for = age(down_for);
+        printer
+            .remark(format!("no member has been down for {down_for}. A silent member counts as down after up to 35 s"));
+        return Ok(());
+    }
+    if !arguments.yes {
+        confirm(&dead, printer)?;
+        // The answer may have taken hours.
+        let still_dead = look_for_dead(client, down_for).await?;
+        dead.retain(|member| still_dead.iter().any(|other| other.node_id == member.node_id));
+    }
+    for member in dead {
+        forget(client, &member.node_id, printer).await?;
+    }
+    Ok(())
+}
+
+async fn forget(client: &Client, node_id: &str, printer: &mut Printer) -> Result<(), Failure> {
+    client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
+    printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))
+}
+
+async fn look_for_dead(client: &Client, down_for: Duration) -> Result<Vec<ClusterMember>, Failure> {
+    let status = client.cluster_probed().await.map_err(Failure::request("list the members"))?;
+    dead_members(status.members, down_for)
+}
+
+fn dead_members(mut others: Vec<ClusterMember>, down_for: Duration) -> Result<Vec<ClusterMember>, Failure> {
+    others.retain(|member| member.state() != MemberState::Gone);
+    let size = others.len() + 1;
+    let reached = others.iter().filter(|member| member.connected && member.silent_ms.is_none()).count() + 1;
+    if reached * 2 <= size {
+        let detail = format!(
+            "this node reaches only {reached} of {size} members, including itself, so it may be the one that is cut off. Ask another \
+             node, or remove the members one by one with `plimsoll cluster forget NODE`"
+        );
+        return Err(Failure::Refused { detail });
+    }
+    others.retain(|member| downtime(member) >= Some(down_for));
+    Ok(others)
+}
+
+/// For how long a member has certainly been down. Its data may have come through another member after this node had lost it.
+fn downtime(member: &ClusterMember) -> Option<Duration> {
+    let silent_ms = member.silent_ms.filter(|_| member.state() == MemberState::Down)?;
+    Some(Duration::from_millis(silent_ms.min(member.lag_ms.unwrap_or(u64::MAX))))
+}
+
+fn confirm(dead: &[ClusterMember], printer: &mut Printer) -> Result<(), Failure> {
+    for member in dead {
+        let downtime = age(downtime(member).unwrap_or_default());
+        printer.remark(format!("{} at {} has been down for {downtime}", member.name(), member.peer));
+    }
+    let members = counted(dead.len() as u64, "member");
+    if !io::stdin().is_terminal() || printer.format() != Format::Text {
+        let names = Vec::from_iter(dead.iter().map(|member| member.name().to_string())).join(", ");
+        return Err(Failure::Refused { detail: format!("this would remove {members}: {names}. Add --yes to confirm") });
+    }
+    printer.remark(format!("Writes that no other member has received will be lost. Remove {members} for good? [y/N]"));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+    if matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+        return Ok(());
+    }
+    Err(Failure::Refused { detail: "no member was removed".to_owned() })
+}
+
+/// The id of the one member that begins with these digits. Any other text is left to the checks of the request.
+async fn complete_id(client: &Client, wanted: &str) -> Result<String, Failure> {
+    let prefix = wanted.to_ascii_lowercase();
+    let is_prefix = (1..ID_DIGITS).contains(&prefix.len()) && prefix.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if !is_prefix {
+        return Ok(prefix);
+    }
+    let status = client.cluster().await.map_err(Failure::request("list the members"))?;
+    let matching = Vec::from_iter(status.names().map(|name| name.node_id).filter(|id| id.starts_with(&prefix)));
+    match &matching[..] {
+        [id] => Ok(id.clone()),
+        [] => Err(Failure::Missing {
+            detail: format!("no member has an id that begins with {prefix}: see `plimsoll status`"),
+        }),
+        ids => Err(Failure::Ambiguous {
+            detail: format!("several members match, so give more digits: {}", ids.join(", ")),
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(node_id: &str, state: &str, silent_s: Option<u64>, lag_s: u64) -> ClusterMember {
+        let member = json!({
+            "node_id": node_id, "region": "eu", "state": state, "http": "", "peer": "", "version": "",
+            "connected": silent_s.is_none(), "silent_ms": silent_s.map(|seconds| seconds * 1_000), "lag_ms": lag_s * 1_000,
+        });
+        serde_json::from_value(member).unwrap()
+    }
+
+    fn down_for_a_minute(others: Vec<ClusterMember>) -> Option<Vec<String>> {
+        let dead = dead_members(others, Duration::from_mins(1)).ok()?;
+        Some(dead.into_iter().map(|member| member.node_id).collect())
+    }
+
+    #[test]
+    fn only_members_that_have_certainly_been_down_for_long_enough_are_chosen() {
+        let mut others = vec![member("up", "alive", None, 1); 4];
+        others.push(member("dead", "down", Some(60), 64));
+        others.push(member("lately", "down", Some(59), 63));
+        others.push(member("relayed", "down", Some(600), 30));
+        others.push(member("seen-by-others", "alive", Some(600), 600));
+        others.push(member("removed", "gone", Some(600), 600));
+        assert_eq!(down_for_a_minute(others).unwrap(), ["dead"]);
+    }
+
+    #[test]
+    fn half_of_the_members_are_not_enough() {
+        let dead = member("dead", "down", Some(600), 600);
+        let mut others = vec![member("up", "alive", None, 1), dead.clone(), dead];
+        assert_eq!(down_for_a_minute(others.clone()), None);
+        others.pop();
+        assert_eq!(down_for_a_minute(others).unwrap(), ["dead"]);
+    }
+}
