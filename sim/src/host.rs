@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use self::observed::Observed;
-pub(crate) use self::observed::USER_PREFIX;
+pub(crate) use self::observed::{USER_PREFIX, VoteMove};
 use self::options::{config, dead_members};
 pub use crate::client::TOKEN;
 use crate::clock::{HostClock, now};

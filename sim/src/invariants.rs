@@ -21,6 +21,7 @@ pub(crate) mod reported;
 pub(crate) mod revoked;
 pub(crate) mod single;
 pub(crate) mod sound_clocks;
+pub(crate) mod spread;
 pub(crate) mod timely;
 pub mod whole;
 
@@ -164,7 +165,7 @@ pub fn is_retired(artifact: &str) -> bool {
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
 /// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
-/// *ordered*, which needs git logs, *timely*, *available* and *ready*, which need the faults, *refused*, which needs the contenders' answers,
+/// *ordered*, which needs git logs, *timely*, *available*, *ready* and *spread*, which need the faults, *quiet*, which the judge asks for, *refused*, which needs the contenders' answers,
 /// *single* and *revoked*, which need those of the operators, and *followed*, which is judged at each switch of nodes.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),

@@ -25,7 +25,7 @@ use crate::impact::Impact;
 use crate::impact::measure::{Evidence, add_acknowledgements};
 use crate::invariants::{
     Run, available, broken, broken_in_logs, fenced, green, one_election, ready, refused, reported, revoked, single,
-    sound_clocks, timely,
+    sound_clocks, spread, timely,
 };
 use crate::net::{Weather, clients_of, host_of};
 use crate::plan::Plan;
@@ -242,6 +242,7 @@ fn judged(
     verdict.broken.extend(of_attempts.map(|what| Broken { promise: "available", what }));
     let of_probes = ready::broken(&plan.faults, &history.readiness(), &history.attempts()).into_iter();
     verdict.broken.extend(of_probes.map(|what| Broken { promise: "ready", what }));
+    verdict.broken.append(&mut broken_in_membership(plan, hosts, found.false_alarms));
     let of_refusals = refused::broken(&run, &history.refusals()).into_iter();
     verdict.broken.extend(of_refusals.map(|what| Broken { promise: "refused", what }));
     let of_follower = std::mem::take(&mut history.followed().broken).into_iter();
@@ -263,6 +264,13 @@ fn judged(
     impact.fill(&mut verdict);
     verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact, &injector.leader_regions));
     Ok((verdict, impact))
+}
+
+/// The invariants of members that come and go.
+fn broken_in_membership(plan: &Plan, hosts: &[Host], false_alarms: Vec<String>) -> Vec<Broken> {
+    let vote_moves = Vec::from_iter(hosts.iter().flat_map(|host| host.observed().vote_moves.clone()));
+    let of_votes = spread::broken(plan, &vote_moves).into_iter().map(|what| Broken { promise: "spread", what });
+    of_votes.chain(false_alarms.into_iter().map(|what| Broken { promise: "quiet", what })).collect()
 }
 
 /// The invariants of `cluster init` and of managed API tokens.

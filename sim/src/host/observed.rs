@@ -32,6 +32,18 @@ pub(crate) struct Observed {
     waits_until_ready: Vec<Range<Duration>>,
     /// When it was last seen to lead the ledger, and in which term.
     leadership: Option<(Duration, u64)>,
+    /// The three voters when it was last seen to lead, with the term.
+    voters: Option<(u64, Vec<String>)>,
+    /// The changes from three voters to three others that it has made as the leader.
+    pub(crate) vote_moves: Vec<VoteMove>,
+}
+
+/// Voters are named by the addresses of their hosts.
+#[derive(Debug, Clone)]
+pub(crate) struct VoteMove {
+    pub(crate) at: Duration,
+    pub(crate) from: Vec<String>,
+    pub(crate) to: Vec<String>,
 }
 
 impl Observed {
@@ -70,6 +82,20 @@ impl Observed {
         }
         if let Some(term) = observer.led_term() {
             self.leadership = Some((now, term));
+            self.record_voters(observer.voters(), term, now);
+        }
+    }
+
+    fn record_voters(&mut self, voters: Vec<String>, term: u64, now: Duration) {
+        // During a change, the former and the new voters count together.
+        if voters.len() != 3 {
+            return;
+        }
+        if let Some((earlier_term, from)) = self.voters.replace((term, voters.clone()))
+            && earlier_term == term
+            && from != voters
+        {
+            self.vote_moves.push(VoteMove { at: now, from, to: voters });
         }
     }
 }

@@ -3,6 +3,7 @@
 
 mod deployments;
 mod git_logs;
+mod health;
 mod ledger;
 mod lost_members;
 mod management;
@@ -61,6 +62,8 @@ pub(super) struct Found {
     pub(super) deployments: Deployments,
     /// The pull requests of which nodes tell differently where they are.
     pub(super) disagreements: Vec<String>,
+    /// The problems that nodes still report once the cluster has healed.
+    pub(super) false_alarms: Vec<String>,
     /// For how long after the last request the nodes were seen to differ, or not to be ready. `None` if that did not end.
     pub(super) unequal_for: Option<Duration>,
     /// When the latest look began that found them so.
@@ -167,6 +170,7 @@ impl Judge {
         if let Err(error) = self.judge_ledger().await {
             self.find(|found| found.troubles.push(format!("{error:#}")));
         }
+        self.judge_health().await;
         if self.plan.scenario.workload.packages > 0.0 {
             self.pull_packages().await;
         }
