@@ -10,6 +10,7 @@ mod bytes;
 mod calibration;
 mod console;
 mod distance;
+mod fleet;
 mod floor;
 mod footprint;
 mod healing;
@@ -44,7 +45,7 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 21] = [
+const MEASURES: [Measure; 23] = [
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
@@ -55,6 +56,8 @@ const MEASURES: [Measure; 21] = [
     ("bytes", "what crosses the boundary of a region", bytes::measure),
     ("healing", "20,000 facts after a cut, and a peer that stands still", healing::measure),
     ("joining", "a new node with a million facts to fetch, and idle nodes that have them", joining::measure),
+    ("fleet", "sixty nodes in twenty regions: forming, idling, restarts and replacements under load", fleet::sixty),
+    ("fleet-100", "the same with a hundred nodes", fleet::hundred),
     ("purging", "purging what was retired, in a store of a million facts", purging::measure),
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),
