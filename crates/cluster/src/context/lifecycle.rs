@@ -102,7 +102,7 @@ impl Lifecycle {
         self.is_stopping.store(true, SeqCst);
     }
 
-    /// Whether another member may rely on this node for its files. They could arrive too late for this node's own handover.
+    /// Whether other members may rely on this node to keep files. A file that arrives during its own handover could be missed.
     pub(crate) fn keeps_files(&self) -> bool {
         self.handover.try_read().is_ok() && self.is_staying() && !self.is_stopping()
     }

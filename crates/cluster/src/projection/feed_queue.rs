@@ -123,7 +123,7 @@ impl FeedQueue {
         }
     }
 
-    /// Waits until the oldest write is durable, or for ever if there is none. Cancel-safe.
+    /// Waits until the oldest write is durable. Never returns while the queue is empty. Cancel-safe.
     pub(super) async fn next_durable(&mut self) -> Result<Progress, NotStored> {
         let stored = poll_fn(|task| {
             // A write is queued at its first poll, so all are polled, and in order.
