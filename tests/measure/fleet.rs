@@ -48,7 +48,7 @@ fn cost(fleet: &Fleet, table: &mut Table, what: &str, bar: f64, found: f64, unit
     if fleet.size() == JUDGED_SIZE {
         table.at_most(what, bar, found, unit);
     } else {
-        table.row(what, format!("{} {unit}", digits(found)));
+        table.row(what, format!("{} {unit}", digits(found)).trim_end());
     }
 }
 

@@ -19,7 +19,7 @@ const PANIC: &str = "its process died";
 const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks.
-const SEARCHES: [(&str, &str, usize, &str); 52] = [
+const SEARCHES: [(&str, &str, usize, &str); 53] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("conflict-without-asking", STANDARD, 40, "honest"),

@@ -47,6 +47,26 @@ fn a_dead_voter_is_replaced_in_its_region_and_can_then_be_forgotten_with_other_d
 }
 
 #[test]
+fn voters_can_be_replaced_one_right_after_another_because_forget_waits_for_the_vote() {
+    let mut all: [Machine; 4] = form(machines());
+    for round in 0..2 {
+        let asked = (round + 1) % 2;
+        until("there are three voters", || voters(&all[asked]).len() == 3);
+        let voters_before = voters(&all[asked]);
+        let is_victim = |number: &usize| *number != asked && voters_before.contains(&all[*number].status()["node_id"]);
+        let victim = (0..all.len()).rfind(is_victim).unwrap();
+        let dead = all[victim].status()["node_id"].clone();
+        all[victim].kill();
+        all[victim].wipe();
+        all[victim].start();
+        until("it is forgotten", || all[asked].run(&format!("cluster forget {}", dead.as_str().unwrap())).code == 0);
+        assert!(!voters(&all[asked]).contains(&dead));
+        all[victim].until_ready();
+    }
+    all[0].write_ledger("after");
+}
+
+#[test]
 fn a_node_in_the_minority_forgets_nobody() {
     let [tokyo, mut paris, mut lima] = form(only_projections(machines()));
     paris.kill();

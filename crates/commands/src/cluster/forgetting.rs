@@ -8,6 +8,7 @@ use clap::Args;
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{ClusterMember, MemberState};
 use serde_json::json;
+use tokio::time::{sleep, timeout};
 
 use crate::failure::Failure;
 use crate::printer::age::age;
@@ -15,6 +16,10 @@ use crate::printer::{Format, Printer, counted};
 use crate::tokens::lifetime_in_seconds;
 
 const ID_DIGITS: usize = 16;
+
+/// A vote usually moves within seconds. It takes longer if its only possible successor is still copying the ledger.
+const VOTE_MOVE_TIME_MAX: Duration = Duration::from_mins(1);
+const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]
 pub(crate) struct ForgetArguments {
@@ -56,7 +61,29 @@ pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &
 
 async fn forget(client: &Client, node_id: &str, printer: &mut Printer) -> Result<(), Failure> {
     client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
-    printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))
+    printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))?;
+    printer.flush()?;
+    if timeout(VOTE_MOVE_TIME_MAX, until_vote_has_moved(client, node_id)).await.is_err() {
+        printer.remark(format!(
+            "warning: {node_id} still has a vote in the ledger. Do not stop another voter until `plimsoll status` shows that it has moved"
+        ));
+    }
+    Ok(())
+}
+
+/// An operator who replaces nodes in turn stops the next one as soon as this returns. If both had votes, the ledger would lose its quorum.
+async fn until_vote_has_moved(client: &Client, node_id: &str) {
+    loop {
+        match client.cluster().await {
+            Ok(status)
+                if status.ledger.as_ref().is_none_or(|ledger| ledger.voters.iter().all(|voter| voter != node_id)) =>
+            {
+                return;
+            }
+            Err(error) if !error.is_transient() => return,
+            _ => sleep(VOTE_POLL_INTERVAL).await,
+        }
+    }
 }
 
 async fn look_for_dead(client: &Client, down_for: Duration) -> Result<Vec<ClusterMember>, Failure> {
