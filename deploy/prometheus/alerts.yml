@@ -103,7 +103,7 @@ groups:
 
       # connections_max
       - alert: PlimsollConnectionsNearBound
-        expr: plimsoll_http_connections > 0.8 * 4096
+        expr: plimsoll_http_connections > 0.8 * 19000
         for: 5m
         labels:
           severity: warning
@@ -200,7 +200,7 @@ groups:
           section: docs/operate/troubleshooting.md#plimsollwaitersnearbound
 
       - alert: PlimsollEventStreamsNearBound
-        expr: plimsoll_event_streams > 0.8 * 1024
+        expr: plimsoll_event_streams - plimsoll_change_feeds > 0.8 * 1024 or plimsoll_change_feeds > 0.95 * plimsoll_tenant_change_feeds_max
         for: 5m
         labels:
           severity: warning

@@ -32,12 +32,32 @@ test("a region that stops answering is in the headline long before its connectio
   await shows(tab, ["silent for", "2 of 3 voters are in contact", "In ap, if it is running"]);
   await shows(tab, "No contact with ap", "footer");
   await shows(home, "No contact with ap", "#attention");
+  await shows(home, "No contact with ap", "#staleness");
   await shows(home, /ap\s*No contact/, "#contact .map");
   await isSound(tab);
 
   ap.process.kill("SIGCONT");
   await shows(tab, "In contact with all regions", "h1");
   await Promise.all([tab.close(), home.close()]);
+});
+
+test("on a phone, the warning and the first row of a list are on the first screen", async () => {
+  const [eu, us] = (await Cluster.start(["eu", "us"])).nodes;
+  const statuses = ["draft", "proposed", "accepted", "final", "rejected", "deferred", "withdrawn", "active", "merged"];
+  await eu.postMany(120, (number) => [`team-${number % 4}/spec-${number}`, statuses[number % statuses.length]]);
+  // What Safari leaves of the screen of an iPhone.
+  const viewport = { width: 390, height: 664 };
+  const tab = await open(browser, eu, "/console/artifacts", { viewport });
+  us.process.kill("SIGSTOP");
+  await shows(tab, "No contact with us", "#staleness");
+  for (const selector of ["#staleness", ".documents tbody th"]) {
+    const { y, height } = await tab.locator(selector).first().boundingBox();
+    assert.ok(y + height <= viewport.height, `${selector} ends at ${y + height} px`);
+  }
+  await isSound(tab);
+  us.process.kill("SIGCONT");
+  await tab.locator("#staleness").waitFor({ state: "detached" });
+  await tab.close();
 });
 
 test("the buttons of plimsoll dev cut a region off, and the later write wins", async (t) => {

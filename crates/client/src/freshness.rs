@@ -82,8 +82,8 @@ pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Freshness> {
         return None;
     }
     let staleness_ms: Option<u64> = staleness.and_then(|text| text.parse().ok());
-    let names = regions.unwrap_or_default().split(',').map(str::trim);
-    let regions_missing: Vec<String> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    let regions_missing = region_names(regions);
+    let regions_degraded = region_names(header("plimsoll-regions-degraded"));
     let state = match stated {
         Some(text) => known_state(text),
         // Releases before 0.1.7 send only the other two headers.
@@ -92,7 +92,12 @@ pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Freshness> {
         }
         None => FreshnessState::Current,
     };
-    Some(Freshness { state: state.to_string(), staleness_ms, regions_missing, no_contact_ms: None })
+    Some(Freshness { state: state.to_string(), staleness_ms, regions_missing, no_contact_ms: None, regions_degraded })
+}
+
+fn region_names(header: Option<&str>) -> Vec<String> {
+    let names = header.unwrap_or_default().split(',').map(str::trim);
+    names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
 /// A state of a later release counts as stale.

@@ -68,7 +68,7 @@ impl Frame<'_> {
                     (self.header())
                     section.bar #node-gone aria-label="Connection" hidden { (self.bar(nodes)) }
                     p.said role="status" {}
-                    main #main .long-regions[has_long_regions] tabindex="-1" { (self.notices()) (main) }
+                    main #main .long-regions[has_long_regions] tabindex="-1" { (self.staleness()) (self.notices()) (main) }
                     footer { (self.footer()) }
                     (PreEscaped(assets::SPRITE))
                 }
@@ -138,6 +138,18 @@ impl Frame<'_> {
                         @if place > 0 { " or " }
                         a href={ "//" (http) (self.address) } { (region) @if is_ambiguous(region) { " (" (http) ")" } }
                     }
+                }
+            }
+        }
+    }
+
+    /// The page of the cluster begins with the same headline.
+    fn staleness(&self) -> Markup {
+        let headline = self.context.filter(|_| self.view != View::Cluster).and_then(regions::headline);
+        html! {
+            @if let Some(headline) = headline {
+                p.notice #staleness {
+                    span.odd { (parts::icon("odd")) } " " b { a href=(links::CLUSTER) { (headline) } "." } " This page may be out of date."
                 }
             }
         }

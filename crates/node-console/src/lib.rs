@@ -6,19 +6,17 @@
 //!
 //! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `status`, `links` and `words`.
 //! - `visit` turns a request into a page within its `frame`, which has the `tabs`; `live` sends that page again when it has changed.
-//! - `counts` and `list_cache` share scans of the artifacts between pages, and `throttling` limits the time that updates take.
+//! - `throttling` limits the time that updates take.
 //! - `session` has the cookie, and `assets` the stylesheet and the script.
 
 mod api;
 mod assets;
 mod context;
-mod counts;
 mod downloads;
 mod form;
 mod frame;
 mod histories;
 mod links;
-mod list_cache;
 mod live;
 mod markdown;
 mod page;

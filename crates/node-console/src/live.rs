@@ -21,13 +21,13 @@ use plimsoll_node_kernel::http::app::stopped;
 use plimsoll_node_kernel::http::concurrency_limits::Permit;
 use plimsoll_node_kernel::http::response::event_stream;
 use plimsoll_node_kernel::http::scopes::Need;
+use plimsoll_node_kernel::projections::shared_scans::with_outdated_scans;
 use plimsoll_store::Progress;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::counts::Subscription;
 use crate::histories::Signal;
-use crate::throttling::{PAUSE_MIN, Run, with_busy_time};
+use crate::throttling::{PAUSE_MIN, Run, patience, with_busy_time};
 use crate::view::View;
 use crate::visit::Visit;
 
@@ -79,7 +79,8 @@ struct Follower {
     histories: Vec<Box<dyn Signal>>,
     /// It keeps the probes running.
     contacts: Option<watch::Receiver<Contacts>>,
-    counts: Option<Subscription>,
+    /// Set while the page shows an outdated list or count.
+    read_again_at: Option<Instant>,
     last: Option<Run>,
     /// The digest of the page that the browser has.
     sent: Option<blake3::Hash>,
@@ -94,8 +95,17 @@ impl Follower {
             (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
         let histories = visit.api.console.histories.watch(tenant);
         let contacts = app.cluster.as_ref().map(Cluster::probe);
-        let counts = (visit.view == View::Home).then(|| visit.api.console.counts.subscribe(&visit.api, tenant));
-        Self { artifacts, ledger, histories, contacts, counts, last: None, sent: None, _permit: permit, visit }
+        Self {
+            artifacts,
+            ledger,
+            histories,
+            contacts,
+            read_again_at: None,
+            last: None,
+            sent: None,
+            _permit: permit,
+            visit,
+        }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
@@ -106,7 +116,6 @@ impl Follower {
             }
             self.contacts.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.artifacts.mark_unchanged();
-            self.counts.iter_mut().for_each(Subscription::mark_unchanged);
             self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.histories.iter_mut().for_each(|history| history.mark_unchanged());
             if self.last.is_none() && self.visit.is_behind_browser().await {
@@ -115,7 +124,9 @@ impl Follower {
                 continue;
             }
             let (begun, writes) = (Instant::now(), self.writes());
-            let (page, mut took) = with_busy_time(self.visit.render()).await;
+            let rendering = with_outdated_scans(patience, self.visit.render());
+            let ((page, read_again_at), mut took) = with_busy_time(rendering).await;
+            self.read_again_at = read_again_at;
             if self.visit.view.compares() {
                 // The work of other threads shows only in the wall time, which the open pages share.
                 took = took.max(begun.elapsed() / self.visit.api.console.live_pages.load(Ordering::Relaxed));
@@ -148,13 +159,13 @@ impl Follower {
     async fn changed(&mut self) {
         let view = self.visit.view;
         let ledger = OptionFuture::from(self.ledger.as_mut().map(watch::Receiver::changed));
-        let counts = OptionFuture::from(self.counts.as_mut().map(Subscription::changed));
+        let scan_is_due = OptionFuture::from(self.read_again_at.map(sleep_until));
         let mut histories: FuturesUnordered<_> = self.histories.iter_mut().map(|history| history.changed()).collect();
         // The order does not matter: each branch has the same effect.
         tokio::select! {
             biased;
             Ok(()) = self.artifacts.changed(), if view.shows_artifacts() => {}
-            Some(Ok(())) = counts => {}
+            Some(()) = scan_is_due => {}
             Some(Ok(())) = ledger, if view.shows_ledger() => {}
             Some(Ok(())) = histories.next(), if view.shows_history() => {}
             () = sleep(if view == View::Cluster { CLUSTER_REFRESH } else { REFRESH }) => {}

@@ -10,9 +10,7 @@ use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::turns::Turns;
 use plimsoll_wire::problem::Kind;
 
-use crate::counts::Counts;
 use crate::histories::Histories;
-use crate::list_cache::ListCache;
 
 pub(crate) struct Console {
     pub(crate) app: App,
@@ -22,8 +20,6 @@ pub(crate) struct Console {
     pub(crate) api: Router,
     /// How many pages follow their changes.
     pub(crate) live_pages: AtomicU32,
-    pub(crate) counts: Counts,
-    pub(crate) lists: ListCache,
     pub(crate) turns: Turns,
 }
 
@@ -34,15 +30,6 @@ impl Console {
         let incomplete =
             async || ApiError::new(Kind::BadRequest, "the address is incomplete: it lacks the name of what to show");
         let api = api(&app.for_console(Arc::clone(&sessions))).fallback(incomplete);
-        Self {
-            app: app.clone(),
-            histories,
-            sessions,
-            api,
-            live_pages: AtomicU32::new(0),
-            counts: Counts::default(),
-            lists: ListCache::default(),
-            turns: Turns::default(),
-        }
+        Self { app: app.clone(), histories, sessions, api, live_pages: AtomicU32::new(0), turns: Turns::default() }
     }
 }

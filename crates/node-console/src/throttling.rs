@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
 
+use plimsoll_node_kernel::projections::shared_scans::Outdated;
 use tokio::time::{Instant, sleep};
 
 /// From this many writes a second, the node counts as busy.
@@ -41,11 +42,17 @@ pub(crate) async fn with_busy_time<Output>(future: impl Future<Output = Output>)
 }
 
 /// Adds to the time of the enclosing [`with_busy_time`], if there is one.
-pub(crate) fn add_busy_time(time: Duration) {
+fn add_busy_time(time: Duration) {
     let _ = BUSY.try_with(|busy| busy.set(busy.get() + time));
 }
 
-/// One run of a job that repeats, such as rendering a page or counting the artifacts.
+/// How long to wait before an outdated list or count is scanned again for open pages. The scans have a share of time of their own, so that a slow one does
+/// not hold back the other parts of a page.
+pub(crate) fn patience(Outdated { cost, age, writes, scans }: Outdated) -> Duration {
+    pause(cost, scans, writes, age).saturating_sub(age).min(PAUSE_STEP)
+}
+
+/// One rendering of a page.
 #[derive(Clone, Copy)]
 pub(crate) struct Run {
     begun: Instant,

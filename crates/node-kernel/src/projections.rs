@@ -3,11 +3,12 @@
 pub mod artifact_in_query;
 pub mod artifact_index;
 pub mod export;
-mod freshness_watch;
+pub(crate) mod feed;
 mod metrics;
 pub mod plane;
 mod purging;
 pub mod routes;
+pub mod shared_scans;
 
 use plimsoll_wire::problem::Problem;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 
 use crate::http::app::App;
-use crate::http::cors::{self, CorsOrigins};
+use crate::http::cors::CorsOrigins;
 use crate::http::middleware::{Api, Shortcuts, with_fallbacks};
 use crate::http::mounted::Mounted;
 use crate::http::probes;
@@ -13,9 +13,10 @@ use crate::projections::plane::{ProjectionPlane, ProjectionSettings};
 use crate::projections::{artifact_in_query, routes};
 use crate::tasks::supervisor::Supervisor;
 
-/// The routes of a node without tasks, and `more`.
+/// The routes of a node whose only task is the shared feed, and `more`.
 pub(crate) fn router(more: Router, app: &App, origins: &CorsOrigins) -> Router {
     let plane = ProjectionPlane::start(app, &mut Supervisor::default(), ProjectionSettings::default());
+    tokio::spawn(Arc::clone(&plane.feed).run(app.clone()));
     let metrics = {
         let app = app.clone();
         let plane = Arc::clone(&plane);
@@ -38,5 +39,5 @@ pub(crate) fn api(more: Router, app: &App, origins: &CorsOrigins) -> Api {
         cached_read: routes::cursor::fast_path,
         writes_to_ledger: |_, _| false,
     };
-    Api::new(router(more, app, origins), shortcuts, app.clone(), 0, cors::layer(origins))
+    Api::new(router(more, app, origins), shortcuts, app.clone(), 0, origins)
 }

@@ -231,7 +231,7 @@ fn kernel(
         log_lines_lost: Arc::clone(&platform.log_lines_lost),
         free_bytes: Arc::clone(&platform.free_bytes),
         reserve_bytes: options.reserve_bytes,
-        requests: RequestState::default(),
+        requests: RequestState::new(options.connections_max),
     }))
 }
 

@@ -25,7 +25,7 @@ use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::accepted;
 use plimsoll_node_kernel::http::middleware::{self, Api, Shortcuts};
 use plimsoll_node_kernel::http::mounted::Mounted;
-use plimsoll_node_kernel::http::{cors, probes};
+use plimsoll_node_kernel::http::probes;
 use plimsoll_node_kernel::projections::{self, artifact_in_query};
 use plimsoll_node_kernel::tasks::health::{LEDGER, Product};
 use plimsoll_wire::problem::Kind;
@@ -181,7 +181,7 @@ fn route_hint(method: &Method, uri: &Uri) -> Option<String> {
 pub(crate) fn api(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins, seed: u64) -> Api {
     let shortcuts = Shortcuts { resolve_alias, cached_read: projections::routes::cursor::fast_path, writes_to_ledger };
     let router = with_console(routes, app, products, origins);
-    Api::new(router, shortcuts, app.clone(), seed, cors::layer(origins))
+    Api::new(router, shortcuts, app.clone(), seed, origins)
 }
 
 fn resolve_alias(uri: &Uri) -> Result<Option<Uri>, ApiError> {

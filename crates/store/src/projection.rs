@@ -45,7 +45,7 @@ pub use commit::losing_contents::REUSES_MAX;
 pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
 pub use cursor_cache::{Cursor, CursorEntry, Presence};
-pub use feed::{Change, Changes, FactPage, Interest, Stamps};
+pub use feed::{Change, ChangeFilter, Changes, FactPage, Interest, Stamps};
 pub use history::{Past, Retirement};
 pub use notes::NOTE_BYTES_MAX;
 pub use pages::{ListFilter, PAGE_ROWS_MAX, Page, Summary};

@@ -37,6 +37,11 @@ impl Delay {
         self.interval = heartbeat.heartbeat_ms.map(Duration::from_millis);
     }
 
+    /// The time since the node sent the last heartbeat.
+    pub(super) fn age(&self) -> Duration {
+        self.duration + self.handled_at.elapsed()
+    }
+
     /// The wait for the next heartbeat always counts in full, so that the verdict does not flicker.
     pub(super) fn is_excessive(&self) -> bool {
         let Some(interval) = self.interval else { return false };

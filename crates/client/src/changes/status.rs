@@ -16,6 +16,9 @@ use crate::route::{Affinity, NODE};
 /// How often a node before 0.1.7 is asked for its freshness. Its heartbeats come as often.
 const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
+/// The node sends its own verdict when the staleness reaches its limit. This is the time for that to arrive.
+const VERDICT_GRACE: Duration = Duration::from_millis(750);
+
 /// The state of a follower of the change feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -27,12 +30,14 @@ pub enum FeedStatus {
 }
 
 impl FeedStatus {
-    /// Whether the two have the same state and miss the same regions. Their ages differ with each heartbeat.
+    /// Whether the two have the same state, and the same missing and degraded regions. Their ages differ with each heartbeat.
     #[must_use]
     pub fn is_same_state(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Connected(one), Self::Connected(other)) => {
-                one.state == other.state && one.regions_missing == other.regions_missing
+                one.state == other.state
+                    && one.regions_missing == other.regions_missing
+                    && one.regions_degraded == other.regions_degraded
             }
             _ => self == other,
         }
@@ -42,6 +47,8 @@ impl FeedStatus {
 /// The freshness of one connection. It comes from the heartbeats, or from the headers of reads if the heartbeats have none.
 pub(super) struct StreamFreshness {
     latest: Freshness,
+    /// `None` for a node before 0.1.8.
+    staleness_max: Option<Duration>,
     delay: Delay,
     polling: Option<Polling>,
 }
@@ -58,16 +65,22 @@ impl StreamFreshness {
     pub(super) fn new(client: &Client, headers: &HeaderMap) -> Self {
         let Some(latest) = from_headers(headers) else {
             let state = FreshnessState::Current.to_string();
-            let latest = Freshness { state, staleness_ms: None, regions_missing: Vec::new(), no_contact_ms: None };
-            return Self { latest, delay: Delay::begin(), polling: None };
+            let latest = Freshness {
+                state,
+                staleness_ms: None,
+                regions_missing: Vec::new(),
+                no_contact_ms: None,
+                regions_degraded: Vec::new(),
+            };
+            return Self { latest, staleness_max: None, delay: Delay::begin(), polling: None };
         };
         let client = client.with_affinity(headers.get(NODE).cloned().map_or(Affinity::Any, Affinity::Only));
         let polling = Polling { client, next_at: Instant::now() + POLL_INTERVAL, response: None };
-        Self { latest, delay: Delay::begin(), polling: Some(polling) }
+        Self { latest, staleness_max: None, delay: Delay::begin(), polling: Some(polling) }
     }
 
     pub(super) fn status(&self) -> FeedStatus {
-        if self.delay.is_excessive() {
+        if self.delay.is_excessive() || self.has_expired() {
             return FeedStatus::Connected(doubted(&self.latest));
         }
         let delay_ms = u64::try_from(self.delay.duration.as_millis()).unwrap_or(u64::MAX);
@@ -75,7 +88,17 @@ impl StreamFreshness {
         FeedStatus::Connected(Freshness { staleness_ms, ..self.latest.clone() })
     }
 
+    /// Whether the staleness of the node and the time since its report add up to too much.
+    fn has_expired(&self) -> bool {
+        let Some((staleness_ms, staleness_max)) = self.latest.staleness_ms.zip(self.staleness_max) else {
+            return false;
+        };
+        let staleness = Duration::from_millis(staleness_ms).saturating_add(self.delay.age());
+        self.latest.state() == FreshnessState::Current && staleness > staleness_max.saturating_add(VERDICT_GRACE)
+    }
+
     pub(super) fn note_heartbeat(&mut self, heartbeat: FeedHeartbeat) {
+        self.staleness_max = heartbeat.staleness_max_ms.map(Duration::from_millis);
         self.delay.note_heartbeat(&heartbeat);
         let Some(freshness) = heartbeat.freshness else { return };
         self.latest = Freshness { state: known_state(&freshness.state).to_string(), ..freshness };

@@ -89,6 +89,21 @@ async fn a_reader_that_falls_behind_its_feed_is_stale_until_it_has_caught_up() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_staleness_of_the_node_and_the_silence_of_its_feed_add_up() {
+    let report = heartbeat("a", "current").replace("700", "11000").replacen(
+        '{',
+        "{\"staleness_max_ms\":13000,\"elapsed_ms\":0,",
+        1,
+    );
+    let node = Node::new([Reply::open_stream(EVENTS, &[&report])]);
+    let mut changes = node.client().changes(None);
+    assert_eq!(update(&mut changes).await, "current");
+    let began = Instant::now();
+    assert_eq!(update(&mut changes).await, "stale");
+    assert_eq!(began.elapsed().as_secs(), 3);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_silent_feed_moves_to_another_node_after_ten_seconds_even_if_the_caller_keeps_cancelling() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::open_stream(EVENTS, &[&heartbeat("a", "current")])]);

@@ -1,6 +1,6 @@
 //! Judges how current this node's statuses are, from the age of its data from each member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use plimsoll_domain::id::Region;
@@ -23,12 +23,16 @@ pub struct Freshness {
     pub regions_missing: Vec<Region>,
     /// The age of the newest data from any missing region. `None` if there is none.
     pub no_contact: Option<Duration>,
+    /// Regions that are not missing, but have a member from which nothing has come lately. It may be this node's own.
+    pub regions_degraded: Vec<Region>,
+    /// The staleness beyond which a reader is not current.
+    pub staleness_max: Duration,
 }
 
 /// A node that knows nothing about the other members.
 impl Default for Freshness {
     fn default() -> Self {
-        Self { state: FreshnessState::Stale, staleness: None, regions_missing: Vec::new(), no_contact: None }
+        Self { state: FreshnessState::Stale, staleness: None, ..Self::ALONE }
     }
 }
 
@@ -39,7 +43,16 @@ impl Freshness {
         staleness: Some(Duration::ZERO),
         regions_missing: Vec::new(),
         no_contact: None,
+        regions_degraded: Vec::new(),
+        staleness_max: LAG_TOLERATED,
     };
+
+    /// Whether the two differ only in their ages.
+    pub fn has_same_verdict(&self, other: &Self) -> bool {
+        self.state == other.state
+            && self.regions_missing == other.regions_missing
+            && self.regions_degraded == other.regions_degraded
+    }
 
     pub(crate) fn now(context: &Context) -> Self {
         if context.lifecycle.awaits_contact() {
@@ -53,22 +66,31 @@ impl Freshness {
         context.roster.view(|peers| {
             let mut staleness = has_caught_up.then_some(Duration::ZERO);
             let mut regions: BTreeMap<&Region, RegionContact> = BTreeMap::new();
+            let mut degraded = BTreeSet::new();
             for peer in peers.values() {
                 let age = context.age_of(peer);
                 if peer.counts_for_staleness() {
                     staleness = staleness.zip(age).map(|(oldest, age)| oldest.max(age));
                 }
                 let region = &peer.entry.member.region;
+                if !peer.entry.gone && age.is_none_or(|age| age > lag_max) {
+                    degraded.insert(region);
+                }
                 if !peer.entry.gone && region != here {
                     let age_max = if peer.link.is_some() { lag_max } else { silence_max };
                     regions.entry(region).or_default().add_member(age, age_max);
                 }
             }
-            Self::judge(staleness, regions, lag_max)
+            Self::judge(staleness, regions, degraded, lag_max)
         })
     }
 
-    fn judge(staleness: Option<Duration>, regions: BTreeMap<&Region, RegionContact>, lag_max: Duration) -> Self {
+    fn judge(
+        staleness: Option<Duration>,
+        regions: BTreeMap<&Region, RegionContact>,
+        mut degraded: BTreeSet<&Region>,
+        lag_max: Duration,
+    ) -> Self {
         let region_count = regions.len();
         let mut missing = regions;
         missing.retain(|_, contact| !contact.is_recent);
@@ -81,7 +103,15 @@ impl Freshness {
             FreshnessState::Current
         };
         let no_contact = missing.values().filter_map(|contact| contact.newest).min();
-        Self { state, staleness, regions_missing: missing.into_keys().cloned().collect(), no_contact }
+        degraded.retain(|region| !missing.contains_key(region));
+        Self {
+            state,
+            staleness,
+            regions_missing: missing.into_keys().cloned().collect(),
+            no_contact,
+            regions_degraded: degraded.into_iter().cloned().collect(),
+            staleness_max: lag_max,
+        }
     }
 }
 

@@ -33,6 +33,23 @@ fn verdict(member: &Member) -> (FreshnessState, String) {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_region_is_degraded_while_one_of_its_members_is_left_and_missing_after_that() {
+    let net = Net::default();
+    let mut members = start_current(&net, &["eu", "us", "ap", "ap"]).await;
+    let degraded = |member: &Member| member.cluster.freshness().regions_degraded;
+    members.pop().unwrap().stop().await;
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    for member in &members {
+        assert_eq!(verdict(member), (FreshnessState::Stale, String::new()));
+        assert_eq!(degraded(member), [members[2].cluster.here().region.clone()]);
+    }
+    members.pop().unwrap().stop().await;
+    tokio::time::sleep(Duration::from_secs(14)).await;
+    assert_eq!((verdict(&members[0]).1.as_str(), degraded(&members[0])), ("ap", Vec::new()));
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn both_sides_of_a_cut_know_within_14_seconds() {
     let net = Net::default();
     let members = start_current(&net, &["eu", "us", "ap"]).await;

@@ -80,7 +80,13 @@ impl FeedWarnings {
         }
         if self.warned.is_none() {
             let state = FreshnessState::Stale.to_string();
-            let freshness = Freshness { state, staleness_ms: None, regions_missing: Vec::new(), no_contact_ms: None };
+            let freshness = Freshness {
+                state,
+                staleness_ms: None,
+                regions_missing: Vec::new(),
+                no_contact_ms: None,
+                regions_degraded: Vec::new(),
+            };
             self.notices.remark_or(&json!({"freshness": freshness}), || warning("still reading them from the node"));
             self.warned = Some(FeedStatus::Connected(freshness));
         }
@@ -145,10 +151,17 @@ fn reason(freshness: &Freshness) -> String {
         }
         None => "it is unknown how far behind they are".to_owned(),
     };
-    let regions = match freshness.regions_missing.as_slice() {
-        [] => return lag,
-        [region] => format!("region {region}"),
-        [others @ .., last] => format!("regions {} and {last}", others.join(", ")),
-    };
-    format!("the node has no contact with {regions}; {lag}")
+    match (regions(&freshness.regions_missing), regions(&freshness.regions_degraded)) {
+        (Some(missing), _) => format!("the node has no contact with {missing}; {lag}"),
+        (None, Some(degraded)) => format!("the node has no recent data from some nodes of {degraded}; {lag}"),
+        (None, None) => lag,
+    }
+}
+
+fn regions(names: &[String]) -> Option<String> {
+    match names {
+        [] => None,
+        [region] => Some(format!("region {region}")),
+        [others @ .., last] => Some(format!("regions {} and {last}", others.join(", "))),
+    }
 }

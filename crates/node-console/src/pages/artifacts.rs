@@ -7,14 +7,11 @@ mod table;
 use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_wire::http::v1::{ProjectionPage, ProjectionSummary, StatusGroups};
-use plimsoll_wire::problem::{Kind, Problem};
 
 use self::selection::{Order, Selection};
 use crate::api::{Api, Read};
 use crate::context::Context;
-use crate::form::Form;
 use crate::links::{self, Url};
-use crate::list_cache::{List, ListKey};
 use crate::page::Page;
 use crate::{parts, words};
 
@@ -32,7 +29,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
 
 /// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts.
 pub(super) async fn counts(context: &Context) -> Read<Option<Markup>> {
-    let groups = context.api.console.counts.read(&context.api).await?;
+    let groups: StatusGroups = context.api.get(Url::new("/status-groups")).await?;
     Ok((!groups.items.is_empty()).then(|| groups::tiles(context, None, &groups)))
 }
 
@@ -64,32 +61,13 @@ async fn first_page(context: &Context, selection: Selection<'_>) -> Read<Vec<Pro
 }
 
 async fn list(context: &Context, selection: Selection<'_>) -> Read<Page> {
-    let api = &context.api;
-    let tenant = api.caller().map_err(|error| error.problem)?.tenant;
-    let address = selection.link().with_some("page", context.query.get("page")).to_string();
-    let key = ListKey { tenant, address };
-    let progress = api.console.app.projections.watch_progress();
-    let store_sequence = move || progress.borrow().durable;
-    let list = api.console.lists.get_or_scan(&key, store_sequence, scan(api.clone(), key.clone())).await?;
-    Ok(render(context, selection, &list))
+    let groups: StatusGroups = context.api.get(selection.groups_url()).await?;
+    let selection = selection.with_supported_order(&groups);
+    let page = read(&context.api, &selection, context.query.get("page")).await?;
+    Ok(render(context, selection, &groups, &page))
 }
 
-/// Takes the filters from the key, so that a cached list cannot depend on anything that its key lacks.
-async fn scan(api: Api, key: ListKey) -> Read<List> {
-    let (_, query) = key.address.split_once('?').unwrap_or_default();
-    let query = Form::parse(query);
-    let selection = Selection::of(&query);
-    let groups: StatusGroups = api.get(selection.groups_url()).await?;
-    let page = read(&api, &selection.with_supported_order(&groups), query.get("page")).await?;
-    // A reload of the settings can give a token to another tenant.
-    if !api.caller().is_ok_and(|caller| caller.tenant == key.tenant) {
-        return Err(Problem::new(Kind::Unauthenticated, "the token no longer belongs to this tenant").into());
-    }
-    Ok(List { groups, page })
-}
-
-fn render(context: &Context, selection: Selection<'_>, List { groups, page }: &List) -> Page {
-    let selection = selection.with_supported_order(groups);
+fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Page {
     let main = html! {
         header.head.with { h1.path { (path(&selection)) } (form(&selection, groups)) }
         (folders(&selection, groups))

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, header};
 use plimsoll_cluster::managed_tokens::KnownTokens;
 use plimsoll_cluster::net::cluster_key::{ClusterKeys, OPERATOR_TOKEN_PREFIX};
@@ -146,7 +147,9 @@ impl Access {
     /// Returns once the token of a request has expired or lost its right, with the refusal that the request would get now. Streams end then.
     pub fn revoked(&self, headers: &HeaderMap, need: Need) -> impl Future<Output = ApiError> + Send + use<> {
         let access = self.clone();
-        let credentials = headers.get(header::AUTHORIZATION).cloned();
+        // A clone would keep the whole read buffer of the connection for as long as the stream lasts.
+        let credentials = headers.get(header::AUTHORIZATION).map(|value| Bytes::copy_from_slice(value.as_bytes()));
+        let credentials = credentials.and_then(|copy| HeaderValue::from_maybe_shared(copy).ok());
         let admitted = self.grant(headers, need).map(|grant| grant.tenant);
         async move {
             // The settings that let in a request without a token do not change while the node runs.

@@ -97,6 +97,12 @@ pub struct RequestState {
     pub(crate) startup_obstacle: Mutex<Option<String>>,
 }
 
+impl RequestState {
+    pub fn new(connections_max: usize) -> Self {
+        Self { limits: ConcurrencyLimits::new(connections_max), ..Self::default() }
+    }
+}
+
 impl std::ops::Deref for App {
     type Target = Inner;
 

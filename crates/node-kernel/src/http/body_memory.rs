@@ -16,14 +16,14 @@ use super::access::Caller;
 use super::error::ApiError;
 use super::tally::Tally;
 
-/// All bodies together. With the uncounted small ones it keeps a node below half a gigabyte, whatever clients send.
+/// All bodies together.
 const BYTES_MAX: usize = 192 << 20;
 
 /// The part of one tenant, and of all clients without a token.
 const TENANT_BYTES_MAX: usize = BYTES_MAX / 2;
 const ANONYMOUS_BYTES_MAX: usize = BYTES_MAX / 4;
 
-/// As much as the HTTP library may have read of a connection anyway. 4,096 connections have 128 MiB of such bodies.
+/// As much as the HTTP library may have read of a connection anyway.
 pub(crate) const FREE_BYTES: usize = 32 << 10;
 
 /// Bodies take some seconds at most.

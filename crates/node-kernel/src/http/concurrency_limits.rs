@@ -15,7 +15,7 @@ use super::tally::Tally;
 /// Requests that wait. Each holds a timer and its connection: some kilobytes.
 const WAITS_MAX: usize = 10_000;
 
-/// Streams of events. Each reads the whole node's feed, so their number is the price of a write.
+/// Streams of the ledger's events, and open pages of the console. Each reads by itself, so their number is the price of a write.
 const EVENT_STREAMS_MAX: usize = 1_024;
 
 /// Batches. Each may hold some megabytes.
@@ -30,6 +30,9 @@ const LEDGER_WRITES_MAX: usize = 1_024;
 /// The part of each bound that one tenant may have: half of it, so that no tenant can keep all others out. So may its readers without a token.
 const TENANT_PART: usize = 2;
 
+/// The default of the setting.
+const CONNECTIONS_MAX_DEFAULT: usize = 19_000;
+
 /// When one of many long answers is likely to have ended.
 const BOUND_RETRY: Duration = Duration::from_secs(5);
 
@@ -37,6 +40,7 @@ const BOUND_RETRY: Duration = Duration::from_secs(5);
 pub struct ConcurrencyLimits {
     pub waits: ConcurrencyLimit,
     pub event_streams: ConcurrencyLimit,
+    pub(crate) change_feeds: ConcurrencyLimit,
     pub batches: ConcurrencyLimit,
     pub(crate) questions: ConcurrencyLimit,
     pub ledger_writes: ConcurrencyLimit,
@@ -44,7 +48,21 @@ pub struct ConcurrencyLimits {
 
 impl Default for ConcurrencyLimits {
     fn default() -> Self {
+        Self::new(CONNECTIONS_MAX_DEFAULT)
+    }
+}
+
+impl ConcurrencyLimits {
+    /// Change feeds leave a quarter of the connections to other requests, and one tenant leaves a quarter of the feeds to other tenants.
+    pub fn new(connections_max: usize) -> Self {
+        let three_quarters = |whole: usize| whole - whole / 4;
+        let feeds_max = three_quarters(connections_max);
         Self {
+            change_feeds: ConcurrencyLimit {
+                caller_max: three_quarters(feeds_max),
+                advice: ": see connections_max",
+                ..ConcurrencyLimit::new("change feeds", feeds_max)
+            },
             waits: ConcurrencyLimit::new("waiting requests", WAITS_MAX),
             event_streams: ConcurrencyLimit::new("event streams", EVENT_STREAMS_MAX),
             batches: ConcurrencyLimit::new("batches", BATCHES_MAX),
@@ -57,7 +75,10 @@ impl Default for ConcurrencyLimits {
 /// How many of one kind there may be.
 pub struct ConcurrencyLimit {
     what: &'static str,
+    /// The end of a refusal.
+    advice: &'static str,
     max: usize,
+    pub(crate) caller_max: usize,
     room: Arc<Semaphore>,
     callers: Callers,
 }
@@ -76,7 +97,8 @@ pub struct Permit {
 impl ConcurrencyLimit {
     /// `what` is a plural for the messages, such as "batches".
     pub fn new(what: &'static str, max: usize) -> Self {
-        Self { what, max, room: Arc::new(Semaphore::new(max)), callers: Arc::default() }
+        let room = Arc::new(Semaphore::new(max));
+        Self { what, advice: "", max, caller_max: max / TENANT_PART, room, callers: Arc::default() }
     }
 
     pub(crate) fn in_use(&self) -> usize {
@@ -91,14 +113,14 @@ impl ConcurrencyLimit {
     /// The same for a request that may have no token.
     pub fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let mut callers = self.callers.lock();
-        let most = self.max / TENANT_PART;
+        let most = self.caller_max;
         if callers.of(caller) >= most {
             let who = if caller.has_token {
                 "the tenant has reached its limit of"
             } else {
                 "clients without a token have reached their limit of"
             };
-            let detail = format!("{who} {most} {} on this node", self.what);
+            let detail = format!("{who} {most} {} on this node{}", self.what, self.advice);
             return Err(ApiError::new(Kind::RateLimited, detail).retry_after(BOUND_RETRY));
         }
         let room = self.acquire()?;
@@ -109,7 +131,7 @@ impl ConcurrencyLimit {
     /// A permit that counts only against the limit of the node.
     pub fn acquire(&self) -> Result<OwnedSemaphorePermit, ApiError> {
         Arc::clone(&self.room).try_acquire_owned().map_err(|_| {
-            let detail = format!("this node has reached its limit of {} {}", self.max, self.what);
+            let detail = format!("this node has reached its limit of {} {}{}", self.max, self.what, self.advice);
             ApiError::new(Kind::Overloaded, detail).retry_after(BOUND_RETRY)
         })
     }
@@ -144,6 +166,17 @@ mod tests {
         assert_eq!((kind("a"), kind("c")), (None, None));
         drop(places);
         assert!(bound.callers.lock().is_empty());
+    }
+
+    #[test]
+    fn change_feeds_leave_room_for_other_requests_and_other_tenants() {
+        let limits = |connections_max| {
+            let feeds = ConcurrencyLimits::new(connections_max).change_feeds;
+            (feeds.max, feeds.caller_max)
+        };
+        assert_eq!(limits(CONNECTIONS_MAX_DEFAULT), (14_250, 10_688));
+        assert_eq!(limits(90_000), (67_500, 50_625));
+        assert_eq!(limits(1), (1, 1));
     }
 
     #[test]

@@ -1,16 +1,12 @@
 //! CORS (the Fetch standard): lets web pages of the configured origins call the API.
 
-use std::convert::Infallible;
-use std::future;
 use std::time::Duration;
 
-use axum::response::Response;
-use http::{HeaderName, HeaderValue, Method, Request, header};
-use tower::{Layer, ServiceExt};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use super::extract::PREFER;
-use super::freshness::{FRESHNESS, REGIONS_MISSING, STALENESS_MS};
+use super::freshness::{FRESHNESS, REGIONS_DEGRADED, REGIONS_MISSING, STALENESS_MS};
 use super::response::{NODE, REQUEST_ID};
 
 /// Which origins' pages may call the API from a browser.
@@ -28,7 +24,7 @@ pub enum CorsOrigins {
 const AGE_MAX: Duration = Duration::from_secs(3_600);
 
 /// The CORS layer; `None` if no other origin is allowed.
-pub fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
+pub(crate) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
     let origins = match origins {
         CorsOrigins::None => return None,
         CorsOrigins::Any => AllowOrigin::any(),
@@ -51,7 +47,18 @@ pub fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
         NODE,
         REQUEST_ID,
     ];
-    let told = [
+    let layer = CorsLayer::new()
+        .allow_origin(origins)
+        .allow_methods([Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])
+        .allow_headers(asked)
+        .expose_headers(exposed())
+        .max_age(AGE_MAX);
+    Some(layer)
+}
+
+/// The headers of responses that a page may read.
+fn exposed() -> [HeaderName; 19] {
+    [
         header::ACCEPT_RANGES,
         header::ALLOW,
         header::CONTENT_DISPOSITION,
@@ -61,6 +68,7 @@ pub fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
         header::LOCATION,
         HeaderName::from_static("preference-applied"),
         FRESHNESS,
+        REGIONS_DEGRADED,
         REGIONS_MISSING,
         STALENESS_MS,
         HeaderName::from_static("repr-digest"),
@@ -70,24 +78,64 @@ pub fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
         header::WWW_AUTHENTICATE,
         NODE,
         REQUEST_ID,
-    ];
-    let layer = CorsLayer::new()
-        .allow_origin(origins)
-        .allow_methods([Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])
-        .allow_headers(asked)
-        .expose_headers(told)
-        .max_age(AGE_MAX);
-    Some(layer)
+    ]
 }
 
-/// Adds the CORS headers for `origin` to a response that did not pass the layer.
-pub(crate) async fn with_cors_headers(cors: &CorsLayer, origin: Option<HeaderValue>, response: Response) -> Response {
-    let mut request = Request::new(());
-    if let Some(origin) = origin {
-        request.headers_mut().insert(header::ORIGIN, origin);
+/// The headers that [`layer`] would add, for responses that do not pass the router. Only a page that may read a response is told which
+/// headers it may read.
+pub(crate) struct CorsHeaders {
+    origins: CorsOrigins,
+    exposed: HeaderValue,
+}
+
+impl CorsHeaders {
+    pub(crate) fn new(origins: &CorsOrigins) -> Self {
+        let exposed = HeaderValue::try_from(exposed().join(",")).expect("names of headers are visible ASCII");
+        Self { origins: origins.clone(), exposed }
     }
-    let mut response = Some(response);
-    let answer = move |_: Request<()>| future::ready(Ok::<_, Infallible>(response.take().unwrap_or_default()));
-    let Ok(response) = cors.layer(tower::service_fn(answer)).oneshot(request).await;
-    response
+
+    /// `origin` is the header of the request.
+    pub(crate) fn add(&self, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
+        match &self.origins {
+            CorsOrigins::None => return,
+            CorsOrigins::Any => {
+                headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+            }
+            CorsOrigins::Listed(allowed) => {
+                headers.append(header::VARY, HeaderValue::from_static("origin"));
+                let Some(origin) = origin.filter(|origin| allowed.contains(origin)) else { return };
+                headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+            }
+        }
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, self.exposed.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use http::{Request, Response};
+    use tower::{Layer as _, ServiceExt as _};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn responses_outside_the_router_get_the_same_headers_as_from_the_layer() {
+        let allowed = HeaderValue::from_static("https://a.example");
+        for origins in [CorsOrigins::Any, CorsOrigins::Listed(vec![allowed.clone()])] {
+            for origin in [None, Some(allowed.clone()), Some(HeaderValue::from_static("https://b.example"))] {
+                let mut request = Request::new(());
+                request.headers_mut().extend(origin.clone().map(|origin| (header::ORIGIN, origin)));
+                let service = tower::service_fn(async |_| Ok::<_, Infallible>(Response::new(())));
+                let Ok(mut of_layer) = layer(&origins).unwrap().layer(service).oneshot(request).await;
+                if !of_layer.headers().contains_key(header::ACCESS_CONTROL_ALLOW_ORIGIN) {
+                    of_layer.headers_mut().remove(header::ACCESS_CONTROL_EXPOSE_HEADERS);
+                }
+                let mut headers = HeaderMap::new();
+                CorsHeaders::new(&origins).add(origin.as_ref(), &mut headers);
+                assert_eq!(&headers, of_layer.headers(), "{origins:?} {origin:?}");
+            }
+        }
+    }
 }

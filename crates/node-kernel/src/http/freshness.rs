@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_cluster::status::Freshness;
+use plimsoll_domain::id::Region;
 
 use crate::http::app::App;
 
@@ -12,6 +13,9 @@ pub const STALENESS_MS: HeaderName = HeaderName::from_static("plimsoll-staleness
 
 /// The regions from which nothing has come lately.
 pub(crate) const REGIONS_MISSING: HeaderName = HeaderName::from_static("plimsoll-regions-missing");
+
+/// The regions that are not missing, but have a member from which nothing has come lately.
+pub(crate) const REGIONS_DEGRADED: HeaderName = HeaderName::from_static("plimsoll-regions-degraded");
 
 /// The verdict of a member of a cluster: `current`, `stale` or `cut_off`.
 pub(crate) const FRESHNESS: HeaderName = HeaderName::from_static("plimsoll-freshness");
@@ -48,18 +52,25 @@ impl Age {
 
     /// Sets the staleness headers, adding the time that the request `took`.
     pub(crate) fn set_headers(self, took: Duration, headers: &mut HeaderMap) {
-        let Self::Of(Freshness { state, staleness, regions_missing, .. }) = self else {
+        let Self::Of(Freshness { state, staleness, regions_missing, regions_degraded, .. }) = self else {
             headers.insert(STALENESS_MS, NONE);
             return;
         };
         headers.insert(STALENESS_MS, staleness_header(staleness.map(|staleness| staleness + took)));
         headers.insert(FRESHNESS, HeaderValue::from_static(state.name()));
-        if !regions_missing.is_empty() {
-            let names: Vec<&str> = regions_missing.iter().map(|region| region.as_str()).collect();
-            let value = HeaderValue::try_from(names.join(", ")).expect("regions are of visible ASCII");
-            headers.insert(REGIONS_MISSING, value);
-        }
+        name_regions(headers, REGIONS_MISSING, &regions_missing);
+        name_regions(headers, REGIONS_DEGRADED, &regions_degraded);
     }
+}
+
+fn name_regions(headers: &mut HeaderMap, name: HeaderName, regions: &[Region]) {
+    if regions.is_empty() {
+        return;
+    }
+    let names: Vec<&str> = regions.iter().map(Region::as_str).collect();
+    headers.insert(name, HeaderValue::try_from(names.join(", ")).expect("regions are of visible ASCII"));
+    // A 304 cannot remove a header from a browser's cache, so a stored warning would outlive the partition.
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
 }
 
 /// The value of [`STALENESS_MS`].

@@ -58,9 +58,13 @@ impl Activity {
     /// The head of a request has come.
     pub(crate) fn asked<B: Body>(self: &Arc<Self>, request: Request<B>) -> (Request<RequestBody<B>>, Answering) {
         self.asked.store(true, Ordering::Relaxed);
-        self.is_answering.store(true, Ordering::Relaxed);
         self.sign();
-        (request.map(|body| RequestBody { body, activity: Arc::clone(self) }), Answering(Arc::clone(self)))
+        (request.map(|body| RequestBody { body, activity: Arc::clone(self) }), self.answering())
+    }
+
+    pub(crate) fn answering(self: &Arc<Self>) -> Answering {
+        self.is_answering.store(true, Ordering::Relaxed);
+        Answering(Arc::clone(self))
     }
 
     fn sign(&self) {

@@ -21,8 +21,12 @@ pub fn render(app: &App, text: &mut String) {
     render_credentials(app, text);
     app.access.issuers().render_metrics(text);
 
-    gauge(text, "plimsoll_event_streams", "Open streams of server-sent events.")
-        .value(app.requests.limits.event_streams.in_use());
+    let feeds = &app.requests.limits.change_feeds;
+    gauge(text, "plimsoll_event_streams", "Open streams of server-sent events, including change feeds.")
+        .value(app.requests.limits.event_streams.in_use() + feeds.in_use());
+    gauge(text, "plimsoll_change_feeds", "Open change feeds.").value(feeds.in_use());
+    let help = "The most change feeds that one tenant may have open. It follows from connections_max.";
+    gauge(text, "plimsoll_tenant_change_feeds_max", help).value(feeds.caller_max);
     app.metrics.render(text);
     let help = "Memory used by the bodies of requests, at most 192 MiB. Small bodies are not counted.";
     gauge(text, "plimsoll_body_memory_bytes", help).value(app.requests.body_memory.bytes());

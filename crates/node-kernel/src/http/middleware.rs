@@ -30,9 +30,9 @@ use plimsoll_wire::problem::Kind;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tower::Service;
-use tower_http::cors::CorsLayer;
 use tracing::Instrument;
 
+use super::cors::{CorsHeaders, CorsOrigins};
 use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
@@ -71,7 +71,7 @@ struct Observer {
     /// The first digits of every id.
     prefix: [u8; 8],
     requests: AtomicU64,
-    cors: Option<CorsLayer>,
+    cors: CorsHeaders,
 }
 
 impl Observer {
@@ -127,11 +127,12 @@ pub struct Api {
 
 impl Api {
     /// `seed` gives the prefix of request ids, and differs at each start.
-    pub fn new(router: Router, shortcuts: Shortcuts, app: App, seed: u64, cors: Option<CorsLayer>) -> Self {
+    pub fn new(router: Router, shortcuts: Shortcuts, app: App, seed: u64, origins: &CorsOrigins) -> Self {
         let mut prefix = [0; 8];
         write_hex(seed >> 32, &mut prefix);
         let node = app.projections.identity().node.to_string();
         let node = HeaderValue::try_from(node).expect("hex digits are allowed in a header");
+        let cors = CorsHeaders::new(origins);
         let observer = Arc::new(Observer { app, node, prefix, requests: AtomicU64::new(0), cors });
         Self { router, shortcuts, observer, connection: Arc::default() }
     }
@@ -172,7 +173,7 @@ impl Api {
         async move {
             let answered = match answer {
                 Answer::Refused(refusal) => Ok(Err(refusal)),
-                Answer::Ready(ready) => ready.map(Ok),
+                Answer::Ready(ready) => ready.map(|response| Ok(context.with_cors_headers(response))),
                 Answer::OfTheRouter(answer, client) => {
                     let answered = AssertUnwindSafe(answer).catch_unwind().await;
                     answered.map(|response| client.count(&context.observer.app, response?))
@@ -180,8 +181,8 @@ impl Api {
             };
             let response = match answered {
                 Ok(Ok(response)) => response,
-                Ok(Err(refusal)) => context.with_cors_headers(refusal.into_response()).await,
-                Err(panic) => context.with_cors_headers(context.panicked(panic.as_ref())).await,
+                Ok(Err(refusal)) => context.with_cors_headers(refusal.into_response()),
+                Err(panic) => context.with_cors_headers(context.panicked(panic.as_ref())),
             };
             let mut response = context.answered(response);
             if !leftover.drain().await {
@@ -260,7 +261,7 @@ impl Api {
         let (request, leftover) = unread_body::watch(request);
         drop(request);
         let full = ApiError::new(Kind::Overloaded, "the node has no free connection: see connections_max");
-        let response = context.with_cors_headers(full.retry_after(Duration::from_secs(1)).into_response()).await;
+        let response = context.with_cors_headers(full.retry_after(Duration::from_secs(1)).into_response());
         let response = context.answered(response);
         if is_patient {
             leftover.drain().await;
@@ -268,9 +269,9 @@ impl Api {
         response
     }
 
-    /// Answers a request without the router, if possible; the error is a panic. CORS is a layer of the router, so it turns this off.
+    /// Answers a request without the router, if possible; the error is a panic.
     fn fast_path<B>(&self, request: &Request<B>) -> Option<std::thread::Result<Response>> {
-        if self.observer.cors.is_some() || request.method() != Method::GET {
+        if request.method() != Method::GET {
             return None;
         }
         let read = || (self.shortcuts.cached_read)(&self.observer.app, request.uri(), request.headers());
@@ -322,7 +323,7 @@ struct RequestContext {
     may_wait: bool,
     /// `None` unless the request reads projections.
     age: Option<Age>,
-    /// Where a page asks, and CORS is configured.
+    /// The origin of the page that asks.
     origin: Option<HeaderValue>,
 }
 
@@ -336,7 +337,7 @@ impl RequestContext {
             started: Instant::now(),
             may_wait: request.headers().contains_key(PREFER),
             age: is_read(request).then(|| Age::now(&observer.app)),
-            origin: observer.cors.as_ref().and_then(|_| request.headers().get(header::ORIGIN).cloned()),
+            origin: request.headers().get(header::ORIGIN).cloned(),
         }
     }
 
@@ -364,11 +365,9 @@ impl RequestContext {
     }
 
     /// An answer that was not made by the router, as pages of other origins get to read it.
-    async fn with_cors_headers(&self, response: Response) -> Response {
-        match &self.observer.cors {
-            Some(cors) => cors::with_cors_headers(cors, self.origin.clone(), response).await,
-            None => response,
-        }
+    fn with_cors_headers(&self, mut response: Response) -> Response {
+        self.observer.cors.add(self.origin.as_ref(), response.headers_mut());
+        response
     }
 
     fn answered(self, mut response: Response) -> Response {
@@ -455,7 +454,7 @@ fn foreign_host() -> ApiError {
 pub type RouteHint = fn(&Method, &Uri) -> Option<String>;
 
 /// Adds CORS, and the problems for an unknown path or method.
-pub fn with_fallbacks(routes: Router, origins: &cors::CorsOrigins, hint: RouteHint) -> Router {
+pub fn with_fallbacks(routes: Router, origins: &CorsOrigins, hint: RouteHint) -> Router {
     let fallback = move |method: Method, uri: Uri| std::future::ready(no_such_route(&uri, hint(&method, &uri)));
     let router = routes.fallback(fallback).method_not_allowed_fallback(method_not_allowed);
     match cors::layer(origins) {

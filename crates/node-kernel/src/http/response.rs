@@ -47,3 +47,7 @@ pub fn event_stream(events: Body) -> Response {
     ];
     (headers, events).into_response()
 }
+
+pub(super) fn is_event_stream(response: &Response) -> bool {
+    response.headers().get(header::CONTENT_TYPE).is_some_and(|value| value == "text/event-stream")
+}

@@ -25,6 +25,7 @@ use super::access::Caller;
 use super::body_memory::{FREE_BYTES, overloaded};
 use super::error::ApiError;
 use super::idle_connections::Activity;
+use super::response::is_event_stream;
 use super::tally::Tally;
 
 /// All responses together.
@@ -33,6 +34,9 @@ const BYTES_MAX: usize = 128 << 20;
 /// The part of one tenant, and of all clients without a token. A larger response is sent if it is the only one of its part.
 const TENANT_BYTES_MAX: usize = BYTES_MAX / 2;
 const ANONYMOUS_BYTES_MAX: usize = BYTES_MAX / 4;
+
+/// Frames of an event stream are counted from this size, because most connections of a node can be such streams.
+const FREE_EVENT_BYTES: usize = 4 << 10;
 
 /// A client that has taken nothing for this long loses its connection when memory is short.
 const STALLED: Duration = Duration::from_secs(10);
@@ -99,7 +103,9 @@ impl ResponseMemory {
             || overloaded("responses that clients have yet to read use all memory that this node has for them");
         let reserve = || self.reserve(&recipient, bytes, when_full).ok_or_else(refusal);
         let reserved = (bytes > FREE_BYTES).then(reserve).transpose()?;
-        let mut response = response.map(|body| Body::new(Counted { body, memory: self.clone(), recipient, reserved }));
+        let free_bytes = if is_event_stream(&response) { FREE_EVENT_BYTES } else { FREE_BYTES };
+        let memory = self.clone();
+        let mut response = response.map(|body| Body::new(Counted { body, memory, recipient, free_bytes, reserved }));
         response.extensions_mut().insert(IsCounted);
         Ok(response)
     }
@@ -118,7 +124,7 @@ impl ResponseMemory {
 /// of events is mostly idle, and a compressed one has small frames: those reserve nothing.
 fn usual_frame_bytes(stream: &Response) -> u64 {
     let text = |name| stream.headers().get(name).and_then(|value| value.to_str().ok());
-    if text(header::CONTENT_TYPE) == Some("text/event-stream") || text(header::CONTENT_ENCODING).is_some() {
+    if is_event_stream(stream) || text(header::CONTENT_ENCODING).is_some() {
         return 0;
     }
     text(header::CONTENT_LENGTH).and_then(|length| length.parse().ok()).unwrap_or(PIECE_BYTES).min(PIECE_BYTES)
@@ -197,6 +203,8 @@ struct Counted {
     body: Body,
     memory: ResponseMemory,
     recipient: Recipient,
+    /// A frame of up to this size is not counted.
+    free_bytes: usize,
     /// Covers each frame that is no larger.
     reserved: Option<Arc<Reservation>>,
 }
@@ -214,7 +222,7 @@ impl AsRef<[u8]> for CountedFrame {
 
 impl Counted {
     fn count(&self, bytes: Bytes) -> Bytes {
-        if bytes.len() <= FREE_BYTES {
+        if bytes.len() <= self.free_bytes {
             return bytes;
         }
         let covering = self.reserved.clone().filter(|reserved| bytes.len() <= reserved.bytes);

@@ -3,8 +3,12 @@
 //! Bodies have deadlines of their own, in [`super::extract`].
 
 use std::convert::Infallible;
+use std::future::poll_fn;
+use std::io;
 use std::io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -17,6 +21,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use plimsoll_cluster::net::{Listener, Stream};
 use tokio::time;
 
+use super::event_writer::{EventWriter, Framing, Handover};
 use super::idle_connections::{Activity, MonitoredStream};
 use super::middleware::Api;
 use super::probes;
@@ -97,7 +102,10 @@ impl Server {
         let activity = Arc::new(Activity::default());
         let api = self.api.on(Arc::clone(&activity));
         let asked = Arc::clone(&activity);
+        let handover = Handover::default();
+        let handed = handover.clone();
         let service = service_fn(move |request: Request<Incoming>| {
+            let framing = Framing::of(&request);
             let (request, answering) = asked.asked(request);
             let answer = if room.is_regular() || probes::is_probe(request.uri().path()) {
                 Either::Left(api.call(request))
@@ -113,8 +121,10 @@ impl Server {
                 })
             };
             let room = room.clone();
+            let handover = handover.clone();
             async move {
                 let Ok(mut response) = answer.await;
+                handover.keep_events(&mut response, framing);
                 if !room.is_regular() {
                     // Free the slot for the next probe.
                     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
@@ -123,7 +133,7 @@ impl Server {
             }
         });
         // The library's bound of 100 headers stands: setting one makes it fill a table for each request.
-        let connection = http1::Builder::new()
+        let mut connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(None)
             .max_buf_size(HEAD_BYTES_MAX)
@@ -131,20 +141,46 @@ impl Server {
             .serve_connection(TokioIo::new(MonitoredStream::new(stream, Arc::clone(&activity))), service);
         async move {
             let _open = open;
-            let mut connection = std::pin::pin!(connection);
-            // The connection comes first: what it has done is not lost to a deadline of the same moment.
-            let served = tokio::select! {
-                biased;
-                served = connection.as_mut() => served,
-                () = stopped(&mut stopping) => {
-                    connection.as_mut().graceful_shutdown();
-                    connection.await
-                }
-                () = activity.lost() => return,
+            let serving = async {
+                let served = tokio::select! {
+                    biased;
+                    served = until_handover(&mut connection, &handed, &activity) => served,
+                    () = stopped(&mut stopping) => {
+                        Pin::new(&mut connection).graceful_shutdown();
+                        until_handover(&mut connection, &handed, &activity).await
+                    }
+                };
+                let Some(events) = served.map_err(io::Error::other)? else { return Ok(()) };
+                let stream = connection.into_parts().io.into_inner();
+                // The library has dropped the response, and with it the mark that one is under way.
+                let _answering = activity.answering();
+                events.run(stream).await
             };
-            if let Err(error) = served {
-                tracing::debug!(%error, "a connection was interrupted");
+            // The connection comes first: what it has done is not lost to a deadline of the same moment.
+            tokio::select! {
+                biased;
+                served = serving => served.unwrap_or_else(|error| tracing::debug!(%error, "a connection was interrupted")),
+                () = activity.lost() => {}
             }
         }
     }
+}
+
+/// Drives a connection until it has ended, or has written the head of an event stream.
+async fn until_handover(
+    connection: &mut (impl Future<Output = hyper::Result<()>> + Unpin),
+    handover: &Handover,
+    activity: &Activity,
+) -> hyper::Result<Option<EventWriter>> {
+    poll_fn(|context| {
+        if let Poll::Ready(ended) = Pin::new(&mut *connection).poll(context) {
+            return Poll::Ready(ended.map(|()| None));
+        }
+        // The library tries to write all that it has before it returns. So nothing is left, unless the client has held it up.
+        match handover.take_if(|| activity.held_up_for().is_none()) {
+            Some(events) => Poll::Ready(Ok(Some(events))),
+            None => Poll::Pending,
+        }
+    })
+    .await
 }

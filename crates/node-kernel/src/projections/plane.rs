@@ -8,9 +8,10 @@ use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 
 use super::artifact_index::ArtifactIndex;
-use super::freshness_watch::FreshnessWatch;
+use super::feed::shared::SharedFeed;
 use super::metrics::{self, WriteCounters};
 use super::purging;
+use super::shared_scans::SharedScans;
 use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::scopes::Need;
@@ -23,7 +24,8 @@ const HOUSEKEEPING: Product = "housekeeping";
 pub struct ProjectionPlane {
     pub(super) app: App,
     pub index: Arc<ArtifactIndex>,
-    pub(super) freshness: Arc<FreshnessWatch>,
+    pub(crate) feed: Arc<SharedFeed>,
+    pub(super) scans: Arc<SharedScans>,
     pub(super) writes: WriteCounters,
     pub(super) settings: ProjectionSettings,
 }
@@ -45,17 +47,15 @@ impl ProjectionPlane {
         let plane = Arc::new(Self {
             app: app.clone(),
             index: Arc::default(),
-            freshness: Arc::default(),
+            feed: Arc::new(SharedFeed::new(app)),
+            scans: Arc::default(),
             writes: WriteCounters::default(),
             settings,
         });
         supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| {
             Arc::clone(&plane.index).follow(plane.app.projections.clone())
         });
-        if app.cluster.is_some() {
-            supervisor
-                .spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.freshness).run(plane.app.clone()));
-        }
+        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.feed).run(plane.app.clone()));
         // A member without its peer port is cut off: it cannot confirm a purge.
         if !app.lacks_peer_port {
             let retention = plane.settings.retention;
@@ -69,6 +69,8 @@ impl ProjectionPlane {
 
     pub fn render_metrics(&self, text: &mut String) {
         metrics::render(&self.app, &self.writes, &self.index, text);
+        self.feed.render_metrics(text);
+        self.scans.render_metrics(text);
     }
 
     /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:

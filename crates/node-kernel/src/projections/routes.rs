@@ -12,9 +12,7 @@ mod history;
 mod listing;
 mod position;
 mod projection;
-mod reader_progress;
 mod retirement;
-mod stream_lag;
 mod submitting;
 #[cfg(test)]
 mod tests;

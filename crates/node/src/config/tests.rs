@@ -24,7 +24,7 @@ fn a_token_is_the_only_required_setting() {
     assert_eq!(config.engine_cache_bytes(), 12 << 20);
     assert_eq!(config.drift_max, Duration::from_millis(500));
     assert_eq!(config.reserve_bytes, 64 << 20);
-    assert_eq!(config.connections_max, 4_096);
+    assert_eq!(config.connections_max, 19_000);
     assert_eq!(config.shutdown_grace, Duration::from_secs(30));
     assert_eq!(config.log_format, LogFormat::Text);
     assert_eq!(config.log, "info");

@@ -1,5 +1,6 @@
 //! Opens the data directory and the sockets of the configuration.
 
+use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use plimsoll_node_kernel::http::https::{Https, HttpsListener, Protocol};
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::directory::{self, Directory};
 use plimsoll_store::engine::EngineOptions;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 
 use crate::backup::restore_marks;
 use crate::config::Config;
@@ -42,7 +43,7 @@ impl Platform {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
         restore_marks::refuse_unfinished(&config.data_dir)?;
         let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
-        let listener = listen(config.listen).await?;
+        let listener = listen_for_clients(config.listen)?;
         let is_drill = restore_marks::is_drill(&config.data_dir);
         // A drill uses the settings of production, whose certificate does not name a loopback address.
         let https = if is_drill && config.listen.ip().is_loopback() { None } else { https(config)? };
@@ -104,6 +105,31 @@ pub(crate) fn cluster_keys(file: Option<&Path>) -> Result<Option<ClusterKeys>, C
 pub(super) fn https(config: &Config) -> Result<Option<Arc<Https>>, StartError> {
     let (Some(certificate), Some(key)) = (&config.https_cert, &config.https_key) else { return Ok(None) };
     Ok(Some(Arc::new(Https::open(certificate.clone(), key.clone())?)))
+}
+
+fn listen_for_clients(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {
+    /// The connections that wait to be accepted, as when all pages return after a restart. It is the default maximum of Linux.
+    const BACKLOG: u32 = 4_096;
+
+    let listen = || -> io::Result<TcpListener> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        socket.set_reuseaddr(true)?;
+        #[cfg(target_os = "linux")]
+        limit_unsent_bytes(&socket);
+        socket.bind(address)?;
+        socket.listen(BACKLOG)
+    };
+    Ok(Box::new(listen().map_err(|source| StartError::Listen { address, source })?))
+}
+
+/// Otherwise the kernel keeps up to 4 MiB for each client that has stopped reading. Accepted connections inherit the limit.
+#[cfg(target_os = "linux")]
+fn limit_unsent_bytes(socket: &TcpSocket) {
+    const UNSENT_BYTES_MAX: u32 = 128 << 10;
+
+    if let Err(error) = socket2::SockRef::from(socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX) {
+        tracing::debug!(%error, "cannot limit the unsent bytes of connections");
+    }
 }
 
 pub(super) async fn listen(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {

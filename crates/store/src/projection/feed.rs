@@ -8,7 +8,6 @@ use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{Metadata, Token, Transition};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredIdentity};
@@ -61,10 +60,32 @@ pub struct Interest<'a> {
     pub seen: Option<&'a (ClosedTime, u64)>,
 }
 
+/// Decides which changes a page has.
+pub trait ChangeFilter {
+    /// Whether a fact is worth decoding.
+    fn wants_fact(&self, tenant: &TenantId, sequence: u64, first: Timestamp, last: Timestamp) -> bool;
+
+    fn wants_artifact(&self, tenant: &TenantId, artifact: &ArtifactId) -> bool;
+}
+
+impl ChangeFilter for Interest<'_> {
+    fn wants_fact(&self, tenant: &TenantId, sequence: u64, first: Timestamp, last: Timestamp) -> bool {
+        let is_seen = self.seen.is_some_and(|(seen, up_to)| sequence <= *up_to && seen.covers(first, last));
+        !is_seen && tenant == self.tenant
+    }
+
+    fn wants_artifact(&self, _: &TenantId, artifact: &ArtifactId) -> bool {
+        artifact.as_str().starts_with(self.prefix)
+    }
+}
+
 /// An artifact that has changed, as it is now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
+    pub tenant: TenantId,
     pub artifact: ArtifactId,
+    /// The sequence of its latest fact within the page.
+    pub sequence: u64,
     /// The position after its latest change within the page.
     pub position: Position,
     pub token: Token,
@@ -123,33 +144,28 @@ impl Projections {
     }
 
     /// The changes after a position, as far as they are durable. Empty `artifacts` with a `next` that has not moved means there are none.
-    pub async fn changes(&self, interest: Interest<'_>, after: Position) -> Result<Changes, ReadError> {
+    pub async fn changes(&self, filter: impl ChangeFilter, after: Position) -> Result<Changes, ReadError> {
         // An idle stream asks at each heartbeat, which need not touch the engine.
         if after == self.position() {
             return Ok(Changes { artifacts: Vec::new(), next: after, has_gap: false });
         }
-        let Interest { tenant, prefix, seen } = interest;
-        let mut latest: BTreeMap<ArtifactId, Touched> = BTreeMap::new();
+        let mut latest: BTreeMap<(TenantId, ArtifactId), Touched> = BTreeMap::new();
         let mut reached = after.sequence;
-        let mut owner = tenant.clone();
         let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
-            if planted::has(Bug::TenantLeftOut) {
-                owner = v1::decode_fact_tenant(fact)?;
-            }
             let (first, last) = v1::decode_fact_stamps(fact)?;
-            let is_seen = seen.is_some_and(|(seen, up_to)| sequence <= *up_to && seen.covers(first, last));
-            if !is_seen && v1::decode_fact_tenant(fact)? == owner {
+            let tenant = v1::decode_fact_tenant(fact)?;
+            if filter.wants_fact(&tenant, sequence, first, last) {
                 let fact = v1::decode_fact(fact)?.fact;
                 let artifact = fact.artifact().clone();
                 // With two stamps, it may have replaced a transition that had the same id and a status.
                 let is_only_metadata = first == last && fact.transition().is_some_and(Transition::has_only_metadata);
                 // If two nodes took its id for two artifacts, the other artifact has lost it, and has no fact to show for that.
                 let losers =
-                    if first.node == last.node { Vec::new() } else { self.losing_contents(tenant, &artifact)? };
+                    if first.node == last.node { Vec::new() } else { self.losing_contents(&tenant, &artifact)? };
                 let changed = losers.iter().map(|lost| lost.artifact().clone()).chain([artifact]);
-                for id in changed.filter(|id| id.as_str().starts_with(prefix)) {
-                    let touched = latest.entry(id).or_insert(Touched { sequence, is_only_metadata });
+                for id in changed.filter(|id| filter.wants_artifact(&tenant, id)) {
+                    let touched = latest.entry((tenant.clone(), id)).or_insert(Touched { sequence, is_only_metadata });
                     touched.sequence = sequence;
                     touched.is_only_metadata &= is_only_metadata;
                 }
@@ -159,7 +175,7 @@ impl Projections {
         if !followed.whole {
             self.synced().await?;
         }
-        let artifacts = self.present_states(&owner, latest).await?;
+        let artifacts = self.present_states(latest).await?;
         let next = self.position_at(followed.ended_at.unwrap_or(reached));
         Ok(Changes { artifacts, next, has_gap: !followed.whole })
     }
@@ -167,14 +183,13 @@ impl Projections {
     /// Reads the artifacts of a page.
     async fn present_states(
         &self,
-        tenant: &TenantId,
-        changed: BTreeMap<ArtifactId, Touched>,
+        changed: BTreeMap<(TenantId, ArtifactId), Touched>,
     ) -> Result<Vec<Change>, ReadError> {
         let mut changes = Vec::with_capacity(changed.len());
         let mut newest = 0;
-        for (artifact, Touched { sequence, is_only_metadata }) in changed {
+        for ((tenant, artifact), Touched { sequence, is_only_metadata }) in changed {
             tokio::task::coop::consume_budget().await;
-            let Some(head) = self.head(tenant, &artifact)? else { continue };
+            let Some(head) = self.head(&tenant, &artifact)? else { continue };
             newest = newest.max(head.sequence);
             let entry = head.projection.token(&artifact).map(|token| CursorEntry::of(token, &head));
             let Some(CursorEntry { token, .. }) = entry.filter(|entry| entry.presence != Presence::Incomplete) else {
@@ -187,15 +202,21 @@ impl Projections {
             };
             let since = head.projection.winner.as_ref().map(|winner| winner.place.time());
             let status = head.projection.winner.map(|winner| winner.status);
-            changes.push(Change { artifact, position: self.position_at(sequence), token, status, since, metadata });
+            let position = self.position_at(sequence);
+            changes.push(Change { tenant, artifact, sequence, position, token, status, since, metadata });
         }
         self.wait_durable(newest).await?;
-        changes.sort_by_key(|change| change.position.sequence);
+        changes.sort_by_key(|change| change.sequence);
         // Where one fact has changed two artifacts, a reader that stops between them must get both again.
-        for of_one_fact in changes.chunk_by_mut(|one, next| one.position == next.position) {
+        for of_one_fact in changes.chunk_by_mut(|one, next| one.sequence == next.sequence) {
             of_one_fact.iter_mut().rev().skip(1).for_each(|change| change.position.sequence -= 1);
         }
         Ok(changes)
+    }
+
+    /// The sequence up to which a read has every durable change of a tenant's artifacts. It grows only when those change.
+    pub fn last_change_of(&self, tenant: &TenantId) -> u64 {
+        self.shared.last_change_of(tenant)
     }
 
     /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Transitions with a

@@ -160,6 +160,11 @@ pub(crate) fn head_artifact<'a>(tenant: &TenantId, key: &'a [u8]) -> Option<&'a 
     std::str::from_utf8(artifact).ok()
 }
 
+/// The name of the tenant in a key of [`head`].
+pub(crate) fn head_tenant(key: &[u8]) -> &[u8] {
+    key.split(|byte| *byte == 0).next().unwrap_or_default()
+}
+
 /// The tenant and the artifact of a key of [`head`].
 pub(crate) fn names_of_head(key: &[u8]) -> Option<(TenantId, ArtifactId)> {
     let (tenant, artifact) = std::str::from_utf8(key).ok()?.split_once('\0')?;

@@ -1,14 +1,17 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, RwLock};
 
+use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::{Notify, watch};
 
 use crate::error::{Fence, StoreFailure};
 use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
+use crate::projection::layout;
 use crate::projection::range_fingerprints::RangeFingerprints;
 use crate::stopwatch::Stopwatch;
 
@@ -71,6 +74,8 @@ pub(crate) struct Shared {
     progress: watch::Sender<Progress>,
     pub(crate) cursors: Cursors,
     notifiers: Box<[Notify]>,
+    /// By tenant, the sequence of the last group that has changed one of its artifacts since the store was opened.
+    last_changes: Mutex<BTreeMap<Vec<u8>, u64>>,
     pub(crate) hasher: Hasher,
     pub(crate) fence: RwLock<Option<Fence>>,
     /// Only the writer changes them, as it does the next four.
@@ -114,6 +119,7 @@ impl Shared {
             progress: watch::Sender::new(Progress { durable, latest, failure: None }),
             cursors: cursor_cache::cache(cache_bytes, hasher.clone()),
             notifiers: (0..NOTIFIERS).map(|_| Notify::new()).collect(),
+            last_changes: Mutex::default(),
             hasher,
             fence: RwLock::new(None),
             fingerprints,
@@ -135,12 +141,29 @@ impl Shared {
     pub(crate) fn publish(&self, durable: u64, changed: Changed) {
         let notifiers: Vec<&Notify> = changed.iter().map(|(key, _)| self.notifier(key)).collect();
         let latest = changed.iter().map(|(_, entry)| entry.token.stamp.time).max().unwrap_or_default();
+        self.note_tenants(durable, &changed);
         for (key, entry) in changed {
             self.cursors.insert(key, entry);
         }
         self.progress
             .send_modify(|progress| (progress.durable, progress.latest) = (durable, progress.latest.max(latest)));
         notifiers.into_iter().for_each(Notify::notify_waiters);
+    }
+
+    fn note_tenants(&self, durable: u64, changed: &Changed) {
+        let mut last_changes = self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+        for tenant in changed.iter().map(|(key, _)| layout::head_tenant(key)) {
+            if let Some(sequence) = last_changes.get_mut(tenant) {
+                *sequence = durable;
+            } else {
+                last_changes.insert(tenant.to_vec(), durable);
+            }
+        }
+    }
+
+    pub(crate) fn last_change_of(&self, tenant: &TenantId) -> u64 {
+        let last_changes = self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+        last_changes.get(tenant.as_str().as_bytes()).copied().unwrap_or_default()
     }
 
     /// Ends all waiting. A store that has failed stays so when it is closed.

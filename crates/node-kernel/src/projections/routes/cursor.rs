@@ -208,6 +208,8 @@ pub fn fast_path(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Response> 
 fn cursor_response(cursor: &Cursor) -> Response {
     /// Two texts of a token, three names, punctuation.
     const FIXED_BYTES: usize = 160;
+    /// With those for staleness and CORS, which the middleware adds.
+    const HEADERS: usize = 12;
     let artifact_id = cursor.artifact.as_str();
     let mut json = Vec::with_capacity(FIXED_BYTES + artifact_id.len());
     json.extend_from_slice(b"{\"artifact_id\":");
@@ -224,6 +226,7 @@ fn cursor_response(cursor: &Cursor) -> Response {
     let entity_tag = HeaderValue::from_maybe_shared(json.slice(quoted)).expect("a token is visible ASCII");
     let mut response = Response::new(Body::from(json));
     let headers = response.headers_mut();
+    headers.reserve(HEADERS);
     headers.insert(header::CONTENT_TYPE, APPLICATION_JSON);
     headers.insert(header::ETAG, entity_tag);
     headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);

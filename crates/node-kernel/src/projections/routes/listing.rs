@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use http::HeaderMap;
+use http::{HeaderMap, Uri};
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_domain::projection::{SearchTerm, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -126,15 +126,25 @@ problems! {
 pub(super) async fn list_projections(
     app: App,
     ProjectionReader(caller): ProjectionReader,
+    State(plane): State<Arc<ProjectionPlane>>,
     Query((selection, at_least)): Query<(Selection, AtLeast)>,
+    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    at_least.then(&app, (&caller, &headers), list(&app, &caller, selection)).await
+    let scan = list(app.clone(), caller.clone(), selection);
+    let read = plane.scans.respond(&app.projections, (caller.tenant.clone(), question(&uri)), scan);
+    at_least.then(&app, (&caller, &headers), read).await
+}
+
+/// The address without the position, which only says when to read.
+fn question(uri: &Uri) -> String {
+    let parameters = uri.query().unwrap_or_default().split('&').filter(|parameter| !parameter.starts_with("position="));
+    format!("{}?{}", uri.path(), Vec::from_iter(parameters).join("&"))
 }
 
 type Selection = ((Filters, (Text, Prefix)), Paging);
 
-async fn list(app: &App, caller: &Caller, selection: Selection) -> Result<Response, ApiError> {
+async fn list(app: App, caller: Caller, selection: Selection) -> Result<ProjectionPage, ApiError> {
     let ((filters, (Text { text }, Prefix { prefix })), paging) = selection;
     let filter = ListFilter {
         prefix: prefix.as_deref().unwrap_or_default(),
@@ -143,12 +153,12 @@ async fn list(app: &App, caller: &Caller, selection: Selection) -> Result<Respon
         except_group: filters.except_group.as_deref(),
         text: text.as_ref(),
     };
-    let listing = Listing { app, caller, filter, search: SearchText::new(filters.search.as_deref()), paging };
-    let page = match filters.order.unwrap_or(Order::Id) {
-        Order::Id => listing.by_id().await?,
-        Order::Since(order) => listing.by_since(order).await?,
-    };
-    Ok(cacheable_json(&page))
+    let listing =
+        Listing { app: &app, caller: &caller, filter, search: SearchText::new(filters.search.as_deref()), paging };
+    match filters.order.unwrap_or(Order::Id) {
+        Order::Id => listing.by_id().await,
+        Order::Since(order) => listing.by_since(order).await,
+    }
 }
 
 struct Listing<'a> {
@@ -208,9 +218,15 @@ impl Listing<'_> {
 pub(super) async fn list_status_groups(
     app: App,
     ProjectionReader(caller): ProjectionReader,
+    State(plane): State<Arc<ProjectionPlane>>,
     Query((Text { text }, Prefix { prefix })): Query<(Text, Prefix)>,
+    uri: Uri,
 ) -> Result<Response, ApiError> {
-    let prefix = prefix.unwrap_or_default();
+    let asked = (caller.tenant.clone(), question(&uri));
+    plane.scans.respond(&app.projections, asked, count(app.clone(), caller, prefix.unwrap_or_default(), text)).await
+}
+
+async fn count(app: App, caller: Caller, prefix: String, text: Option<SearchTerm>) -> Result<StatusGroups, ApiError> {
     let filter = ListFilter { prefix: &prefix, text: text.as_ref(), ..ListFilter::default() };
     let read = || app.projections.census(&caller.tenant, filter);
     let census = app.requests.turns.run(&caller, read).await??;
@@ -222,7 +238,7 @@ pub(super) async fn list_status_groups(
         spellings: spellings.into_iter().take(SPELLINGS_MAX).map(String::from).collect(),
     };
     let items = census.groups.into_iter().map(item).collect();
-    Ok(cacheable_json(&StatusGroups { items, folders, deepest_folders, complete: census.is_complete }))
+    Ok(StatusGroups { items, folders, deepest_folders, complete: census.is_complete })
 }
 
 /// List the statuses

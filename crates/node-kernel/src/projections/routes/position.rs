@@ -7,8 +7,6 @@ use std::time::Duration;
 
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
-use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::projection::bookmarks::{PeerPosition, Unusable};
 use plimsoll_store::projection::Bookmark;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, sleep_until};
@@ -23,6 +21,7 @@ use crate::http::extract::optional_header;
 use crate::http::extract::{Wait, preferred_wait};
 use crate::http::response::PREFERENCE_APPLIED;
 use crate::parameters;
+use crate::projections::feed::origin::{Origin, expanded, gone};
 
 /// How long a read waits without `Prefer`. Even a node that lacks nothing may need a round trip to find that out.
 const WAIT_DEFAULT: Duration = Duration::from_secs(1);
@@ -45,32 +44,6 @@ impl IntoParams for PreferWait {
         let header = ParameterBuilder::from(optional_header("Prefer", meaning, ObjectBuilder::new()));
         vec![header.example(Some("wait=5".into())).build()]
     }
-}
-
-/// Which node has given a position.
-pub(super) enum Origin<'a> {
-    Here,
-    Member(&'a Cluster, PeerPosition<'a>),
-}
-
-impl<'a> Origin<'a> {
-    pub(super) fn of(app: &'a App, bookmark: &'a Bookmark) -> Result<Self, ApiError> {
-        match &app.cluster {
-            _ if app.projections.knows_from_reader(bookmark.end()) => Ok(Self::Here),
-            _ if bookmark.position.node == app.projections.identity().node => Err(gone(Unusable::Restored)),
-            Some(cluster) => Ok(Self::Member(cluster, cluster.check_peer_position(bookmark).map_err(gone)?)),
-            None => Err(gone(Unusable::NoMember)),
-        }
-    }
-}
-
-/// Undoes the abbreviation of departed members.
-pub(super) fn expanded(app: &App, bookmark: &Bookmark) -> Bookmark {
-    app.cluster.as_ref().map_or_else(|| bookmark.clone(), |cluster| cluster.expanded(bookmark))
-}
-
-pub(super) fn gone(why: Unusable) -> ApiError {
-    ApiError::new(Kind::PositionGone, format!("{why}, or it is cut short: follow from now on, and then read the list"))
 }
 
 impl AtLeast {

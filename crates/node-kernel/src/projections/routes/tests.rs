@@ -2,6 +2,7 @@
 
 mod batches;
 mod events;
+mod many_readers;
 mod positions;
 mod reads;
 mod waits;
@@ -54,6 +55,13 @@ impl Node {
     fn new() -> Self {
         let (node, writer) = Self::without_writer(None);
         std::thread::spawn(move || writer.run());
+        node
+    }
+
+    /// A paused clock would run on to the next timer while the thread of a writer works.
+    fn for_paused_clock() -> Self {
+        let (node, writer) = Self::without_writer(None);
+        tokio::spawn(writer.run_as_tasks(|| async {}));
         node
     }
 

@@ -9,9 +9,10 @@ pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         key: "connections_max",
         value: "COUNT",
-        default: "4096",
+        default: "19000",
         meaning: "The number of client connections served at once, from 1 to 1000000. Beyond it, only health probes get through. Each \
-                  connection uses a file descriptor and, while it is in use, about 10 KiB.",
+                  connection uses a file descriptor and, while it is in use, about 20 KiB. Change feeds may take three quarters of the \
+                  connections, and one tenant three quarters of those: 10688 by default, and over 50000 with 90000 connections.",
         has_flag: true,
         set: |config, text| number_u32(text, 1, 1_000_000).map(|count| config.connections_max = count as usize),
     },

@@ -21,6 +21,10 @@ pub struct Freshness {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub no_contact_ms: Option<u64>,
+    /// The regions that are not missing, but have a member from which the node has received no data lately, sorted by name. The node's
+    /// own region may be one of them. Absent if there are none, and before release 0.1.8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub regions_degraded: Vec<String>,
 }
 
 /// The data of a `position` event in the change feed. Releases before 0.1.7 send an empty object.
@@ -38,6 +42,11 @@ pub struct FeedHeartbeat {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub freshness: Option<Freshness>,
+    /// The staleness beyond which a reader is not current, in milliseconds. A reader adds the time since this event to `staleness_ms`.
+    /// Absent before release 0.1.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub staleness_max_ms: Option<u64>,
 }
 
 typed_fields! {

@@ -1,13 +1,13 @@
 use super::*;
 
 /// A stream of events, read block by block.
-struct Events {
-    body: Body,
+pub(super) struct Events {
+    pub(super) body: Body,
     text: String,
 }
 
 impl Events {
-    async fn open(node: &Node, call: Call) -> Self {
+    pub(super) async fn open(node: &Node, call: Call) -> Self {
         let response = node.begin(call).await;
         assert_eq!(response.status(), 200);
         assert_eq!(response.headers()["content-type"], "text/event-stream");
@@ -15,7 +15,7 @@ impl Events {
     }
 
     /// The next block; `None` at the end.
-    async fn next(&mut self) -> Option<String> {
+    pub(super) async fn next(&mut self) -> Option<String> {
         loop {
             if let Some((block, rest)) = self.text.split_once("\n\n") {
                 let (block, rest) = (block.to_owned(), rest.to_owned());
@@ -28,14 +28,14 @@ impl Events {
     }
 
     /// The next block, which must be a `position` event: its position and its data.
-    async fn heartbeat(&mut self) -> (String, Value) {
+    pub(super) async fn heartbeat(&mut self) -> (String, Value) {
         let block = self.next().await.unwrap();
         let (id, data) = block.split_once("\nevent: position\ndata: ").expect(&block);
         (id.strip_prefix("id: ").unwrap().to_owned(), serde_json::from_str(data).unwrap())
     }
 
     /// The next change, past blocks that only have an id: its position, artifact and token.
-    async fn change(&mut self) -> (String, String, Option<String>) {
+    pub(super) async fn change(&mut self) -> (String, String, Option<String>) {
         loop {
             let block = self.next().await.expect("the stream goes on");
             let lines: Vec<&str> = block.lines().collect();
@@ -47,7 +47,7 @@ impl Events {
     }
 }
 
-fn changes() -> Call {
+pub(super) fn changes() -> Call {
     get("/projections/changes")
 }
 
@@ -101,7 +101,7 @@ async fn a_stream_is_resumed() {
 
 #[tokio::test(start_paused = true)]
 async fn an_event_has_the_status_or_the_version_of_the_retirement() {
-    let node = Node::new();
+    let node = Node::for_paused_clock();
     let mut events = Events::open(&node, changes()).await;
     events.next().await.unwrap();
     let mut data = async || -> Value {
@@ -144,7 +144,7 @@ async fn a_long_backlog_comes_in_pages() {
 
 #[tokio::test(start_paused = true)]
 async fn a_heartbeat_carries_the_position() {
-    let node = Node::new();
+    let node = Node::for_paused_clock();
     let began = tokio::time::Instant::now();
     let mut events = Events::open(&node, changes()).await;
     assert_eq!(events.heartbeat().await.0, "0000000000000007-0000000000000009-0");
@@ -156,10 +156,13 @@ async fn a_heartbeat_carries_the_position() {
 
 #[tokio::test(start_paused = true)]
 async fn heartbeats_come_between_changes_too() {
-    let node = Node::new();
+    let node = Node::for_paused_clock();
     let mut events = Events::open(&node, changes()).await;
     let freshness = json!({"state": "current", "staleness_ms": 0, "regions_missing": []});
-    assert_eq!(events.heartbeat().await.1, json!({"heartbeat_ms": 4_000, "elapsed_ms": 0, "freshness": freshness}));
+    assert_eq!(
+        events.heartbeat().await.1,
+        json!({"heartbeat_ms": 4_000, "elapsed_ms": 0, "freshness": freshness, "staleness_max_ms": 13_000})
+    );
     for second in 1..=4 {
         tokio::time::advance(Duration::from_secs(1)).await;
         node.accept("a", &second.to_string(), "s").await;
@@ -170,7 +173,7 @@ async fn heartbeats_come_between_changes_too() {
 
 #[tokio::test(start_paused = true)]
 async fn a_resumed_stream_says_at_once_when_it_has_caught_up() {
-    let node = Node::new();
+    let node = Node::for_paused_clock();
     node.accept("a", "t-1", "s").await;
     let began = tokio::time::Instant::now();
     let mut events =
@@ -195,13 +198,13 @@ async fn a_stream_ends_with_its_node() {
 async fn streams_have_a_bound() {
     let node = Node::new();
     let tenant = |name: &str| TenantId::parse(name).unwrap();
-    let streams = &node.app.requests.limits.event_streams;
-    let take = |name: &str| std::iter::from_fn(|| streams.acquire_for(&tenant(name)).ok()).collect::<Vec<_>>();
+    let feeds = &node.app.requests.limits.change_feeds;
+    let take = |name: &str| std::iter::from_fn(|| feeds.acquire_for(&tenant(name)).ok()).collect::<Vec<_>>();
     let own = take("one");
-    assert_eq!(own.len(), 512);
+    assert_eq!(own.len(), 10_688);
     node.send(changes()).await.problem("rate-limited");
     let theirs = take("theirs");
-    assert_eq!(theirs.len(), 512);
+    assert_eq!(theirs.len(), 3_562);
     drop(own.into_iter().next());
     let third = take("third");
     assert!(!third.is_empty());

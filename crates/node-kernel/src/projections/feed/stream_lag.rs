@@ -8,9 +8,6 @@ use tokio::time::Instant;
 
 use crate::http::freshness::millis_rounded_up;
 
-/// A stream that is further behind is stale. The next heartbeat says so, which keeps the total below 15 s.
-const LAG_MAX: Duration = Duration::from_secs(10);
-
 /// The end that the node's feed had at some time.
 #[derive(Clone, Copy)]
 pub(super) struct FeedEnd {
@@ -24,6 +21,7 @@ impl FeedEnd {
     }
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct StreamLag {
     /// The stream has sent all that the node had at this time. `None` until a resumed stream has sent its backlog.
     complete_as_of: Option<Instant>,
@@ -43,8 +41,25 @@ impl StreamLag {
             return;
         }
         let reached = if sent_up_to >= end.sequence { end } else { self.target };
-        self.complete_as_of = Some(reached.at);
+        self.complete_as_of = self.complete_as_of.max(Some(reached.at));
         self.target = end;
+    }
+
+    /// The stream has sent all that the shared feed has read, which is complete as of a time.
+    pub(super) fn follow(&mut self, shared: &Self) {
+        if let Some(own) = self.complete_as_of {
+            self.complete_as_of = shared.complete_as_of.max(Some(own));
+        }
+    }
+
+    /// How long a reader that is current stays so, if neither the node nor the stream makes progress. `None` if it is not current.
+    pub(super) fn current_for(&self, node: &Freshness) -> Option<Duration> {
+        let staleness = node.staleness.filter(|_| node.state == FreshnessState::Current)?;
+        node.staleness_max.checked_sub(staleness + self.lag())
+    }
+
+    fn lag(&self) -> Duration {
+        self.complete_as_of.unwrap_or(self.target.at).elapsed()
     }
 
     pub(super) const fn is_catching_up(&self) -> bool {
@@ -53,9 +68,9 @@ impl StreamLag {
 
     /// The freshness of the stream's reader, given that of the node.
     pub(super) fn freshness(&self, node: &Freshness) -> v1::Freshness {
-        let lag = self.complete_as_of.unwrap_or(self.target.at).elapsed();
+        let lag = self.lag();
         let state = match node.state {
-            FreshnessState::Current if lag > LAG_MAX => FreshnessState::Stale,
+            FreshnessState::Current if self.current_for(node).is_none() => FreshnessState::Stale,
             FreshnessState::Current if self.is_catching_up() => FreshnessState::CatchingUp,
             state => state,
         };
@@ -65,6 +80,7 @@ impl StreamLag {
             staleness_ms: staleness.map(|staleness| millis_rounded_up(staleness + lag)),
             regions_missing: node.regions_missing.iter().map(ToString::to_string).collect(),
             no_contact_ms: node.no_contact.map(millis_rounded_up),
+            regions_degraded: node.regions_degraded.iter().map(ToString::to_string).collect(),
         }
     }
 }
@@ -85,7 +101,7 @@ mod tests {
         let mut lag = StreamLag::begin(0, FeedEnd::now(100));
         lag.advance(99, FeedEnd::now(100));
         assert_eq!(reported(&lag), (FreshnessState::CatchingUp, None));
-        advance(Duration::from_secs(11)).await;
+        advance(Duration::from_secs(14)).await;
         assert_eq!(reported(&lag), (FreshnessState::Stale, None));
         lag.advance(100, FeedEnd::now(100));
         assert_eq!(reported(&lag), (FreshnessState::Current, Some(0)));
@@ -102,12 +118,23 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn the_lags_of_the_node_and_of_the_stream_are_judged_by_their_sum() {
+        let node = Freshness { staleness: Some(Duration::from_secs(9)), ..Freshness::ALONE };
+        let lag = StreamLag::begin(0, FeedEnd::now(0));
+        advance(Duration::from_secs(3)).await;
+        assert_eq!(lag.current_for(&node), Some(Duration::from_secs(1)));
+        assert_eq!(lag.freshness(&node).state(), FreshnessState::Current);
+        advance(Duration::from_secs(2)).await;
+        assert_eq!(lag.freshness(&node).state(), FreshnessState::Stale);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_stream_that_falls_behind_is_stale() {
         let mut lag = StreamLag::begin(0, FeedEnd::now(0));
-        for second in 1..=11 {
+        for second in 1..=14 {
             advance(Duration::from_secs(1)).await;
             lag.advance(second, FeedEnd::now(second * 100));
         }
-        assert_eq!(reported(&lag), (FreshnessState::Stale, Some(11_000)));
+        assert_eq!(reported(&lag), (FreshnessState::Stale, Some(14_000)));
     }
 }

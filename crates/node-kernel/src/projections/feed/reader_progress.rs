@@ -4,14 +4,16 @@
 //! together with the end of its feed, and the reader inherits it when the stream has reached that end.
 
 use plimsoll_cluster::cluster::Cluster;
+use plimsoll_domain::projection::status_group;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Position};
+use plimsoll_store::projection::{Bookmark, Change, Changes, ClosedTime, Position};
+use plimsoll_wire::http::v1;
 
-use super::position::{Origin, expanded, gone};
+use super::origin::{Origin, expanded, gone};
 use crate::http::app::App;
 use crate::http::error::ApiError;
 
-pub(super) struct ReaderProgress {
+pub(crate) struct ReaderProgress {
     /// The position up to which the feed was read.
     pub(super) position: Position,
     /// What the reader has seen. `None` where positions are valid only at this node.
@@ -23,13 +25,15 @@ pub(super) struct ReaderProgress {
 }
 
 impl ReaderProgress {
-    /// Begins after a bookmark, or else now.
-    pub(super) fn begin(app: &App, bookmark: Option<&Bookmark>) -> Result<Self, ApiError> {
+    /// Begins at the end of the feed.
+    pub(crate) fn now(app: &App) -> Self {
         let next = closed_time_and_end(app);
-        let Some(bookmark) = bookmark else {
-            let position = Position { sequence: next.1, ..app.projections.position() };
-            return Ok(Self { position, seen: next.0.clone(), next, seen_elsewhere: None });
-        };
+        let position = Position { sequence: next.1, ..app.projections.position() };
+        Self { position, seen: next.0.clone(), next, seen_elsewhere: None }
+    }
+
+    pub(crate) fn after(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
+        let next = closed_time_and_end(app);
         let bookmark = &expanded(app, bookmark);
         let (position, seen_elsewhere) = match Origin::of(app, bookmark)? {
             // The reader may have been in the middle of passing over what it has seen.
@@ -53,12 +57,28 @@ impl ReaderProgress {
         Ok(Self { position, seen, next, seen_elsewhere })
     }
 
+    /// The end of the feed when the reader began. Call it before the reader moves.
+    pub(super) const fn end_at_start(&self) -> u64 {
+        self.next.1
+    }
+
     /// Moves past a page, after its events are written.
     pub(super) fn advance(&mut self, app: &App, page: &Changes) {
         self.position = page.next;
         if page.has_gap {
             self.next.1 = app.projections.position().sequence;
         }
+        self.update_seen(app);
+    }
+
+    /// Moves past events of the shared feed. A fact that has left a page of that may now be anywhere up to `moved_up_to`.
+    pub(super) fn skip_to(&mut self, sequence: u64, moved_up_to: u64) {
+        self.position.sequence = sequence;
+        self.next.1 = self.next.1.max(moved_up_to);
+    }
+
+    /// Call it only at the end of a page. Within one, the event for a fact that was passed may still be to come.
+    pub(super) fn update_seen(&mut self, app: &App) {
         if self.inherit() {
             self.next = closed_time_and_end(app);
             self.inherit();
@@ -79,8 +99,31 @@ impl ReaderProgress {
         Some(seen.time >= time && cluster.all_members_are_in(seen))
     }
 
+    /// The text of the event for a change, which was read before this call.
+    pub(super) fn change_event(&self, app: &App, change: &Change) -> String {
+        let version = change.token.to_text();
+        let is_retired = change.status.is_none();
+        let data = v1::Change {
+            artifact_id: change.artifact.to_string(),
+            committed_version: (!is_retired).then(|| version.clone()),
+            status: change.status.as_ref().map(ToString::to_string),
+            group: change.status.as_ref().map(|status| status_group(status.as_str())),
+            since: change.since.map(UnixNanos::to_text),
+            title: change.metadata.title.as_ref().map(ToString::to_string),
+            url: change.metadata.url.as_ref().map(ToString::to_string),
+            retired_version: is_retired.then_some(version),
+        };
+        let data = serde_json::to_string(&data).expect("texts are JSON");
+        format!("id: {}\nevent: change\ndata: {data}\n\n", self.bookmark(app, change.position))
+    }
+
+    pub(super) fn position_event(&self, app: &App, heartbeat: &v1::FeedHeartbeat) -> String {
+        let data = serde_json::to_string(heartbeat).expect("texts and numbers are JSON");
+        format!("id: {}\nevent: position\ndata: {data}\n\n", self.bookmark(app, self.position))
+    }
+
     /// The id of an event at a position, whose data was read before this call.
-    pub(super) fn bookmark(&self, app: &App, position: Position) -> Bookmark {
+    fn bookmark(&self, app: &App, position: Position) -> Bookmark {
         let portable = self.seen.clone().zip(app.cluster.as_ref()).map(|(seen, cluster)| cluster.portable(seen));
         let mut bookmark = Bookmark { position, portable };
         // Other members know only the incarnation.

@@ -1,0 +1,232 @@
+//! Shares the result of a list or a count between the requests of a tenant that ask for the same, until one of its artifacts changes.
+//!
+//! No index serves these reads, so each scans many artifacts. A request gets only a result that includes every change from before its
+//! arrival. Requests that arrive during a scan which began too early share the next one.
+//!
+//! An open page of the console reads again and again, and must not wait for a slow scan. It gets the last result, while the scan is repeated
+//! in the background as often as its share of the processor allows.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use http::header;
+use parking_lot::Mutex;
+use plimsoll_domain::id::TenantId;
+use plimsoll_store::projection::Projections;
+use plimsoll_wire::problem::Kind;
+use serde::Serialize;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::http::error::ApiError;
+use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL};
+use crate::metrics::load;
+use crate::metrics::text_format::counter;
+
+/// The results that are kept for all tenants together.
+const SLOTS_MAX: usize = 64;
+
+/// A larger result is not kept. A thousand rows with titles have about half of this.
+const RESULT_BYTES_MAX: usize = 1 << 20;
+
+/// A scan counts as repeated for open pages for this long after its last use by one.
+const WATCHED_FOR: Duration = Duration::from_secs(10);
+
+/// An open page waits for a scan that takes less than this, which is quicker than rendering twice.
+const QUICK_SCAN: Duration = Duration::from_millis(10);
+
+/// An outdated result, and what it costs to keep it current.
+#[derive(Debug, Clone, Copy)]
+pub struct Outdated {
+    /// The shorter time of its last two scans, and zero after the first. A cold cache must not delay the next one.
+    pub cost: Duration,
+    /// The time since its scan began.
+    pub age: Duration,
+    /// The node's writes in that time.
+    pub writes: u64,
+    /// How many different scans open pages repeat.
+    pub scans: u32,
+}
+
+/// Returns how long to wait before an outdated result is scanned again.
+pub type Patience = fn(Outdated) -> Duration;
+
+struct Tolerance {
+    patience: Patience,
+    read_again_at: Cell<Option<Instant>>,
+}
+
+tokio::task_local! {
+    static TOLERANCE: Tolerance;
+}
+
+/// Runs a read that is repeated for an open page, and so may use outdated results. If it has, this also returns when to read again.
+pub async fn with_outdated_scans<Output>(
+    patience: Patience,
+    read: impl Future<Output = Output>,
+) -> (Output, Option<Instant>) {
+    let reading = async { (read.await, TOLERANCE.with(|tolerance| tolerance.read_again_at.get())) };
+    TOLERANCE.scope(Tolerance { patience, read_again_at: Cell::new(None) }, reading).await
+}
+
+#[derive(Default)]
+pub(super) struct SharedScans {
+    slots: Mutex<Slots>,
+    scanned: AtomicU64,
+    shared: AtomicU64,
+}
+
+/// A tenant, and its question.
+type Key = (TenantId, String);
+
+#[derive(Default)]
+struct Slots {
+    by_question: BTreeMap<Key, Usage>,
+    uses: u64,
+}
+
+struct Usage {
+    slot: Arc<Slot>,
+    last_use: u64,
+    watched_at: Option<Instant>,
+    background_scan: JoinSet<Result<Bytes, ApiError>>,
+}
+
+#[derive(Default)]
+struct Slot {
+    /// The task that holds it scans, and the others wait for its result.
+    turn: tokio::sync::Mutex<()>,
+    latest: Mutex<Option<Scanned>>,
+}
+
+#[derive(Clone)]
+struct Scanned {
+    json: Bytes,
+    /// The end of the node's feed before the scan began.
+    sequence: u64,
+    begun: Instant,
+    took: Duration,
+    cost: Duration,
+}
+
+struct Tolerated {
+    json: Bytes,
+    /// Whether to start a scan in the background.
+    is_due: bool,
+}
+
+impl Slot {
+    fn including(&self, sequence: u64) -> Option<Bytes> {
+        self.latest.lock().as_ref().filter(|latest| latest.sequence >= sequence).map(|latest| latest.json.clone())
+    }
+}
+
+impl SharedScans {
+    /// Responds with the result of `scan`, or of an equal scan. The question in `key` has everything that the result depends on.
+    pub(super) async fn respond<Answer: Serialize + 'static>(
+        self: &Arc<Self>,
+        projections: &Projections,
+        key: Key,
+        scan: impl Future<Output = Result<Answer, ApiError>> + Send + 'static,
+    ) -> Result<Response, ApiError> {
+        let required = projections.last_change_of(&key.0);
+        let slot = self.slot(key.clone());
+        let refresh = Arc::clone(self).refresh(Arc::clone(&slot), projections.clone(), required, scan);
+        let json = if let Some(json) = slot.including(required) {
+            self.shared.fetch_add(1, Ordering::Relaxed);
+            json
+        } else if let Some(Tolerated { json, is_due }) = self.tolerated(&key, projections) {
+            if is_due && let Some(usage) = self.slots.lock().by_question.get_mut(&key) {
+                usage.background_scan.spawn(refresh);
+            }
+            json
+        } else {
+            // As a part of a console's stream, the scan would keep its turn when that browser stops reading.
+            let joined = JoinSet::from_iter([refresh]).join_next().await.and_then(Result::ok);
+            joined.ok_or_else(|| ApiError::new(Kind::Internal, "the node cannot list the artifacts; see its log"))??
+        };
+        Ok(([(header::CONTENT_TYPE, APPLICATION_JSON), (header::CACHE_CONTROL, CACHE_CONTROL)], json).into_response())
+    }
+
+    pub(super) fn render_metrics(&self, text: &mut String) {
+        let help =
+            "Lists and counts of artifacts, by whether they scanned the store or shared the result of another request.";
+        counter(text, "plimsoll_artifact_lists_total", help)
+            .by("source", [("scan", load(&self.scanned)), ("shared", load(&self.shared))]);
+    }
+
+    fn slot(&self, key: Key) -> Arc<Slot> {
+        let mut slots = self.slots.lock();
+        slots.uses += 1;
+        let last_use = slots.uses;
+        let new = || Usage { slot: Arc::default(), last_use, watched_at: None, background_scan: JoinSet::new() };
+        let usage = slots.by_question.entry(key).or_insert_with(new);
+        usage.last_use = last_use;
+        if TOLERANCE.try_with(|_| ()).is_ok() {
+            usage.watched_at = Some(Instant::now());
+        }
+        let slot = Arc::clone(&usage.slot);
+        if slots.by_question.len() > SLOTS_MAX {
+            let oldest = slots.by_question.values().map(|usage| usage.last_use).min();
+            slots.by_question.retain(|_, usage| Some(usage.last_use) != oldest);
+        }
+        slot
+    }
+
+    /// The outdated result for a question, if the present read accepts it.
+    fn tolerated(&self, key: &Key, projections: &Projections) -> Option<Tolerated> {
+        let patience = TOLERANCE.try_with(|tolerance| tolerance.patience).ok()?;
+        let mut slots = self.slots.lock();
+        let is_watched = |usage: &&Usage| usage.watched_at.is_some_and(|at| at.elapsed() < WATCHED_FOR);
+        let scans = u32::try_from(slots.by_question.values().filter(is_watched).count()).unwrap_or(u32::MAX);
+        let usage = slots.by_question.get_mut(key)?;
+        if let Some(Err(_) | Ok(Err(_))) = usage.background_scan.try_join_next() {
+            // The page scans by itself then, and shows the error.
+            *usage.slot.latest.lock() = None;
+        }
+        let Scanned { json, sequence, begun, took, cost } = usage.slot.latest.lock().clone()?;
+        let writes = projections.position().sequence - sequence;
+        let left = patience(Outdated { cost, age: begun.elapsed(), writes, scans });
+        if left.is_zero() && took < QUICK_SCAN {
+            return None;
+        }
+        let read_again_at = Instant::now() + if left.is_zero() { took / 2 } else { left };
+        TOLERANCE.with(|tolerance| {
+            let earlier = tolerance.read_again_at.get().unwrap_or(read_again_at);
+            tolerance.read_again_at.set(Some(earlier.min(read_again_at)));
+        });
+        Some(Tolerated { json, is_due: left.is_zero() && usage.background_scan.is_empty() })
+    }
+
+    async fn refresh<Answer: Serialize>(
+        self: Arc<Self>,
+        slot: Arc<Slot>,
+        projections: Projections,
+        required: u64,
+        scan: impl Future<Output = Result<Answer, ApiError>>,
+    ) -> Result<Bytes, ApiError> {
+        let _turn = slot.turn.lock().await;
+        if let Some(json) = slot.including(required) {
+            self.shared.fetch_add(1, Ordering::Relaxed);
+            return Ok(json);
+        }
+        self.scanned.fetch_add(1, Ordering::Relaxed);
+        let sequence = projections.position().sequence;
+        let begun = Instant::now();
+        let json = serde_json::to_vec(&scan.await?).expect("texts and numbers are JSON");
+        let json = Bytes::from(json.into_boxed_slice());
+        let took = begun.elapsed();
+        let mut latest = slot.latest.lock();
+        let cost = latest.as_ref().map_or(Duration::ZERO, |last| last.took.min(took));
+        *latest = (json.len() <= RESULT_BYTES_MAX).then(|| Scanned { json: json.clone(), sequence, begun, took, cost });
+        Ok(json)
+    }
+}
+
+#[cfg(test)]
+mod tests;

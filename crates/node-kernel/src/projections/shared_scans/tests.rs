@@ -1,0 +1,160 @@
+use futures_util::future::join_all;
+use plimsoll_domain::projection::Expectation;
+use plimsoll_store::projection::Post;
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use super::*;
+use crate::http::app::App;
+use crate::http::extract;
+
+const SCAN_TIME: Duration = Duration::from_millis(400);
+
+struct Node {
+    app: App,
+    scans: Arc<SharedScans>,
+}
+
+fn tenant(name: &str) -> TenantId {
+    TenantId::parse(name).unwrap()
+}
+
+impl Node {
+    fn new() -> Self {
+        let (app, writer) = App::in_memory();
+        tokio::spawn(writer.run_as_tasks(|| async {}));
+        Self { app, scans: Arc::default() }
+    }
+
+    async fn post(&self, name: &str) {
+        let id = self.app.projections.position().sequence.to_string();
+        let body = json!({"artifact_id": "a", "transition_id": id, "status": "s", "produced_refs": []});
+        let submission = extract::submission(body.to_string().as_bytes()).unwrap();
+        let post = Post { submission, expectation: Expectation::Any, author: None, members_know_titles: true };
+        self.app.projections.submit(&tenant(name), post).await.unwrap();
+    }
+
+    /// Returns the sequence at which the result was scanned.
+    async fn ask(&self, name: &str, question: &str) -> u64 {
+        let projections = self.app.projections.clone();
+        let scan = async move {
+            let sequence = projections.position().sequence;
+            sleep(SCAN_TIME).await;
+            Ok(sequence)
+        };
+        let response = self.scans.respond(&self.app.projections, (tenant(name), question.to_owned()), scan).await;
+        serde_json::from_slice(&axum::body::to_bytes(response.unwrap().into_body(), 99).await.unwrap()).unwrap()
+    }
+
+    async fn read(&self) -> u64 {
+        self.ask("one", "list").await
+    }
+
+    async fn fail(&self) -> Result<Response, ApiError> {
+        let failing = async { Err::<u64, _>(ApiError::new(Kind::Internal, "the scan failed")) };
+        self.scans.respond(&self.app.projections, (tenant("one"), "list".to_owned()), failing).await
+    }
+
+    fn scan_count(&self) -> u64 {
+        load(&self.scans.scanned)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_share_one_scan_until_their_own_tenant_writes() {
+    let node = Node::new();
+    join_all((0..50).map(|_| node.read())).await;
+    node.post("two").await;
+    assert_eq!((node.read().await, node.scan_count()), (0, 1));
+    node.post("one").await;
+    assert_eq!((node.read().await, node.scan_count()), (2, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_tenants_and_other_questions_have_their_own_results() {
+    let node = Node::new();
+    node.read().await;
+    node.post("three").await;
+    assert_eq!([node.ask("two", "list").await, node.ask("one", "count").await], [1, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_arrive_after_writes_during_a_scan_share_the_next_scan() {
+    let node = Node::new();
+    let write_and_read = async |number: u64| {
+        sleep(Duration::from_millis(50 * number)).await;
+        node.post("one").await;
+        node.read().await
+    };
+    assert_eq!(join_all((1..=4).map(write_and_read)).await, [1, 4, 4, 4]);
+    assert_eq!(node.scan_count(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_stalls_or_closes_during_its_scan_blocks_no_other() {
+    for closes in [false, true] {
+        let node = Node::new();
+        let mut first = Box::pin(node.read());
+        assert!(timeout(SCAN_TIME / 2, &mut first).await.is_err());
+        if closes {
+            drop(first);
+        }
+        assert_eq!(timeout(SCAN_TIME * 2, node.read()).await, Ok(0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_scan_returns_its_error_instead_of_the_outdated_result() {
+    let node = Node::new();
+    node.read().await;
+    node.post("one").await;
+    assert!(node.fail().await.is_err());
+    assert_eq!(node.read().await, 1);
+}
+
+fn quarter_of_the_time(outdated: Outdated) -> Duration {
+    (outdated.cost * 4).saturating_sub(outdated.age)
+}
+
+#[tokio::test(start_paused = true)]
+async fn open_pages_never_wait_for_a_slow_scan_and_get_its_result_in_the_end() {
+    let node = Node::new();
+    node.read().await;
+    for _ in 0..200 {
+        node.post("one").await;
+        let began = Instant::now();
+        let (_, read_again_at) = with_outdated_scans(quarter_of_the_time, node.read()).await;
+        assert!(read_again_at.is_some() && began.elapsed().is_zero());
+        sleep(SCAN_TIME / 5).await;
+    }
+    assert!((10..=13).contains(&node.scan_count()), "{} scans in the time of 40", node.scan_count());
+    while let (_, Some(read_again_at)) = with_outdated_scans(quarter_of_the_time, node.read()).await {
+        tokio::time::sleep_until(read_again_at).await;
+    }
+    assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await, (200, None));
+    node.post("one").await;
+    assert_eq!(node.read().await, 201, "a request of the API never gets an outdated result");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_open_page_gets_the_error_of_a_scan_in_the_background() {
+    let node = Node::new();
+    node.read().await;
+    node.post("one").await;
+    for expects_error in [false, true] {
+        let (response, _) = with_outdated_scans(quarter_of_the_time, node.fail()).await;
+        assert_eq!(response.is_err(), expects_error);
+        sleep(SCAN_TIME).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_least_recently_used_result_makes_room() {
+    let node = Node::new();
+    for number in 0..2 * SLOTS_MAX {
+        node.read().await;
+        node.ask("one", &number.to_string()).await;
+    }
+    assert_eq!(node.scans.slots.lock().by_question.len(), SLOTS_MAX);
+    assert_eq!(node.scan_count(), 1 + 2 * SLOTS_MAX as u64);
+}
