@@ -22,7 +22,7 @@ pub(super) const SECRET: &str = "dev-token";
 
 pub(super) const REGIONS: [&str; 3] = ["eu", "us", "ap"];
 
-const TENANT: &str = "dev";
+pub(super) const TENANT: &str = "dev";
 
 /// The data of this cluster is no other's.
 pub(super) const CLUSTER: &str = "dev";

@@ -60,6 +60,27 @@ Example:
         /// The region: eu, us or ap.
         region: String,
     },
+    /// Put the node of a region at a distance from its clients, in `dev run`
+    ///
+    /// Each round trip between a client and that node takes this much longer, even on open connections. Replication is not delayed.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll dev delay ap 200
+  $ plimsoll dev delay ap 0")]
+    Delay {
+        /// The region: eu, us or ap.
+        region: String,
+        /// The added round-trip time in milliseconds, up to 60000. 0 removes the delay.
+        #[arg(value_name = "MS", value_parser = clap::value_parser!(u32).range(..=60_000))]
+        milliseconds: u32,
+    },
+    /// Delete all data and end all faults, in `dev run`
+    ///
+    /// Call it between tests. The three regions start again, empty and with the same URLs and tokens. Open connections break.
+    #[command(after_help = "\
+Example:
+  $ plimsoll dev reset")]
+    Reset,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,6 +107,8 @@ pub(super) enum Done {
     Cut { region: String, url: String, condition: Condition },
     Healed { is_equal: bool },
     Changed { region: String, url: String, condition: Condition },
+    Delayed { region: String, url: String, milliseconds: u32 },
+    Reset,
 }
 
 impl Done {
@@ -104,6 +127,14 @@ impl Done {
                 let text = format!("The node of {region} now {} at {url}", condition.description());
                 printer.answer(&json!({"region": region, "url": url, "state": condition}), || text)
             }
+            Self::Delayed { region, url, milliseconds } => {
+                let text = match milliseconds {
+                    0 => format!("The node of {region} now answers without a delay at {url}"),
+                    _ => format!("Each round trip to the node of {region} at {url} now takes {milliseconds} ms longer"),
+                };
+                printer.answer(&json!({"region": region, "url": url, "delay_ms": milliseconds}), || text)
+            }
+            Self::Reset => printer.answer(&json!({"reset": true}), || "All regions are empty and connected."),
         }
     }
 }

@@ -1,11 +1,12 @@
 //! `plimsoll dev run`: runs the user's command against three empty regions, into which the command can inject faults.
 //!
 //! The nodes are threads of this process, so they cannot outlive it. `cluster` owns them, and `control` brings it the orders of
-//! `plimsoll dev cut`, `heal`, `stop`, `hang` and `start`.
+//! `plimsoll dev cut`, `heal` and the other faults.
 
 mod cluster;
 mod command;
 pub(super) mod control;
+mod distance;
 mod environment;
 mod node_thread;
 mod settling;

@@ -1,9 +1,9 @@
-//! `dev cut`, `heal`, `stop`, `hang` and `start`. No test waits after an order: it must have taken effect.
+//! `dev cut`, `heal` and the other orders. No test waits after an order: it must have taken effect.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli::{command, finish, run};
 use serde_json::{Value, json};
@@ -139,6 +139,64 @@ fn a_cut_lasts_until_the_heal_whatever_happens_to_its_node() {
         assert_eq!(regions.get(eu), orders);
         before = orders;
     }
+}
+
+#[test]
+fn reads_and_open_feeds_know_of_a_fault_when_its_order_returns() {
+    let regions = Regions::start();
+    let [eu, _, ap] = &regions.urls;
+    for (order, url, state) in [
+        ("cut ap", ap, "cut_off"),
+        ("heal", ap, "current"),
+        ("stop ap", eu, "stale"),
+        ("start ap", eu, "current"),
+        ("hang ap", eu, "stale"),
+    ] {
+        let mut feed = Connection::after_get(url, "/projections/changes");
+        feed.read_until("staleness_max_ms", PATIENCE).unwrap();
+        regions.order(order);
+        assert_eq!(feed.read_until(&format!("\"state\":\"{state}\""), Duration::from_millis(1)), Ok(()), "{order}");
+        let read = ureq::get(format!("{url}/projections")).header("authorization", "Bearer dev-read-token");
+        let headers = read.call().unwrap().headers().clone();
+        assert_eq!(headers["plimsoll-freshness"], state, "{order}");
+        assert_eq!(headers["cache-control"] == "no-store", state != "current", "no browser may store a warning");
+    }
+}
+
+#[test]
+fn a_delay_applies_to_open_connections_and_a_reset_ends_all_faults_and_deletes_all_data() {
+    let regions = Regions::start();
+    let [eu, us, ap] = &regions.urls;
+    regions.set(eu, "draft");
+    put_directive(eu, "login");
+    let round_trip = |connection: &mut Connection| {
+        let began = Instant::now();
+        connection.get("/healthz");
+        connection.read_until("200 OK", PATIENCE).unwrap();
+        began.elapsed()
+    };
+    let mut open = Connection::after_get(ap, "/healthz");
+    assert_eq!(regions.order("delay ap 3000"), json!({"region": "ap", "url": ap, "delay_ms": 3_000}));
+    assert!(round_trip(&mut open) >= Duration::from_secs(3));
+    assert!(round_trip(&mut Connection::open(us).unwrap()) < Duration::from_secs(3));
+    regions.order("cut us");
+    regions.order("hang eu");
+
+    assert_eq!(regions.order("reset"), json!({"reset": true}));
+    assert!(round_trip(&mut Connection::open(ap).unwrap()) < Duration::from_secs(3));
+    for url in &regions.urls {
+        let status = regions.status(url);
+        assert!(status["facts"] == 0 && status["ledger"]["applied"] == 0, "{status}");
+        assert_eq!(regions.peers_of(url).len(), 2);
+    }
+    put_directive(us, "login");
+}
+
+#[test]
+fn the_read_token_cannot_write() {
+    let script = r#"export PLIMSOLL_TOKEN="$PLIMSOLL_READ_TOKEN"; plimsoll list && ! plimsoll set spec draft"#;
+    let ran = finish(super::dev_run(&std::env::temp_dir(), &["sh", "-c", script]), "");
+    assert!(ran.code == 0 && ran.remarks.contains("scope"), "{ran:?}");
 }
 
 #[test]

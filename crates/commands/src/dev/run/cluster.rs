@@ -1,6 +1,6 @@
 //! The three regions of a run, and the faults that are in force.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::Context as _;
@@ -8,7 +8,9 @@ use futures_util::future::join_all;
 use plimsoll_client::wire::http::v1::ClusterStatus;
 use plimsoll_node::EngineKind;
 use plimsoll_node::config::Sources;
+use tokio::time::sleep;
 
+use super::distance::Distance;
 use super::node_thread::{Link, NodeThread, Port, Setup};
 use super::settling;
 use crate::dev::nodes;
@@ -22,6 +24,9 @@ const ANY_PORT: &str = "127.0.0.1:0";
 /// It starts fastest: fjall takes over 200 syncs to create the files of a node.
 const ENGINE: EngineKind = EngineKind::Redb;
 
+/// The API token that can only read.
+pub(super) const READ_SECRET: &str = "dev-read-token";
+
 pub(super) struct Cluster {
     regions: Vec<Region>,
 }
@@ -29,6 +34,10 @@ pub(super) struct Cluster {
 pub(super) struct Region {
     pub(super) name: &'static str,
     pub(super) url: String,
+    /// Reaches the node without its delay.
+    direct_url: String,
+    data_dir: PathBuf,
+    distance: Distance,
     condition: Condition,
     node: NodeThread,
 }
@@ -40,18 +49,27 @@ impl Cluster {
         let mut seed: Option<String> = None;
         for name in nodes::REGIONS {
             let client_port = Port::reserve().context("cannot find a free port")?;
+            let direct_port = Port::reserve().context("cannot find a free port")?;
             let peer_port = Port::reserve().context("cannot find a free port")?;
             let mut flags = nodes::flags_of_node(&folder.join(name), ANY_PORT, cors_origins);
             flags.extend(nodes::flags_of_member(name, seed.as_deref().unwrap_or_default()));
             flags.push(("engine", ENGINE.to_string()));
+            add_read_token(&mut flags);
             let config = nodes::load(&Sources { flags, ..Sources::default() })?;
             skip_ballast(&config.data_dir).context("cannot write to the temporary folder")?;
             seed.get_or_insert_with(|| peer_port.address.to_string());
             let url = format!("http://{}", client_port.address);
-            let node = NodeThread::spawn(name, Setup { config, client_port, peer_port });
+            let direct_url = format!("http://{}", direct_port.address);
+            let data_dir = config.data_dir.clone();
+            let distance = Distance::default();
+            let setup = Setup { config, client_port, direct_port, peer_port, distance: distance.clone() };
+            let node = NodeThread::spawn(name, setup);
             regions.push(Region {
                 name,
                 url,
+                direct_url,
+                data_dir,
+                distance,
                 condition: Condition::Stopped,
                 node: node.context("cannot start a thread")?,
             });
@@ -85,7 +103,28 @@ impl Cluster {
             Order::Stop { region } => self.change(region, Condition::Stopped).await,
             Order::Hang { region } => self.change(region, Condition::Hung).await,
             Order::Start { region } => self.change(region, Condition::Running).await,
+            Order::Delay { region, milliseconds } => self.delay(region, *milliseconds),
+            Order::Reset => self.reset().await,
         }
+    }
+
+    fn delay(&self, name: &str, milliseconds: u32) -> Result<Done, Failure> {
+        let Region { name, url, distance, .. } = &self.regions[self.index_of(name)?];
+        distance.set_round_trip_ms(milliseconds);
+        Ok(Done::Delayed { region: (*name).to_owned(), url: url.clone(), milliseconds })
+    }
+
+    async fn reset(&mut self) -> Result<Done, Failure> {
+        let stopped = join_all(self.regions.iter_mut().map(|region| region.set_condition(Condition::Stopped))).await;
+        stopped.into_iter().collect::<Result<(), _>>()?;
+        for region in &self.regions {
+            region.node.set_link(Link::Connected).await?;
+            region.distance.set_round_trip_ms(0);
+            let emptied = fs::remove_dir_all(&region.data_dir).and_then(|()| skip_ballast(&region.data_dir));
+            emptied.with_context(|| format!("cannot delete the data of {}", region.name))?;
+        }
+        self.form().await?;
+        Ok(Done::Reset)
     }
 
     async fn cut(&self, name: &str) -> Result<Done, Failure> {
@@ -121,8 +160,17 @@ impl Cluster {
     }
 
     async fn settle(&self) -> Result<Vec<ClusterStatus>, Failure> {
-        let running = self.regions.iter().filter(|region| region.condition == Condition::Running);
-        settling::wait(running.map(|region| region.url.as_str())).await
+        let running = Vec::from_iter(self.regions.iter().filter(|region| region.condition == Condition::Running));
+        let statuses = settling::wait(running.iter().map(|region| region.direct_url.as_str())).await?;
+        // What the nodes have told their readers is still on its way.
+        sleep(running.iter().map(|region| region.distance.one_way()).max().unwrap_or_default()).await;
+        Ok(statuses)
+    }
+}
+
+fn add_read_token(flags: &mut [(&str, String)]) {
+    for (_, tokens) in flags.iter_mut().filter(|(key, _)| *key == "tokens") {
+        *tokens = format!("{tokens},{}:{READ_SECRET}:read", nodes::TENANT);
     }
 }
 

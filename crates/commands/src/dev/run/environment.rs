@@ -7,7 +7,7 @@ use std::{env, fs};
 use anyhow::Context as _;
 use tokio::process::Command;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, READ_SECRET};
 use super::control::{self, Control};
 use crate::dev::nodes::SECRET;
 
@@ -22,6 +22,7 @@ pub(super) fn set(command: &mut Command, cluster: &Cluster, control: &Control, f
     }
     command.env("PLIMSOLL_URL", &cluster.regions()[0].url);
     command.env("PLIMSOLL_TOKEN", SECRET);
+    command.env("PLIMSOLL_READ_TOKEN", READ_SECRET);
     command.env(control::VARIABLE, control.name());
     bypass_proxies(command);
     put_program_on_path(command, folder).context("cannot add plimsoll to the PATH of the command")

@@ -18,6 +18,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{mpsc, oneshot};
 
+use super::distance::{Distance, DistantListener};
 use crate::dev::nodes;
 use crate::dev::order::Condition;
 use crate::failure::Failure;
@@ -39,7 +40,10 @@ pub(super) struct NodeThread(mpsc::Sender<Request>);
 pub(super) struct Setup {
     pub(super) config: Config,
     pub(super) client_port: Port,
+    /// For the run's own requests, which have no delay.
+    pub(super) direct_port: Port,
     pub(super) peer_port: Port,
+    pub(super) distance: Distance,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -145,7 +149,11 @@ impl Instance {
         }
         let node = runtime.block_on(async {
             let mut platform = Platform::real(&setup.config).await.map_err(|error| failure(&error))?;
-            platform.listener = Box::new(setup.client_port.listen()?);
+            platform.listener = Box::new(DistantListener {
+                public: setup.client_port.listen()?,
+                direct: setup.direct_port.listen()?,
+                distance: setup.distance.clone(),
+            });
             platform.peers = Some(Network {
                 listener: Box::new(GatedListener { listener: setup.peer_port.listen()?, gate: gate.clone() }),
                 connector: Arc::new(gate.clone()),

@@ -1,12 +1,12 @@
-//! Waits until the running nodes have adapted to a fault or a repair, so that the user's test needs no sleeps.
+//! Waits until the running nodes have adapted to a fault or a repair, and have told their readers, so that the user's test needs no sleeps.
 //!
 //! The test may keep writing meanwhile. So nodes need not become equal: they only need the data that existed when the wait began.
 
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use plimsoll_client::Client;
-use plimsoll_client::wire::http::v1::{ClusterStatus, LedgerState, NodeState};
+use plimsoll_client::wire::http::v1::{ClusterStatus, FreshnessState, LedgerState, NodeState};
+use plimsoll_client::{Client, FeedStatus};
 use tokio::time::{Instant, sleep};
 
 use crate::dev::nodes::REGIONS;
@@ -42,9 +42,11 @@ pub(super) async fn wait(urls: impl Iterator<Item = &str>) -> Result<Vec<Cluster
             links_changed = Instant::now();
         }
         let waited = Waited { in_all, since_last_connection: links_changed.elapsed() };
-        let Some(obstacle) = nodes.iter().find_map(|node| obstacle(node, &nodes, &first, waited)) else {
-            return Ok(nodes);
-        };
+        let mut found = nodes.iter().find_map(|node| obstacle(node, &nodes, &first, waited));
+        if found.is_none() {
+            found = untold_readers(&clients, &nodes).await;
+        }
+        let Some(obstacle) = found else { return Ok(nodes) };
         if waited.in_all > TIME_MAX {
             return Err(Failure::Passing { detail: format!("after {} s, {obstacle}", TIME_MAX.as_secs()) });
         }
@@ -61,6 +63,27 @@ async fn read(clients: &[Client], begun: Instant) -> Result<Vec<ClusterStatus>, 
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Names a node whose readers have not been told which regions are missing. It opens a feed to find out: a node tells all its open feeds of
+/// a new state before it tells a new one.
+async fn untold_readers(clients: &[Client], running: &[ClusterStatus]) -> Option<String> {
+    for (client, node) in clients.iter().zip(running) {
+        let is_reachable = |region: &str| running.iter().any(|other| other.region == region && !other.cut && !node.cut);
+        let mut missing =
+            Vec::from_iter(REGIONS.into_iter().filter(|name| *name != node.region && !is_reachable(name)));
+        missing.sort_unstable();
+        let mut feed = client.changes(None);
+        let is_told = match feed.begin().await.map(|()| feed.status()) {
+            Ok(FeedStatus::Connected(freshness)) if missing.is_empty() => freshness.state() == FreshnessState::Current,
+            Ok(FeedStatus::Connected(freshness)) => freshness.regions_missing == missing,
+            _ => false,
+        };
+        if !is_told {
+            return Some(format!("{} has not told its readers which regions are missing", node.region));
+        }
+    }
+    None
 }
 
 /// For each node and each of its members, whether they are connected.
