@@ -20,7 +20,7 @@ function App(): ReactNode {
       <FreshnessNotice />
       <main>
         <ArtifactList prefix={prefix} />
-        <aside>{selected ? <ArtifactDetail artifact={selected} /> : <p>Select an artifact.</p>}</aside>
+        <aside>{selected ? <ArtifactDetail key={selected} artifact={selected} /> : <p>Select an artifact.</p>}</aside>
       </main>
     </QueryClientProvider>
   );

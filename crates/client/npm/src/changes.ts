@@ -47,6 +47,8 @@ export interface FollowOptions {
   whileHidden?: boolean;
   /** Is told how current the events so far are: when that changes, and at each heartbeat. */
   onFreshness?: (freshness: Freshness) => void;
+  /** @internal */
+  onExpiry?: (expiresAt: number) => void;
 }
 
 /** The pause before the next connection, which doubles up to the longest. */
@@ -177,7 +179,7 @@ class Follower {
       const read = await this.#nodes.send("GET", "/projections", { query: { limit: 1 }, signal }, () => [endpoint]);
       return read.response.headers;
     };
-    return new Heartbeats({ headers: response.headers, readHeaders, ended: signal }, this.#options.onFreshness);
+    return new Heartbeats({ headers: response.headers, readHeaders, ended: signal }, this.#options);
   }
 
   /** A nearer node is worth a gap only if no list follows it. */

@@ -6,10 +6,13 @@ import { type Freshness, unreported } from "./freshness.js";
 import { type FeedProgress, Reader } from "./reader.js";
 import type { Change } from "./subjects.js";
 import { watchingUser } from "./user.js";
-import { atMost, sleep } from "./waiting.js";
+import { atMost, Period, sleep } from "./waiting.js";
 
 /** How long reads wait for a feed that is being opened, in milliseconds. One that goes ahead has to be repeated. */
 const OPENING_WAIT_MS = 1_500;
+
+/** How long a prefix stays wider than the queries need, in milliseconds. A page that navigates may soon need it again. */
+const NARROWING_PAUSE_MS = 30_000;
 
 /** How long it takes until a feed that was refused is asked for again, in milliseconds: the token may be renewed. */
 const REFUSED_PAUSE_MS = 10_000;
@@ -30,26 +33,33 @@ export interface FeedListener {
 
 export class Feed implements FeedProgress {
   readonly reader: Reader;
-  readonly #plimsoll: Plimsoll;
+  /** Notices when its token is that of another user. */
+  readonly plimsoll: Plimsoll;
   readonly #listener: FeedListener;
   readonly #whileHidden: boolean;
   #checkUser: (() => Promise<unknown>) | undefined;
   #running: AbortController | undefined;
-  #reads: AbortController | undefined;
+  #connection: AbortController | undefined;
+  readonly #restarts = new Period();
+  readonly #gaps = new Period();
+  readonly #users = new Period();
   #opened: Promise<void> | undefined;
   #resumeAt: string | undefined;
+  #prefix = "";
+  #narrowing: { prefix: string; timer: ReturnType<typeof setTimeout> } | undefined;
   #isConnected = false;
   #freshness = unreported("connecting");
+  #expiresAt = Number.POSITIVE_INFINITY;
 
   constructor(plimsoll: Plimsoll, listener: FeedListener, { whileHidden = false }: { whileHidden?: boolean }) {
-    this.#plimsoll = plimsoll.wrappingToken((token) => {
+    this.plimsoll = plimsoll.wrappingToken((token) => {
       const watched = watchingUser(token, () => this.#switchUser());
       this.#checkUser = watched;
       return watched;
     });
     this.#listener = listener;
     this.#whileHidden = whileHidden;
-    this.reader = new Reader(this.#plimsoll, this);
+    this.reader = new Reader(this.plimsoll, this);
   }
 
   get freshness(): Freshness {
@@ -73,50 +83,114 @@ export class Feed implements FeedProgress {
     return this.#isConnected ? this.#resumeAt : undefined;
   }
 
+  /** Until when the feed counts as current without another heartbeat. Infinite while its reader is warned anyway. */
+  get expiresAt(): number {
+    return this.#freshness.state === "current" ? this.#expiresAt : Number.POSITIVE_INFINITY;
+  }
+
   get restarted(): AbortSignal {
-    this.#reads ??= new AbortController();
-    return this.#reads.signal;
+    return this.#restarts.signal;
+  }
+
+  get hadGap(): AbortSignal {
+    return this.#gaps.signal;
+  }
+
+  get userChanged(): AbortSignal {
+    return this.#users.signal;
   }
 
   /** Returns once a feed that was just started has connected or failed, or takes too long. */
   async opened(): Promise<void> {
-    await this.#opened;
+    let opened: Promise<void> | undefined;
+    // Another query may have widened the prefix meanwhile.
+    while (opened !== this.#opened) {
+      opened = this.#opened;
+      await opened;
+    }
   }
 
-  start(): void {
-    if (this.#running !== undefined) return;
-    this.#running = new AbortController();
-    const { signal } = this.#running;
-    const opened = new Promise<void>((resolve) => void this.#run(signal, resolve));
-    this.#opened = atMost(OPENING_WAIT_MS, opened, signal).catch(() => {});
-    this.#watchUser(signal).catch(() => {});
+  /** Starts the feed, or changes its prefix. Without a prefix, any will do. */
+  start(prefix = this.#prefix): void {
+    if (this.#running === undefined) {
+      this.#running = new AbortController();
+      this.#connect(prefix);
+      this.#watchUser(this.#running.signal).catch(() => {});
+    } else if (!prefix.startsWith(this.#prefix)) {
+      this.#connect(prefix);
+    } else if (prefix !== (this.#narrowing?.prefix ?? this.#prefix)) {
+      this.#cancelNarrowing();
+      if (prefix === this.#prefix) return;
+      this.#narrowing = { prefix, timer: setTimeout(() => this.#connect(prefix), NARROWING_PAUSE_MS) };
+    }
   }
 
   /** A later start resumes where the feed has stopped. */
   stop(): void {
     this.#running?.abort();
     this.#running = undefined;
-    this.#isConnected = false;
+    this.#disconnect();
     this.#setFreshness(unreported("disconnected"));
   }
 
-  async #run(signal: AbortSignal, onOpened: () => void): Promise<void> {
-    const onFreshness = (freshness: Freshness): void => {
-      if (signal.aborted) return;
-      if (freshness.state !== "connecting") onOpened();
-      this.#setFreshness(freshness);
+  /**
+   * Resumes at the same position, whatever the prefix was. Queries within the former prefix miss nothing, and the others
+   * are read at the new connection's position.
+   */
+  #connect(prefix: string): void {
+    const isQuiet = this.isCaughtUp;
+    this.#disconnect();
+    this.#prefix = prefix;
+    this.#connection = new AbortController();
+    const { signal } = this.#connection;
+    let hasOpened = false;
+    const opened = new Promise<void>((resolve) => {
+      const onFreshness = (freshness: Freshness): void => {
+        if (signal.aborted) return;
+        const isOpening = freshness.state === "connecting";
+        hasOpened ||= !isOpening;
+        if (hasOpened) resolve();
+        if (hasOpened || !isQuiet) this.#setFreshness(freshness);
+      };
+      void this.#run(signal, onFreshness);
+    });
+    this.#opened = atMost(OPENING_WAIT_MS, opened, signal).catch(() => {});
+    if (!isQuiet) return;
+    // A change of the prefix is no reason for a warning, unless it takes long.
+    const warn = (): void => {
+      if (!hasOpened) this.#setFreshness(unreported("connecting"));
+    };
+    atMost(Math.min(OPENING_WAIT_MS, this.expiresAt - performance.now()), opened, signal).then(warn, () => {});
+  }
+
+  #disconnect(): void {
+    this.#connection?.abort();
+    this.#isConnected = false;
+    this.#cancelNarrowing();
+  }
+
+  #cancelNarrowing(): void {
+    clearTimeout(this.#narrowing?.timer);
+    this.#narrowing = undefined;
+  }
+
+  async #run(signal: AbortSignal, onFreshness: (freshness: Freshness) => void): Promise<void> {
+    const onExpiry = (expiresAt: number): void => {
+      this.#expiresAt = expiresAt;
     };
     while (!signal.aborted) {
       const options = {
         listed: false,
         since: this.#resumeAt ?? "",
+        prefix: this.#prefix,
         whileHidden: this.#whileHidden,
         onFreshness,
+        onExpiry,
         signal,
       };
       try {
         let count = 0;
-        for await (const event of this.#plimsoll.followChanges(options)) {
+        for await (const event of this.plimsoll.followChanges(options)) {
           if (signal.aborted) return;
           this.#handle(event);
           count += 1;
@@ -140,8 +214,10 @@ export class Feed implements FeedProgress {
       case "ready":
         this.#resumeAt = event.position;
         this.#isConnected = true;
-        this.#restartReads();
-        if (!event.isResumed) this.#listener.onGap();
+        this.#restarts.end();
+        if (event.isResumed) break;
+        this.#gaps.end();
+        this.#listener.onGap();
         break;
       case "gap":
         this.#resumeAt = undefined;
@@ -171,18 +247,14 @@ export class Feed implements FeedProgress {
     const wasRunning = this.isRunning;
     this.stop();
     this.#resumeAt = undefined;
-    this.#restartReads();
+    for (const period of [this.#restarts, this.#gaps, this.#users]) period.end();
     this.#listener.onOtherUser();
     if (wasRunning) this.start();
   }
 
-  #restartReads(): void {
-    this.#reads?.abort();
-    this.#reads = undefined;
-  }
-
   #setFreshness(freshness: Freshness): void {
     this.#freshness = freshness;
+    if (!this.isCaughtUp) this.#expiresAt = Number.POSITIVE_INFINITY;
     this.#listener.onFreshness();
   }
 }

@@ -26,6 +26,8 @@ export interface Freshness {
   readonly regionsMissing: readonly string[];
   /** For how many milliseconds all of them have been missing; `null` if that is unknown. */
   readonly noContactMs: number | null;
+  /** The regions that are still there, although a member of each is down or far behind. Absent if there are none. */
+  readonly regionsDegraded?: readonly string[];
 }
 
 /** A state that the client has found by itself, without a report of the node. */
@@ -39,21 +41,27 @@ export function freshnessOfHeartbeat(reported: components["schemas"]["Freshness"
     stalenessMs: reported.staleness_ms,
     regionsMissing: reported.regions_missing,
     noContactMs: reported.no_contact_ms ?? null,
+    ...(reported.regions_degraded && { regionsDegraded: reported.regions_degraded }),
   };
 }
 
 /** How current a read of statuses was, by the headers of its response. */
 export function freshnessOf(headers: Headers): Freshness {
   const staleness = headers.get("plimsoll-staleness-ms") ?? "";
-  const regionsMissing = headers.get("plimsoll-regions-missing")?.split(/\s*,\s*/) ?? [];
+  const verdict = headers.get("plimsoll-freshness");
+  // Nodes before 0.1.8 let a browser cache the regions, and its later revalidations do not remove them.
+  const regions = (name: string) => (verdict === "current" ? undefined : headers.get(name)?.split(/\s*,\s*/));
+  const regionsMissing = regions("plimsoll-regions-missing") ?? [];
+  const regionsDegraded = regions("plimsoll-regions-degraded");
   const stalenessMs = /^\d+$/.test(staleness) ? Number(staleness) : null;
   const isLagging = staleness === "unknown" || (stalenessMs ?? 0) > STALE_AFTER_MS;
   const derived = isLagging || regionsMissing.length > 0 ? "stale" : "current";
   return {
-    state: stateOf(headers.get("plimsoll-freshness") ?? derived),
+    state: stateOf(verdict ?? derived),
     stalenessMs,
     regionsMissing,
     noContactMs: null,
+    ...(regionsDegraded && { regionsDegraded }),
   };
 }
 
@@ -64,9 +72,10 @@ function stateOf(reported: string): FreshnessState {
 }
 
 /** Why the data may be out of date, in English, such as "No contact with eu and us for 40 s"; `null` if it is current. */
-export function describeFreshness({ state, stalenessMs, regionsMissing, noContactMs }: Freshness): string | null {
+export function describeFreshness(freshness: Freshness): string | null {
+  const { state, stalenessMs, regionsMissing, regionsDegraded = [], noContactMs } = freshness;
   if (regionsMissing.length > 0) {
-    const regions = new Intl.ListFormat("en").format(regionsMissing);
+    const regions = listed(regionsMissing);
     return noContactMs === null ? `No contact with ${regions}` : `No contact with ${regions} for ${span(noContactMs)}`;
   }
   switch (state) {
@@ -82,8 +91,13 @@ export function describeFreshness({ state, stalenessMs, regionsMissing, noContac
       return "Some changes have not loaded yet";
     case "stale":
     case "cut_off":
+      if (regionsDegraded.length > 0) return `No recent data from some nodes in ${listed(regionsDegraded)}`;
       return stalenessMs === null ? "Not in sync with all nodes" : `Up to ${span(stalenessMs)} behind other nodes`;
   }
+}
+
+function listed(regions: readonly string[]): string {
+  return new Intl.ListFormat("en").format(regions);
 }
 
 function span(ms: number): string {

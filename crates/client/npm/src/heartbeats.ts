@@ -13,6 +13,9 @@ const HEARTBEATS_MISSED_MAX = 2.5;
 /** The reader is behind once the last heartbeat that it has handled was sent this many intervals ago. */
 const HEARTBEATS_BEHIND_MAX = 3;
 
+/** The node sends its own verdict when the staleness reaches its limit. This is the time for that to arrive. */
+const VERDICT_GRACE_MS = 1_000;
+
 /** How much faster than the node's clock this one may run. In some virtual machines that is several percent. */
 const CLOCK_DRIFT_MAX = 0.05;
 
@@ -27,18 +30,24 @@ export interface Connection {
   ended: AbortSignal;
 }
 
+export interface Listener {
+  onFreshness?: ((freshness: Freshness) => void) | undefined;
+  /** Is told before `onFreshness` until when a report of `current` holds, as a time of `performance.now()`. */
+  onExpiry?: ((expiresAt: number) => void) | undefined;
+}
+
 export class Heartbeats {
   readonly #connection: Connection;
-  readonly #onFreshness: ((freshness: Freshness) => void) | undefined;
+  readonly #listener: Listener;
   #hasBegun = false;
   #intervalMs: number | undefined;
   #last = { handledAt: performance.now(), elapsedMs: 0, delayMs: 0 };
   #overdue: ReturnType<typeof setTimeout> | undefined;
   #polledAt = performance.now();
 
-  constructor(connection: Connection, onFreshness: ((freshness: Freshness) => void) | undefined) {
+  constructor(connection: Connection, listener: Listener) {
     this.#connection = connection;
-    this.#onFreshness = onFreshness;
+    this.#listener = listener;
     connection.ended.addEventListener("abort", () => clearTimeout(this.#overdue));
   }
 
@@ -53,13 +62,13 @@ export class Heartbeats {
     const isFirst = !this.#hasBegun;
     this.#hasBegun = true;
     this.#intervalMs = heartbeat.heartbeat_ms ?? this.#intervalMs;
-    if (this.#onFreshness === undefined || this.#connection.ended.aborted) return;
+    if (this.#listener.onFreshness === undefined || this.#connection.ended.aborted) return;
     if (this.#intervalMs === undefined) {
       if (isFirst) this.#report(freshnessOf(this.#connection.headers));
       else this.#pollOlderNode();
     } else if (heartbeat.freshness !== undefined) {
       const delayMs = this.#measureDelay(heartbeat.elapsed_ms ?? 0);
-      this.#judge(freshnessOfHeartbeat(heartbeat.freshness), delayMs, this.#intervalMs);
+      this.#judge(freshnessOfHeartbeat(heartbeat.freshness), delayMs, this.#intervalMs, heartbeat.staleness_max_ms);
     }
   }
 
@@ -73,17 +82,21 @@ export class Heartbeats {
     return delayMs;
   }
 
-  #judge(reported: Freshness, delayMs: number, intervalMs: number): void {
+  /** The staleness of the node, the delay of its report and the time since then are judged by their sum. */
+  #judge(reported: Freshness, delayMs: number, intervalMs: number, stalenessMaxMs = Number.POSITIVE_INFINITY): void {
     const behind: Freshness = { ...reported, state: "behind", stalenessMs: null };
-    const validMs = HEARTBEATS_BEHIND_MAX * intervalMs - delayMs;
+    const stalenessMs = reported.stalenessMs === null ? null : reported.stalenessMs + Math.ceil(delayMs);
+    const isCurrent = reported.state === "current";
+    const currentForMs = isCurrent ? stalenessMaxMs + VERDICT_GRACE_MS - (stalenessMs ?? 0) : Number.POSITIVE_INFINITY;
+    const timelyForMs = HEARTBEATS_BEHIND_MAX * intervalMs - delayMs;
     clearTimeout(this.#overdue);
-    // A report that expires before the next heartbeat would make the notice flicker.
-    if (validMs <= intervalMs) {
+    // A report that is too late before the next heartbeat would make the notice flicker.
+    if (timelyForMs <= intervalMs || currentForMs <= 0) {
       this.#report(behind);
       return;
     }
-    this.#overdue = setTimeout(() => this.#report(behind), validMs);
-    const stalenessMs = reported.stalenessMs === null ? null : reported.stalenessMs + Math.ceil(delayMs);
+    this.#overdue = setTimeout(() => this.#report(behind), Math.min(timelyForMs, currentForMs));
+    this.#listener.onExpiry?.(performance.now() + currentForMs);
     this.#report({ ...reported, stalenessMs });
   }
 
@@ -97,6 +110,6 @@ export class Heartbeats {
   }
 
   #report(freshness: Freshness): void {
-    if (!this.#connection.ended.aborted) this.#onFreshness?.(freshness);
+    if (!this.#connection.ended.aborted) this.#listener.onFreshness?.(freshness);
   }
 }

@@ -2,6 +2,7 @@
 
 import type { ProjectionSummary } from "./client.js";
 import { type Coverage, Newest } from "./newest.js";
+import { type Optimistic, optimistic, type Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
 import type { Change, Subject } from "./subjects.js";
 import type { Versioned } from "./versions.js";
@@ -9,7 +10,10 @@ import type { Versioned } from "./versions.js";
 const ROW_FIELDS = ["artifact_id", "committed_version", "status", "group", "since", "title", "url"] as const;
 
 /** An artifact in a live list. */
-export type ListRow = Pick<ProjectionSummary, (typeof ROW_FIELDS)[number]>;
+export type ListRow = Optimistic<Pick<ProjectionSummary, (typeof ROW_FIELDS)[number]>>;
+
+/** For each list that a query has shown, the same without the page's pending posts. */
+const CONFIRMED = new WeakMap<readonly ListRow[], readonly ListRow[]>();
 
 /** A retired artifact keeps its entry, so that a node that lags cannot bring it back. */
 interface Entry {
@@ -37,8 +41,56 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     return isFollowed && areSameRows(data, rows);
   }
 
-  latest(): readonly ListRow[] | undefined {
-    return this.#state === "unread" ? undefined : this.#summarize().rows;
+  isSuperseded(data: readonly ListRow[]): boolean {
+    return this.#state !== "unread" && !areSameRows(data, this.#summarize().rows);
+  }
+
+  /** A row that the page has edited stays until that row itself has a new version. */
+  latest(shown: readonly ListRow[] = []): readonly ListRow[] | undefined {
+    if (this.#state === "unread") return undefined;
+    const { rows } = this.#summarize();
+    if (areSameRows(shown, rows)) return shown;
+    const isEdited = (row: ListRow): boolean => {
+      const newest = this.#entries.get(row.artifact_id)?.row;
+      return row !== newest && isSameRow(row, newest);
+    };
+    const edited = byId(shown.filter(isEdited));
+    return edited.size === 0 ? rows : rows.map((row) => edited.get(row.artifact_id) ?? row);
+  }
+
+  poll(reader: Reader, signal: AbortSignal): Promise<void> {
+    return this.#read(reader, signal);
+  }
+
+  withPosts(data: readonly ListRow[], posts: Posts, shown: readonly ListRow[] = []): readonly ListRow[] {
+    const artifacts = [...posts.artifacts].filter((artifact) => artifact.startsWith(this.#prefix));
+    if (artifacts.length === 0) return data;
+    const rows = byId(data);
+    const shownRows = byId(shown.filter((row) => row.optimistic !== undefined));
+    for (const artifact_id of artifacts) {
+      const confirmed = rows.get(artifact_id) ?? null;
+      const version = confirmed?.committed_version ?? this.#entries.get(artifact_id)?.newest.retiredVersion;
+      const pending = posts.pendingFields(artifact_id, version);
+      if (pending === undefined) continue;
+      // Only the node knows the rules for groups.
+      const group = pending.status && { group: data.find(({ status }) => status === pending.status)?.group };
+      const row = optimistic(confirmed, { artifact_id }, { ...pending, ...group }, shownRows.get(artifact_id));
+      if (row !== undefined) rows.set(artifact_id, row);
+    }
+    const all = [...rows.values()].sort(compareIds);
+    const isSame = (other: readonly ListRow[]) =>
+      other.length === all.length && all.every((row, index) => row === other[index]);
+    return [shown, data].find(isSame) ?? all;
+  }
+
+  withoutPosts(shown: readonly ListRow[]): readonly ListRow[] {
+    let confirmed = CONFIRMED.get(shown);
+    if (confirmed === undefined) {
+      const hasPosts = shown.some((row) => row.optimistic !== undefined);
+      confirmed = hasPosts ? shown.flatMap((row) => (row.optimistic ? (row.optimistic.confirmed ?? []) : row)) : shown;
+      CONFIRMED.set(shown, confirmed);
+    }
+    return confirmed;
   }
 
   async fetch(reader: Reader, _shown: unknown, signal?: AbortSignal): Promise<readonly ListRow[]> {
@@ -83,7 +135,8 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     }
     for (const artifact of absent) this.#noteResponse(artifact, { committed_version: null }, coverage);
     const isComplete = coverage.isFollowed && this.#skippedEvents === skippedBefore;
-    this.#state = isComplete ? "complete" : "doubtful";
+    if (isComplete) this.#state = "complete";
+    else if (this.#state === "unread") this.#state = "doubtful";
     // The list does not say whether an artifact was retired, or has not reached that node yet. Its cursor does.
     const unexplained = [...absent].filter((artifact) => this.#entries.get(artifact)?.row !== undefined);
     await Promise.all(unexplained.map((artifact) => this.#checkRetirement(reader, artifact)));
@@ -112,13 +165,21 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     this.#hasChanged = false;
     const entries = [...this.#entries.values()];
     const rows = entries.map(({ row }) => row).filter((row) => row !== undefined);
-    rows.sort((one, other) => (one.artifact_id < other.artifact_id ? -1 : 1));
+    rows.sort(compareIds);
     this.#summary = {
       rows: areSameRows(rows, this.#summary.rows) ? this.#summary.rows : rows,
       isFollowed: entries.every(({ newest }) => newest.isFollowed),
     };
     return this.#summary;
   }
+}
+
+function byId(rows: readonly ListRow[]): Map<string, ListRow> {
+  return new Map(rows.map((row) => [row.artifact_id, row]));
+}
+
+function compareIds(one: ListRow, other: ListRow): number {
+  return one.artifact_id < other.artifact_id ? -1 : 1;
 }
 
 /** An unchanged row stays the same object, so that a memoized component need not render it again. */

@@ -26,6 +26,11 @@ export class Newest {
     return this.#state?.committed_version;
   }
 
+  /** The version of the artifact's deletion, if that is the newest. */
+  get retiredVersion(): string | undefined {
+    return this.#state?.retired_version;
+  }
+
   /** Whether the feed will report the next version. */
   get isFollowed(): boolean {
     return this.#source !== "unfollowed";

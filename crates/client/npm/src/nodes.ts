@@ -237,7 +237,7 @@ function lacksPosition(call: Call, error: Error): boolean {
 }
 
 /** A UUID of version 7 (RFC 9562). `crypto.randomUUID` makes version 4, and pages without TLS do not have it. */
-function uuidV7(): string {
+export function uuidV7(): string {
   const time = Date.now().toString(16).padStart(12, "0");
   const digits = Array.from(crypto.getRandomValues(new Uint8Array(19)), (byte, index) => {
     const isVariant = index === 3;

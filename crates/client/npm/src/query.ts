@@ -2,16 +2,20 @@
 //
 // The `Feed` tells each query's `Subject` of new versions, and the `Tracker` brings the query to the newest one.
 
-import type { Cursor, Plimsoll, Projection } from "./client.js";
+import type { DataTag } from "@tanstack/query-core";
+import type { Accepted, Cursor, Plimsoll, Projection } from "./client.js";
+import { Demand } from "./demand.js";
 import { Feed } from "./feed.js";
 import { type Freshness, unreported } from "./freshness.js";
 import type { ListRow } from "./list.js";
 import { isEdgeRuntime, isPage } from "./page.js";
+import { Polling } from "./polling.js";
+import { type LivePost, type Optimistic, Posts } from "./posts.js";
 import { Reader } from "./reader.js";
 import type { CachedQuery } from "./tracked.js";
 import { type Cache, type Key, type Kind, newSubject, Tracker } from "./tracker.js";
 
-export type { ListRow };
+export type { ListRow, LivePost, Optimistic };
 
 /** What is needed of a `QueryClient`. */
 export interface Queries {
@@ -20,7 +24,8 @@ export interface Queries {
 }
 
 interface QueryOptions<K extends Kind, Data> {
-  queryKey: readonly ["plimsoll", K, string];
+  /** With its tag, `getQueryData` and `setQueryData` know the type of the data. */
+  queryKey: DataTag<readonly ["plimsoll", K, string], Data>;
   queryFn: (context: { signal: AbortSignal }) => Promise<Data>;
   staleTime: () => number;
   structuralSharing: false;
@@ -55,6 +60,9 @@ export class LiveQueries {
   readonly #tracker: Tracker;
   /** For reads without a feed, as on a server. */
   readonly #plainReader: Reader;
+  readonly #posts = new Posts((artifact) => this.#tracker.showPosts(artifact));
+  readonly #polling = new Polling((kinds, signal) => this.#tracker.poll(kinds, this.#feed.reader, signal));
+  readonly #demand = new Demand(() => this.#queueUpdate());
   readonly #listeners = new Set<() => void>();
   #freshness = CONNECTING;
   #feedState = CONNECTING.state;
@@ -70,12 +78,13 @@ export class LiveQueries {
       {
         onChange: (change) => this.#tracker.noteChange(change),
         onGap: () => this.#tracker.noteGap(),
-        onOtherUser: () => this.#tracker.forgetAll(),
+        onOtherUser: () => this.#forgetUser(),
         onFreshness: () => this.#noteFreshness(),
       },
       options,
     );
     this.#tracker = new Tracker(this.#feed, {
+      posts: this.#posts,
       fetch: (key, query) => this.#refetch(key, query),
       onUpdate: () => this.#queueUpdate(),
     });
@@ -85,10 +94,20 @@ export class LiveQueries {
   readonly cursorQuery = (artifact: string): LiveQuery<Cursor> => this.#options("cursor", artifact);
 
   /** The projection of an artifact; `null` if it is not projected. */
-  readonly projectionQuery = (artifact: string): LiveQuery<Projection> => this.#options("projection", artifact);
+  readonly projectionQuery = (artifact: string): LiveQuery<Optimistic<Projection>> =>
+    this.#options("projection", artifact);
 
   /** The artifacts whose ids begin with a prefix, sorted by id. */
   readonly listQuery = (prefix = ""): LiveListQuery => this.#options("live-list", prefix);
+
+  /**
+   * Posts a transition, and shows its status, title and URL in the queries at once. They stay until the node's version has
+   * arrived. They are taken back if the call fails, or the transition is superseded.
+   */
+  readonly post = (transition: LivePost): Promise<Accepted> => {
+    this.#startTracking();
+    return this.#posts.send(this.#feed.plimsoll, transition, this.#feed.userChanged);
+  };
 
   /** Whether the queries are current, and if not, why. It is the same object until it changes. */
   readonly freshness = (): Freshness => this.#freshness;
@@ -96,8 +115,14 @@ export class LiveQueries {
   /** What a page shows while it is rendered on a server, and hydrated. */
   readonly serverFreshness = (): Freshness => CONNECTING;
 
-  /** Whether changes come as they happen. Some regions may be missing even so: `freshness` tells. */
-  readonly isLive = (): boolean => this.#freshness.state === "current" || this.#freshness.state === "stale";
+  /**
+   * Whether changes come as they happen. Some regions may be missing even so: `freshness` tells. In Node.js, repeated calls
+   * keep the feed open.
+   */
+  readonly isLive = (): boolean => {
+    if (!isPage() && !isEdgeRuntime() && !this.#isStopped) this.#demand.noteQuestion();
+    return this.#isLive();
+  };
 
   /** Calls a function whenever `freshness` has another value. Returns a function that unsubscribes. */
   readonly subscribeFreshness = (listener: () => void): (() => void) => {
@@ -112,10 +137,10 @@ export class LiveQueries {
 
   /** The same for `isLive`. */
   readonly subscribe = (listener: () => void): (() => void) => {
-    let wasLive = this.isLive();
+    let wasLive = this.#isLive();
     return this.subscribeFreshness(() => {
-      if (this.isLive() === wasLive) return;
-      wasLive = this.isLive();
+      if (this.#isLive() === wasLive) return;
+      wasLive = this.#isLive();
       listener();
     });
   };
@@ -124,8 +149,18 @@ export class LiveQueries {
   stop(): void {
     this.#isStopped = true;
     clearTimeout(this.#lingering);
+    this.#demand.end();
     this.#tracker.stop();
     this.#feed.stop();
+  }
+
+  #isLive(): boolean {
+    return this.#freshness.state === "current" || this.#freshness.state === "stale";
+  }
+
+  #forgetUser(): void {
+    this.#posts.clear();
+    this.#tracker.forgetAll();
   }
 
   /** Not in the constructor: React's strict mode constructs a second instance, and never uses or stops it. */
@@ -141,7 +176,7 @@ export class LiveQueries {
       this.#fetch(queryKey, kind === "cursor" ? undefined : context.signal) as Promise<Data>;
     LIVE_FUNCTIONS.add(queryFn);
     return {
-      queryKey,
+      queryKey: queryKey as QueryOptions<K, Data>["queryKey"],
       queryFn,
       staleTime: () => (this.#isFresh(queryKey) ? Number.POSITIVE_INFINITY : 0),
       structuralSharing: false,
@@ -163,17 +198,25 @@ export class LiveQueries {
   #isFresh(key: Key): boolean {
     const subject = this.#tracker.subjectOf(key);
     const data = this.#queries.getQueryData(key);
-    return this.#feed.isCaughtUp && subject !== undefined && data !== undefined && subject.isCurrent(data);
+    return (
+      this.#feed.isCaughtUp &&
+      subject !== undefined &&
+      data !== undefined &&
+      subject.isCurrent(subject.withoutPosts(data))
+    );
   }
 
   async #fetch(key: Key, signal?: AbortSignal): Promise<unknown> {
     // Lets a queued update start the feed.
     await Promise.resolve();
+    const { isRunning, reader } = this.#feed;
+    if (isRunning) await this.#feed.opened();
     // On a server the cache may have the data of other requests and users, so nothing from it is used.
-    if (!this.#feed.isRunning) return newSubject(key).fetch(this.#plainReader, undefined, signal);
-    await this.#feed.opened();
-    const subject = this.#tracker.subjectOf(key) ?? newSubject(key);
-    return subject.fetch(this.#feed.reader, this.#queries.getQueryData(key), signal);
+    const subject = (isRunning && this.#tracker.subjectOf(key)) || newSubject(key);
+    const shown = isRunning ? this.#queries.getQueryData(key) : undefined;
+    const confirmed = shown === undefined ? undefined : subject.withoutPosts(shown);
+    const data = await subject.fetch(isRunning ? reader : this.#plainReader, confirmed, signal);
+    return subject.withPosts(data, this.#posts, shown);
   }
 
   /** The cache also changes while React renders, when no listener may be called. */
@@ -190,18 +233,24 @@ export class LiveQueries {
   /** Rendering on a server fetches queries, but subscribes to nothing. */
   #startOrStopFeed(): void {
     if (this.#isStopped || isEdgeRuntime()) return;
-    const hasSubscribers = this.#tracker.hasObservers || this.#listeners.size > 0;
+    const hasSubscribers = this.#tracker.hasObservers || this.#listeners.size > 0 || this.#demand.wantsFeed;
     if (hasSubscribers || (isPage() && this.#tracker.hasQueries)) {
       clearTimeout(this.#lingering);
       this.#lingering = undefined;
-      this.#feed.start();
+      this.#feed.start(this.#tracker.prefix);
     } else if (this.#feed.isRunning) {
+      // A query that is fetched meanwhile counts on the feed too.
+      this.#feed.start(this.#tracker.prefix);
       this.#lingering ??= setTimeout(() => this.#feed.stop(), LINGER_MS);
     }
   }
 
   #noteFreshness(): void {
-    const { state } = this.#feed.freshness;
+    const { freshness, isRunning, isCaughtUp, isPaused } = this.#feed;
+    const { state, stalenessMs } = freshness;
+    if (isRunning && !isCaughtUp && !isPaused) this.#polling.start();
+    else this.#polling.stop();
+    if (state === "current" && stalenessMs !== null) this.#posts.noteCompleteAsOf(performance.now() - stalenessMs);
     if (state !== this.#feedState) this.#tracker.reconcileAll();
     this.#feedState = state;
     this.#publish();

@@ -23,6 +23,9 @@ export interface FeedProgress {
   readonly position: string | undefined;
   /** Is aborted when reads have to begin again, as the last node may have died with changes that they wait for. */
   readonly restarted: AbortSignal;
+  /** Is aborted when the feed has missed changes. */
+  readonly hadGap: AbortSignal;
+  readonly userChanged: AbortSignal;
 }
 
 export interface Read<Value> {
@@ -30,10 +33,10 @@ export interface Read<Value> {
   coverage: Coverage;
 }
 
-/** A value, with the headers of all responses that it is from. */
+/** A value, with the headers of its response. */
 interface Fetched<Value> {
   value: Value;
-  headers: Headers[];
+  headers: Headers;
 }
 
 /** The state of an artifact, with its projection if it has one. */
@@ -57,8 +60,46 @@ export class Reader {
     return this.#read((plimsoll, signal) => fetchProjection(plimsoll, artifact, signal), signal);
   }
 
-  list(prefix: string, signal?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
-    return this.#read((plimsoll, signal) => fetchList(plimsoll, prefix, signal), signal);
+  /** A long list outlasts the connections of a feed that keeps breaking, so only another user makes it begin again. */
+  async list(prefix: string, cancelled?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+    for (;;) {
+      const userChanged = this.#feed?.userChanged;
+      try {
+        return await this.#readPages(prefix, anyOf(cancelled, userChanged));
+      } catch (error) {
+        cancelled?.throwIfAborted();
+        if (!userChanged?.aborted) throw error;
+      }
+    }
+  }
+
+  /** All pages are read at the position that the feed had at first. It reports each later change, even after it has resumed. */
+  async #readPages(prefix: string, signal: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+    const hadGap = this.#feed?.hadGap;
+    const askedAt = performance.now();
+    const items: ProjectionSummary[] = [];
+    let position = this.#feed?.position;
+    let stalenessMs = 0;
+    let page: string | undefined;
+    for (;;) {
+      try {
+        const { value, headers } = await this.#limit.run(() => fetchPage(this.#at(position), prefix, page, signal));
+        signal.throwIfAborted();
+        items.push(...value.items);
+        stalenessMs = Math.max(stalenessMs, stalenessOf(headers));
+        page = value.next;
+        if (page === undefined) return { value: items, coverage: coverageOf(askedAt - stalenessMs, position, hadGap) };
+      } catch (error) {
+        const isGone = isProblem(error, "position-gone") && position !== this.#feed?.position;
+        if (position === undefined || !(isGone || isProblem(error, "not-yet-replicated"))) throw error;
+        // The node that gave the position may have died with it.
+        position = this.#feed?.position;
+      }
+    }
+  }
+
+  #at(position: string | undefined): Plimsoll {
+    return position === undefined ? this.#plimsoll : this.#plimsoll.atLeast(position);
   }
 
   /** Reads the version of an artifact. All that are asked for at once share their requests. */
@@ -107,21 +148,12 @@ export class Reader {
       // The position is taken before the wait for a turn: by then most members have reached it.
       const position = this.#feed?.position;
       const restarted = this.#feed?.restarted;
-      const plimsoll = position === undefined ? this.#plimsoll : this.#plimsoll.atLeast(position);
       const signal = anyOf(cancelled, restarted);
       const askedAt = performance.now();
       try {
-        const { value, headers } = await this.#limit.run(() => ask(plimsoll, signal));
+        const { value, headers } = await this.#limit.run(() => ask(this.#at(position), signal));
         signal.throwIfAborted();
-        const stalenessMs = headers.map((each) => freshnessOf(each).stalenessMs ?? Number.POSITIVE_INFINITY);
-        const coverage = {
-          completeAsOf: askedAt - Math.max(...stalenessMs),
-          // A batch may still wait for its other requests, and the feed can have a gap meanwhile.
-          get isFollowed(): boolean {
-            return position !== undefined && !restarted?.aborted;
-          },
-        };
-        return { value, coverage };
+        return { value, coverage: coverageOf(askedAt - stalenessOf(headers), position, restarted) };
       } catch (error) {
         cancelled?.throwIfAborted();
         const isWaiting = position !== undefined && isProblem(error, "not-yet-replicated");
@@ -131,33 +163,41 @@ export class Reader {
   }
 }
 
+function stalenessOf(headers: Headers): number {
+  return freshnessOf(headers).stalenessMs ?? Number.POSITIVE_INFINITY;
+}
+
+function coverageOf(completeAsOf: number, position: string | undefined, interrupted?: AbortSignal): Coverage {
+  return {
+    completeAsOf,
+    // A batch may still wait for its other requests, and the feed can have a gap meanwhile.
+    get isFollowed(): boolean {
+      return position !== undefined && !interrupted?.aborted;
+    },
+  };
+}
+
 async function fetchProjection(plimsoll: Plimsoll, artifact_id: string, signal: AbortSignal): Promise<Fetched<Found>> {
   try {
     const { data, headers } = await plimsoll.request("get", "/projection", { query: { artifact_id }, signal });
     const projection = data ?? null;
-    return { value: { projection, committed_version: projection?.committed_version ?? null }, headers: [headers] };
+    return { value: { projection, committed_version: projection?.committed_version ?? null }, headers };
   } catch (error) {
     if (!isProblem(error, "not-projected")) throw error;
     const { retired_version } = error.problem;
-    return { value: { projection: null, committed_version: null, retired_version }, headers: [error.headers] };
+    return { value: { projection: null, committed_version: null, retired_version }, headers: error.headers };
   }
 }
 
-async function fetchList(
+async function fetchPage(
   plimsoll: Plimsoll,
   prefix: string,
+  page: string | undefined,
   signal: AbortSignal,
-): Promise<Fetched<ProjectionSummary[]>> {
-  const list: Fetched<ProjectionSummary[]> = { value: [], headers: [] };
-  const query: { limit: number; prefix?: string; page?: string } = { limit: PAGE_ROWS };
-  if (prefix !== "") query.prefix = prefix;
-  for (;;) {
-    const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
-    list.value.push(...(data?.items ?? []));
-    list.headers.push(headers);
-    if (!data?.next) return list;
-    query.page = data.next;
-  }
+): Promise<Fetched<{ items: ProjectionSummary[]; next: string | undefined }>> {
+  const query = { limit: PAGE_ROWS, ...(prefix !== "" && { prefix }), ...(page !== undefined && { page }) };
+  const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
+  return { value: { items: data?.items ?? [], next: data?.next || undefined }, headers };
 }
 
 async function fetchVersions(
@@ -172,7 +212,7 @@ async function fetchVersions(
     committed_version: cursors.get(artifact)?.committed_version ?? null,
     retired_version: retired.get(artifact),
   });
-  return { value: artifact_ids.map((artifact) => [artifact, stateOf(artifact)]), headers: [headers] };
+  return { value: artifact_ids.map((artifact) => [artifact, stateOf(artifact)]), headers };
 }
 
 /** Limits how many requests run at a time. */

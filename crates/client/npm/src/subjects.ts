@@ -3,6 +3,7 @@
 import type { Cursor, Projection } from "./client.js";
 import type { components } from "./generated/api.js";
 import { Newest } from "./newest.js";
+import { type Optimistic, optimistic, type Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
 import { isOlder } from "./versions.js";
 
@@ -15,8 +16,16 @@ const TIME_LENGTH = 35;
 export interface Subject<Data> {
   /** Whether data has the newest known version, and the feed will report the next one. */
   isCurrent(data: Data): boolean;
-  /** The newest data, if that is known without a request. It is the same object until it changes. */
-  latest(): Data | undefined;
+  /** Whether a poll has shown that data is not the newest. */
+  isSuperseded(data: Data): boolean;
+  /** The newest data, if that is known without a request. What is unchanged in `shown` stays the same object. */
+  latest(shown?: Data): Data | undefined;
+  /** Looks for a new version, while there is no feed. */
+  poll(reader: Reader, signal: AbortSignal): Promise<void>;
+  /** Data as the page's own posts will leave it. Where `shown` has that already, it stays the same object. */
+  withPosts(data: Data, posts: Posts, shown: Data | undefined): Data;
+  /** Undoes `withPosts`. */
+  withoutPosts(shown: Data): Data;
   /** `shown` is the data that the query has now, from any source. */
   fetch(reader: Reader, shown: Data | undefined, signal?: AbortSignal): Promise<Data>;
   noteChange(change: Change): void;
@@ -36,6 +45,14 @@ abstract class ArtifactSubject {
 
   isCurrent(data: Cursor | Projection | null): boolean {
     return this.newest.isFollowed && this.isNewest(data);
+  }
+
+  isSuperseded(data: Cursor | Projection | null): boolean {
+    return this.newest.version !== undefined && !this.isNewest(data);
+  }
+
+  poll(reader: Reader): Promise<void> {
+    return this.readVersion(reader);
   }
 
   noteChange(change: Change): void {
@@ -76,6 +93,15 @@ export class CursorSubject extends ArtifactSubject implements Subject<Cursor | n
     return this.#cursor;
   }
 
+  /** A post has no version until the node has accepted it. */
+  withPosts(data: Cursor | null): Cursor | null {
+    return data;
+  }
+
+  withoutPosts(shown: Cursor | null): Cursor | null {
+    return shown;
+  }
+
   async fetch(reader: Reader): Promise<Cursor | null> {
     do await this.readVersion(reader);
     while (this.newest.version === undefined);
@@ -87,6 +113,17 @@ export class ProjectionSubject extends ArtifactSubject implements Subject<Projec
   /** An event lacks the refs. */
   latest(): undefined {
     return undefined;
+  }
+
+  withPosts(data: Projection | null, posts: Posts, shown: Projection | null | undefined): Projection | null {
+    const pending = posts.pendingFields(this.artifact, data?.committed_version ?? this.newest.retiredVersion);
+    if (pending === undefined) return data;
+    const blank = { artifact_id: this.artifact, transition_id: "", produced_refs: [], updated_at: "" };
+    return optimistic(data, blank, pending, shown) ?? data;
+  }
+
+  withoutPosts(shown: Optimistic<Projection> | null): Projection | null {
+    return shown?.optimistic === undefined ? shown : shown.optimistic.confirmed;
   }
 
   async fetch(reader: Reader, shown: Projection | null | undefined, signal?: AbortSignal): Promise<Projection | null> {

@@ -3,6 +3,7 @@
 // The rule looks only at the present: if the data is not the newest known, it is replaced or fetched. It does not matter
 // how that came about, so cancelled fetches, `initialData` and hydration need no code of their own.
 
+import type { Posts } from "./posts.js";
 import { isFinal } from "./problem.js";
 import type { Subject } from "./subjects.js";
 
@@ -31,35 +32,58 @@ export interface FeedState {
   readonly isRunning: boolean;
   readonly isCaughtUp: boolean;
   readonly isPaused: boolean;
+  readonly expiresAt: number;
+}
+
+interface Surroundings {
+  feed: FeedState;
+  posts: Posts;
+  startFetch(): Promise<unknown>;
 }
 
 export class TrackedQuery {
   readonly query: CachedQuery;
   readonly subject: Subject<unknown>;
+  readonly #feed: FeedState;
+  readonly #posts: Posts;
   readonly #startFetch: () => Promise<unknown>;
   /** A query that was removed from the cache, as by `clear()`, is still shown until its components render again. */
   isCached = false;
-  #fetch = { startedAt: 0, dataBefore: undefined as unknown, hasNews: false };
+  #fetch = { overdueAt: 0, dataBefore: undefined as unknown, hasNews: false };
   #retryAt = 0;
   #pauseMs = PAUSE_MS.first;
-  #outdatedSince: number | undefined;
+  /** When the reader has to be told that the data is outdated. */
+  #overdueAt: number | undefined;
   /** The data that was last put into the query. With `structuralSharing` the query has a copy of it. */
   #written: { given: unknown; stored: unknown } | undefined;
 
-  constructor(query: CachedQuery, subject: Subject<unknown>, startFetch: () => Promise<unknown>) {
-    this.#startFetch = startFetch;
+  constructor(query: CachedQuery, subject: Subject<unknown>, { feed, posts, startFetch }: Surroundings) {
     this.query = query;
     this.subject = subject;
+    this.#feed = feed;
+    this.#posts = posts;
+    this.#startFetch = startFetch;
   }
 
   get isCurrent(): boolean {
-    const { data } = this.query.state;
+    const data = this.#confirmed;
     return data !== undefined && this.subject.isCurrent(data);
   }
 
   /** Whether the reader has seen outdated data for too long. */
   get isOverdue(): boolean {
-    return this.#outdatedSince !== undefined && performance.now() - this.#outdatedSince >= OUTDATED_MS_MAX;
+    return this.#overdueAt !== undefined && performance.now() >= this.#overdueAt;
+  }
+
+  /** The data of the query, without the page's pending posts. */
+  get #confirmed(): unknown {
+    const { data } = this.query.state;
+    return data === undefined ? undefined : this.subject.withoutPosts(data);
+  }
+
+  /** The change may have been on its way for long, and the time of the fetch adds to that. */
+  noteChange(): void {
+    this.#overdueAt ??= this.#deadline();
   }
 
   /** There is a new reason to fetch, so the next fetch need not wait. */
@@ -75,14 +99,15 @@ export class TrackedQuery {
   }
 
   noteFetchStarted(): void {
-    this.#fetch = { startedAt: performance.now(), dataBefore: this.query.state.data, hasNews: false };
+    this.#fetch = { overdueAt: this.#deadline(), dataBefore: this.#confirmed, hasNews: false };
   }
 
   noteFetchEnded(): void {
-    const { data, error } = this.query.state;
+    const data = this.#confirmed;
+    const { error } = this.query.state;
     // Data that changes faster than it can be fetched is never the newest, but it is only as old as the last fetch.
     if (error === null && data !== this.#fetch.dataBefore) {
-      if (this.#outdatedSince !== undefined) this.#outdatedSince = Math.max(this.#outdatedSince, this.#fetch.startedAt);
+      if (this.#overdueAt !== undefined) this.#overdueAt = Math.max(this.#overdueAt, this.#fetch.overdueAt);
       this.#pauseMs = PAUSE_MS.first;
     }
     if (this.#fetch.hasNews) return;
@@ -91,22 +116,39 @@ export class TrackedQuery {
     this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS.longest);
   }
 
-  /** Applies the rule. Versions can be judged only while the feed is caught up. Returns whether to look again later. */
-  reconcile(feed: FeedState): boolean {
+  /** Applies the rule. Returns whether to look again later. */
+  reconcile(): boolean {
     const { query } = this;
-    if (feed.isCaughtUp && !this.isCurrent) this.#writeLatest();
-    const isOutdated = feed.isCaughtUp && !this.isCurrent;
+    const feed = this.#feed;
+    this.#write(this.#isOutdated() ? this.subject.latest(this.#confirmed) : undefined);
+    const isOutdated = this.#isOutdated();
     if (isOutdated && query.state.fetchStatus === "idle") query.invalidate();
 
     const isShown = query.isActive() && query.state.data !== undefined;
-    if (!isShown || this.isCurrent) this.#outdatedSince = undefined;
-    else if (isOutdated) this.#outdatedSince ??= performance.now();
+    if (!isShown || this.isCurrent) this.#overdueAt = undefined;
+    else if (isOutdated && feed.isCaughtUp) this.#overdueAt ??= this.#deadline();
 
     const isUnloaded = query.state.data === undefined || query.state.error !== null;
     const needsFetch = query.isActive() && !feed.isPaused && (isOutdated || isUnloaded);
     if (needsFetch && performance.now() >= this.#retryAt) this.#ensureFetch();
     if (!needsFetch) this.#pauseMs = PAUSE_MS.first;
     return needsFetch;
+  }
+
+  showPosts(): void {
+    this.#write(undefined);
+  }
+
+  /** Without a feed that has caught up, only a poll can tell. */
+  #isOutdated(): boolean {
+    if (this.#feed.isCaughtUp) return !this.isCurrent;
+    const data = this.#confirmed;
+    return data !== undefined && this.subject.isSuperseded(data);
+  }
+
+  /** When data that is found to be outdated now has been shown for too long. */
+  #deadline(): number {
+    return Math.min(performance.now() + OUTDATED_MS_MAX, this.#feed.expiresAt);
   }
 
   /** Joins a running fetch, or starts one. `fetchStatus` cannot decide that: a silent cancellation leaves it unchanged. */
@@ -117,13 +159,13 @@ export class TrackedQuery {
     if (!this.isCached) this.query.onOnline();
   }
 
-  #writeLatest(): void {
-    const latest = this.subject.latest();
+  /** Shows the pending posts on top of newer data, or else of the present data. */
+  #write(newer: unknown): void {
     const { data } = this.query.state;
     // The page may have reset the query because its user has changed.
     if (data === undefined) return;
-    const isWritten = latest === data || (latest === this.#written?.given && data === this.#written?.stored);
-    if (latest === undefined || isWritten) return;
-    this.#written = { given: latest, stored: this.query.setData(latest, { manual: true }) };
+    const next = this.subject.withPosts(newer === undefined ? this.#confirmed : newer, this.#posts, data);
+    if (next === data || (next === this.#written?.given && data === this.#written?.stored)) return;
+    this.#written = { given: next, stored: this.query.setData(next, { manual: true }) };
   }
 }

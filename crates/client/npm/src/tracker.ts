@@ -1,6 +1,9 @@
 // Finds the live queries in TanStack Query's cache, and reconciles each one whenever it or its subject has changed.
 
 import { ListSubject } from "./list.js";
+import type { Posts } from "./posts.js";
+import { commonPrefix } from "./prefix.js";
+import type { Reader } from "./reader.js";
 import { type Change, CursorSubject, ProjectionSubject, type Subject } from "./subjects.js";
 import { type CachedQuery, type FeedState, TrackedQuery } from "./tracked.js";
 
@@ -37,8 +40,9 @@ interface Group {
 }
 
 interface Owner {
+  posts: Posts;
   fetch(key: Key, query: CachedQuery): Promise<unknown>;
-  /** `hasQueries`, `hasObservers` or `isOverdue` may have changed. */
+  /** `hasQueries`, `hasObservers`, `prefix` or `isOverdue` may have changed. */
   onUpdate(): void;
 }
 
@@ -56,6 +60,8 @@ export class Tracker {
   #unsubscribe: (() => void) | undefined;
   #nextRound: { at: number; timer: ReturnType<typeof setTimeout> } | undefined;
   #isOverdue = false;
+  /** `undefined` if it has to be computed again. */
+  #prefix: string | undefined;
   #lastRoundAt = Number.NEGATIVE_INFINITY;
 
   constructor(feed: FeedState, owner: Owner) {
@@ -69,6 +75,14 @@ export class Tracker {
 
   get hasObservers(): boolean {
     return this.#observed.size > 0;
+  }
+
+  /** The longest prefix of the ids of all queries; `undefined` without any. */
+  get prefix(): string | undefined {
+    if (this.#prefix !== undefined) return this.#prefix;
+    const ids = Object.values(this.#groups).flatMap((groups) => [...groups.keys()]);
+    if (ids[0] !== undefined) this.#prefix = ids.reduce(commonPrefix, ids[0]);
+    return this.#prefix;
   }
 
   /** Whether any query has shown outdated data for too long. */
@@ -92,18 +106,36 @@ export class Tracker {
   }
 
   noteChange(change: Change): void {
-    const { cursor, projection, "live-list": lists } = this.#groups;
-    for (const group of [cursor.get(change.artifact_id), projection.get(change.artifact_id)]) {
-      if (group === undefined) continue;
-      group.subject.noteChange(change);
-      this.#noteNews(group);
-    }
-    for (const [prefix, { subject, queries }] of lists) {
-      if (!change.artifact_id.startsWith(prefix)) continue;
+    for (const { subject, queries } of this.#groupsOf(change.artifact_id)) {
       subject.noteChange(change);
-      // A list is too large to be read again for each change, so it keeps its pause.
-      for (const tracked of queries.values()) this.#markChanged(tracked);
+      for (const tracked of queries.values()) {
+        tracked.noteChange();
+        // A list is too large to be read again for each change, so it keeps its pause.
+        if (!(subject instanceof ListSubject)) tracked.noteNews();
+        this.#markChanged(tracked);
+      }
     }
+  }
+
+  /** The pending posts of an artifact have changed. The page sees that at once. */
+  showPosts(artifact: string): void {
+    for (const { queries } of this.#groupsOf(artifact)) {
+      for (const tracked of queries.values()) logFailure(() => tracked.showPosts());
+    }
+  }
+
+  /** Looks for new versions of the queries of some kinds that are shown. Returns whether all reads have succeeded. */
+  async poll(kinds: readonly Kind[], reader: Reader, signal: AbortSignal): Promise<boolean> {
+    const isPolled = ({ query }: TrackedQuery) =>
+      query.isActive() && query.state.data !== undefined && query.state.fetchStatus !== "fetching";
+    const groups = kinds.flatMap((kind) => [...this.#groups[kind].values()]);
+    const polls = groups
+      .filter(({ queries }) => [...queries.values()].some(isPolled))
+      .map(async (group) => {
+        await group.subject.poll(reader, signal);
+        this.#noteNews(group);
+      });
+    return (await Promise.allSettled(polls)).every(({ status }) => status === "fulfilled");
   }
 
   /** Changes may have been missed. */
@@ -121,6 +153,15 @@ export class Tracker {
 
   reconcileAll(): void {
     for (const group of this.#allGroups()) this.#noteNews(group);
+  }
+
+  #groupsOf(artifact: string): Group[] {
+    const { cursor, projection, "live-list": lists } = this.#groups;
+    const groups = [cursor.get(artifact), projection.get(artifact)].filter((group) => group !== undefined);
+    for (const [prefix, group] of lists) {
+      if (artifact.startsWith(prefix)) groups.push(group);
+    }
+    return groups;
   }
 
   #allGroups(): Group[] {
@@ -155,8 +196,13 @@ export class Tracker {
     const [, kind, id] = key;
     const group: Group = this.#groups[kind].get(id) ?? { subject: newSubject(key), queries: new Map() };
     this.#groups[kind].set(id, group);
-    const tracked =
-      group.queries.get(query) ?? new TrackedQuery(query, group.subject, () => this.#owner.fetch(key, query));
+    if (this.#prefix !== undefined) this.#prefix = commonPrefix(this.#prefix, id);
+    const surroundings = {
+      feed: this.#feed,
+      posts: this.#owner.posts,
+      startFetch: () => this.#owner.fetch(key, query),
+    };
+    const tracked = group.queries.get(query) ?? new TrackedQuery(query, group.subject, surroundings);
     group.queries.set(query, tracked);
     return tracked;
   }
@@ -164,7 +210,10 @@ export class Tracker {
   #untrack([, kind, id]: Key, tracked: TrackedQuery): void {
     const queries = this.#groups[kind].get(id)?.queries;
     queries?.delete(tracked.query);
-    if (queries?.size === 0) this.#groups[kind].delete(id);
+    if (queries?.size === 0) {
+      this.#groups[kind].delete(id);
+      this.#prefix = undefined;
+    }
     this.#changed.delete(tracked);
     this.#waiting.delete(tracked);
   }
@@ -188,17 +237,22 @@ export class Tracker {
     this.#changed.clear();
     this.#waiting.clear();
     for (const tracked of due) {
-      try {
-        if (tracked.reconcile(this.#feed)) this.#waiting.add(tracked);
-      } catch (error) {
-        // The listeners of a query run in here, and one that throws must not keep the other queries stale.
-        console.error("plimsoll: a live query cannot be updated", error);
-        this.#waiting.add(tracked);
-      }
+      const isWaiting = logFailure(() => tracked.reconcile()) ?? true;
+      if (isWaiting) this.#waiting.add(tracked);
     }
     this.#isOverdue = [...this.#waiting].some((tracked) => tracked.isOverdue);
     if (this.#waiting.size > 0) this.#scheduleRound(this.#lastRoundAt + RECHECK_MS);
     this.#owner.onUpdate();
+  }
+}
+
+/** The listeners of a query run in its updates, and one that throws must not keep the other queries stale. */
+function logFailure<Value>(update: () => Value): Value | undefined {
+  try {
+    return update();
+  } catch (error) {
+    console.error("plimsoll: a live query cannot be updated", error);
+    return undefined;
   }
 }
 

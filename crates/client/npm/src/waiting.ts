@@ -31,3 +31,21 @@ export function aborted(signal: AbortSignal): Promise<void> {
 export function anyOf(...signals: (AbortSignal | undefined)[]): AbortSignal {
   return AbortSignal.any(signals.filter((signal) => signal !== undefined));
 }
+
+/** The time between two events of a kind. */
+export class Period {
+  #controller: AbortController | undefined;
+
+  /** Is aborted at the next event. */
+  get signal(): AbortSignal {
+    // Not before it is needed: an edge runtime allows no controller outside a request.
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+
+  end(): void {
+    const ended = this.#controller;
+    this.#controller = undefined;
+    ended?.abort();
+  }
+}

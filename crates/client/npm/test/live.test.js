@@ -6,26 +6,9 @@ import { test } from "node:test";
 import { describeFreshness } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { dehydrate, hydrate, onlineManager } from "@tanstack/query-core";
-import { World } from "./model.js";
+import { openPage, statuses, World } from "./model.js";
 
-const statuses = (rows) => rows.map(({ artifact_id, status }) => `${artifact_id} ${status}`);
 const jwt = (tenant, claims) => `${tenant}.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.signature`;
-
-/** A tab that shows the draft "a", and the list of all artifacts. `states` has each later state of its freshness. */
-async function openPage(t, { client, options, isOlder = false } = {}) {
-  const world = World.of(t);
-  world.openTab();
-  world.near.isOlder = isOlder;
-  world.post("a", "draft");
-  const store = world.store(client, options);
-  const detail = store.mount(store.live.projectionQuery("a"));
-  const list = store.mount(store.live.listQuery());
-  await world.pass(1_000);
-  assert.deepEqual(world.requests.splice(0), ["near /projections/changes", "near /projection", "near /projections"]);
-  const states = [];
-  store.live.subscribeFreshness(() => states.push(store.live.freshness().state));
-  return { world, detail, list, states, ...store };
-}
 
 test("a change during the first fetch is not lost", async (t) => {
   const { world, live, mount } = await openPage(t);
@@ -303,7 +286,9 @@ test("rendering on a server starts no feed, leaves no timer, and reads each time
     const [projection, rows] = (await world.settle(Promise.all(all))).value;
     assert.deepEqual([projection.status, rows[0].status], [status, status]);
   }
-  assert.deepEqual([live.isLive(), world.openFeeds, world.clock.countTimers()], [false, [], 0]);
+  assert.deepEqual([live.isLive(), live.isLive()], [false, false]);
+  await world.pass(1);
+  assert.deepEqual([world.openFeeds, world.clock.countTimers()], [[], 0]);
 });
 
 test("an edge runtime starts no feed, even for an observer", async (t) => {
@@ -346,4 +331,21 @@ test("in Node.js the feed ends after its last observer, and resumes for the next
   const second = mount(live.projectionQuery("a"));
   await world.pass(200);
   assert.deepEqual([second.data().status, live.isLive()], ["draft", true]);
+});
+
+test("in Node.js, repeated calls of isLive keep the feed open until a minute after the last", async (t) => {
+  const world = World.of(t, { near: 10 });
+  const { live, queries } = world.store();
+  const cursor = live.cursorQuery("a");
+  await world.settle(queries.fetchQuery(cursor));
+  for (let calls = 0; !live.isLive(); calls++) {
+    assert.ok(calls < 5);
+    await world.pass(100);
+  }
+  await world.pass(55_000);
+  const { committed_version } = world.post("a", "draft");
+  await world.pass(100);
+  assert.equal(queries.getQueryData(cursor.queryKey).committed_version, committed_version);
+  await world.pass(11_000);
+  assert.deepEqual([world.openFeeds, world.clock.countTimers()], [[], 0]);
 });

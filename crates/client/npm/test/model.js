@@ -2,6 +2,8 @@
 //
 // It is for faults that must come at an exact moment, and for minutes that must pass in milliseconds.
 
+import assert from "node:assert/strict";
+
 import { Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import FakeTimers from "@sinonjs/fake-timers";
@@ -29,7 +31,7 @@ function stateOf({ artifact_id, status, version }) {
 }
 
 class ModelNode {
-  /** `up`, `down`, `hung`, `failing_reads`, `hung_reads`, or the status with which a proxy refuses everything. */
+  /** `up`, `down`, `hung`, `failing_reads`, `hung_reads`, `buffered_feeds`, `full`, or the status with which a proxy refuses everything. */
   condition = "up";
   /** Whether it has the feed of 0.1.6. */
   isOlder = false;
@@ -46,8 +48,8 @@ class ModelNode {
 
   set(condition) {
     this.condition = condition;
-    if (condition === "down" || typeof condition === "number") this.breakFeeds();
-    for (const feed of this.feeds) feed.isSilent ||= condition === "hung";
+    if (condition === "down" || condition === "full" || typeof condition === "number") this.breakFeeds();
+    for (const feed of this.feeds) feed.isSilent ||= condition === "hung" || condition === "buffered_feeds";
   }
 
   breakFeeds() {
@@ -84,8 +86,10 @@ class ModelNode {
     // A token is the name of its tenant, and may go on like a JWT.
     const [tenant] = headers.get("authorization").slice("Bearer ".length).split(".");
     const query = Object.fromEntries(searchParams);
-    if (pathname === "/projections/changes")
-      return this.#stamped(this.#openFeed(tenant, headers.get("last-event-id"), signal));
+    if (pathname === "/projections/changes") {
+      if (this.condition === "full") return problem(429, "rate-limited");
+      return this.#stamped(this.#openFeed(tenant, query, headers.get("last-event-id"), signal));
+    }
     if (this.condition === "failing_reads") return problem(503, "overloaded");
     if (this.condition === "hung_reads") await delay(Number.POSITIVE_INFINITY, signal);
     if (query.position && this.#factsAt(query.position)?.some((fact) => !this.log.includes(fact))) {
@@ -93,9 +97,21 @@ class ModelNode {
       return problem(504, "not-yet-replicated");
     }
     const isWrite = method === "DELETE" || pathname === "/projections/transitions";
-    const response = isWrite ? Response.json({}) : this.#stamped(this.#read(tenant, pathname, query, body));
+    const response = isWrite ? this.#write(tenant, body) : this.#stamped(this.#read(tenant, pathname, query, body));
     await delay(this.workMs, signal);
     return response;
+  }
+
+  /** The statuses `refused` and `superseded` are what they say. */
+  #write(tenant, body) {
+    const { artifact_id, status, transition_id } = JSON.parse(body ?? "{}");
+    if (status === "refused") return problem(422, "invalid-field");
+    if (status === undefined) return Response.json({});
+    const isRepeat = this.world.transitions.has(transition_id) && this.#factOf(tenant, artifact_id) !== undefined;
+    this.world.transitions.add(transition_id);
+    if (status !== "superseded" && !isRepeat) this.world.post(artifact_id, status, { at: this, tenant });
+    const committed_version = this.#factOf(tenant, artifact_id)?.version;
+    return Response.json({ committed_version, ...(status === "superseded" && { superseded: true }) });
   }
 
   #read(tenant, path, { artifact_id, prefix = "", page = "" }, body) {
@@ -124,7 +140,7 @@ class ModelNode {
     return Response.json(stateOf(fact));
   }
 
-  #openFeed(tenant, since, signal) {
+  #openFeed(tenant, { prefix = "" }, since, signal) {
     if (since && this.#factsAt(since) === undefined) return problem(410, "position-gone");
     const openedAt = Date.now();
     let stream;
@@ -138,19 +154,19 @@ class ModelNode {
       if (!feed.isSilent) stream.enqueue(new TextEncoder().encode(text));
     };
     const feed = {
+      prefix,
+      isSilent: this.condition === "buffered_feeds",
       tell: (fact, sequence) => {
-        if (fact.tenant !== tenant) return;
+        if (fact.tenant !== tenant || !fact.artifact_id.startsWith(prefix)) return;
         const change = stateOf(this.#factOf(tenant, fact.artifact_id));
         send("change", this.isOlder ? { ...change, since: undefined } : change, sequence);
       },
       beat: (sequence = this.log.length) => {
         const freshness = this.#freshness();
         if (sequence < this.log.length && freshness.state === "current") freshness.state = "catching_up";
-        send(
-          "position",
-          this.isOlder ? {} : { heartbeat_ms: 4_000, elapsed_ms: (Date.now() - openedAt) * this.clockRate, freshness },
-          sequence,
-        );
+        const elapsed_ms = (Date.now() - openedAt) * this.clockRate;
+        const heartbeat = { heartbeat_ms: 4_000, elapsed_ms, freshness, staleness_max_ms: 13_000 };
+        send("position", this.isOlder ? {} : heartbeat, sequence);
       },
       fail: (error) => {
         close();
@@ -171,7 +187,7 @@ class ModelNode {
   }
 
   #freshness() {
-    const staleness_ms = Date.now() - (this.world.cutAt ?? Date.now());
+    const staleness_ms = Date.now() - (this.world.cutAt ?? Date.now() - this.world.usualStalenessMs);
     if (staleness_ms < CUT_NOTICED_MS) return { state: "current", staleness_ms, regions_missing: [] };
     const regions_missing = this.world.nodes.filter((node) => node !== this).map(({ name }) => name);
     return { state: "cut_off", staleness_ms, regions_missing, no_contact_ms: staleness_ms };
@@ -201,7 +217,9 @@ export class World {
     toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
   });
   facts = [];
+  transitions = new Set();
   requests = [];
+  usualStalenessMs = 0;
   /** Positions of an earlier epoch are gone. */
   epoch = 0;
   cutAt;
@@ -285,6 +303,10 @@ export class World {
     return this.nodes.flatMap(({ name, feeds }) => [...feeds].map(() => name));
   }
 
+  get prefixes() {
+    return this.nodes.flatMap(({ feeds }) => [...feeds].map(({ prefix }) => prefix));
+  }
+
   openTab() {
     globalThis.document = Object.assign(new EventTarget(), {
       visibilityState: "visible",
@@ -346,4 +368,22 @@ export class World {
       if (!isOlder) for (const feed of feeds) feed.beat();
     }
   }
+}
+
+export const statuses = (rows) => rows.map(({ artifact_id, status }) => `${artifact_id} ${status}`);
+
+/** A tab that shows the draft "a", and the list of all artifacts. `states` has each later state of its freshness. */
+export async function openPage(t, { client, options, isOlder = false } = {}) {
+  const world = World.of(t);
+  world.openTab();
+  world.near.isOlder = isOlder;
+  world.post("a", "draft");
+  const store = world.store(client, options);
+  const detail = store.mount(store.live.projectionQuery("a"));
+  const list = store.mount(store.live.listQuery());
+  await world.pass(1_000);
+  assert.deepEqual(world.requests.splice(0), ["near /projections/changes", "near /projection", "near /projections"]);
+  const states = [];
+  store.live.subscribeFreshness(() => states.push(store.live.freshness().state));
+  return { world, detail, list, states, ...store };
 }

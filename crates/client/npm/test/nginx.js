@@ -9,12 +9,13 @@ import { join } from "node:path";
 import { freePort, until } from "./node.js";
 
 export class Nginx {
-  static async start(nodes) {
+  /** With `compresses`, it holds the feed back until a buffer of gzip is full, as a careless configuration does. */
+  static async start(nodes, { compresses = false } = {}) {
     const nginx = new Nginx();
     const port = await freePort();
     nginx.url = `http://127.0.0.1:${port}`;
     nginx.folder = await mkdtemp(join(tmpdir(), "plimsoll-nginx-"));
-    await writeFile(join(nginx.folder, "nginx.conf"), configuration(port, nodes));
+    await writeFile(join(nginx.folder, "nginx.conf"), configuration(port, nodes, compresses));
     // Debian's place for it is not on the PATH of other users than root.
     const env = { PATH: `${process.env.PATH}:/usr/sbin` };
     nginx.process = spawn("nginx", ["-p", nginx.folder, "-c", "nginx.conf", "-e", "error.log"], {
@@ -40,7 +41,8 @@ export class Nginx {
 }
 
 /** One process, so that the turns are strict. With `max_fails=0`, a node that is back gets its next turn. */
-function configuration(port, nodes) {
+function configuration(port, nodes, compresses) {
+  const buffering = "proxy_buffering on; proxy_ignore_headers X-Accel-Buffering; gzip on; gzip_types *;";
   return `daemon off; master_process off; pid nginx.pid;
     events { worker_connections 1024; }
     http {
@@ -56,7 +58,7 @@ function configuration(port, nodes) {
           proxy_pass http://nodes;
           proxy_http_version 1.1;
           proxy_set_header Host $http_host;
-          proxy_buffering off;
+          ${compresses ? buffering : "proxy_buffering off;"}
           proxy_next_upstream error timeout;
           add_header X-Node $upstream_addr;
         }

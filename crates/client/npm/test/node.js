@@ -73,6 +73,7 @@ export async function devRun(t, options = []) {
       us: env.PLIMSOLL_URL_US,
       ap: env.PLIMSOLL_URL_AP,
       token: env.PLIMSOLL_TOKEN,
+      readToken: env.PLIMSOLL_READ_TOKEN,
       dev: (...order) => promisify(execFile)("plimsoll", ["dev", ...order], { env }),
     };
   }

@@ -6,6 +6,7 @@ import { after, before, test } from "node:test";
 
 import { Plimsoll } from "@plimsoll/client";
 import { serveExample, startBrowser } from "./browser.js";
+import { Nginx } from "./nginx.js";
 import { devRun, Node, postAll, TOKEN, transition, until } from "./node.js";
 
 let chromium;
@@ -86,6 +87,73 @@ test("a page in a region that is cut off says so, keeps working, and catches up 
   await shows(page, "tr", /Log in.*approved/);
   await shows(page, "caption", "2 of 2 artifacts");
   await isCurrent(page);
+});
+
+test("no warning survives a heal in the browser's cache", async (t) => {
+  const { dev, token, readToken, eu, ap } = await devRun(t, ["--cors-origins", example.url]);
+  await post(new Plimsoll({ endpoints: eu, token }), "spec", "draft");
+  await dev("heal");
+  const page = await (await newProfile(t)).newPage();
+  await page.goto(address({ endpoints: ap, token: readToken }));
+  const read = async ([url, token]) => {
+    const { headers } = await fetch(url, { headers: { authorization: `Bearer ${token}` } });
+    return headers.get("plimsoll-regions-missing");
+  };
+  const missing = () => page.evaluate(read, [`${ap}/projections/spec/cursor`, readToken]);
+  assert.equal(await missing(), null);
+  await dev("cut", "ap");
+  assert.equal(await missing(), "eu, us");
+  await dev("heal");
+  assert.equal(await missing(), null);
+});
+
+test("a post shows at once at a distant node, and is taken back if it is refused", async (t) => {
+  const { dev, token, readToken, ap } = await devRun(t, ["--cors-origins", example.url]);
+  await post(new Plimsoll({ endpoints: ap, token }), "spec", "draft");
+  const profile = await newProfile(t);
+  const [reader, writer] = [await profile.newPage(), await profile.newPage()];
+  await reader.goto(address({ endpoints: ap, token: readToken }, "spec"));
+  await writer.goto(address({ endpoints: ap, token }, "spec"));
+  for (const page of [reader, writer]) await shows(page, "aside", "Status: draft");
+  await dev("delay", "ap", "1500");
+  for (const [page, outcome] of [
+    [reader, /Status: draft.*scope/],
+    [writer, /Status: approvedApprove/],
+  ]) {
+    await page.getByRole("button", { name: "Approve" }).click();
+    await shows(page, "aside", "Status: approved (saving)");
+    await shows(page, "aside", outcome);
+  }
+  await shows(reader, "tr", "approved");
+});
+
+test("a page behind a proxy that buffers its feed still gets changes, and says that it is not connected", async (t) => {
+  const nginx = await Nginx.start([node], { compresses: true });
+  t.after(() => nginx.end());
+  await post(plimsoll, "buffered", "draft");
+  const page = await (await newProfile(t)).newPage();
+  await page.goto(address({ endpoints: nginx.url, prefix: "buffered" }, "buffered"));
+  await shows(page, "aside", "draft");
+  await post(plimsoll, "buffered", "merged");
+  await shows(page, "aside", "merged");
+  await shows(page, "tr", "merged");
+  await shows(page, "[role=status]", "Not connected");
+});
+
+test("the notice does not flash while a page loads", async (t) => {
+  await post(plimsoll, "quiet", "draft");
+  const page = await (await newProfile(t)).newPage();
+  // A busy machine can take longer to connect than the notice waits.
+  await page.addInitScript(() => {
+    const record = () => {
+      const notice = document.querySelector("[role=status]");
+      if (notice !== null) window.firstNotice ??= notice.textContent;
+    };
+    new MutationObserver(record).observe(document, { subtree: true, childList: true });
+  });
+  await page.goto(address({ prefix: "quiet" }));
+  await shows(page, "tr", "draft");
+  assert.equal(await page.evaluate(() => window.firstNotice), "");
 });
 
 test("a page keeps its data while its node or its network is away", async (t) => {

@@ -51,9 +51,10 @@ class Run {
 
   /** Since when a view has shown anything else than the truth; infinite if it shows the truth. */
   wrongSince({ kind, id, data }) {
+    const confirmed = (row) => (row?.optimistic ? row.optimistic.confirmed : row);
     const ids = kind === "list" ? ARTIFACTS.filter((artifact) => artifact.startsWith(id)) : [id];
     const times = ids.map((artifact) => {
-      const row = kind === "list" ? data().find(({ artifact_id }) => artifact_id === artifact) : data();
+      const row = confirmed(kind === "list" ? data().find(({ artifact_id }) => artifact_id === artifact) : data());
       const facts = this.world.facts.filter(
         (fact) => fact.tenant === this.user.tenant && fact.artifact_id === artifact,
       );
@@ -108,7 +109,10 @@ class Run {
     for (const view of this.views) {
       assert.equal(view.result().status, "success", view.name);
       assert.equal(this.wrongSince(view), Number.POSITIVE_INFINITY, view.name);
+      assert.doesNotMatch(JSON.stringify(view.data()), /optimistic/, view.name);
     }
+    // A nearer node that has refused the feed several times is tried again only after minutes.
+    for (let minutes = 0; minutes < 60 && this.world.openFeeds[0] !== "near"; minutes++) await this.pass(60_000);
     this.world.requests.length = 0;
     await this.pass(35_000);
     assert.deepEqual([this.world.requests, this.world.openFeeds], [[], ["near"]]);
@@ -136,6 +140,20 @@ const ACTIONS = {
       return `${JSON.stringify(state)} of ${where.tenant} at ${where.at.name}`;
     },
   ],
+  postFromPage: [
+    5,
+    ({ live, views }) => {
+      const artifact_id = pick(ARTIFACTS);
+      const status = pick(["mine", "mine too", "refused"]);
+      live.post({ artifact_id, status }).catch(() => {});
+      for (const { kind, id, data, name } of views.filter(({ data }) => data() !== undefined)) {
+        const row = kind === "list" ? data().find((row) => row.artifact_id === artifact_id) : data();
+        const isAffected = kind === "list" ? artifact_id.startsWith(id) : kind === "projection" && id === artifact_id;
+        if (isAffected) assert.equal(row?.status, status, `${name} shows the post at once`);
+      }
+      return `${status} of ${artifact_id}`;
+    },
+  ],
   cancel: [3, ({ queries }) => void queries.cancelQueries()],
   invalidate: [2, ({ queries }) => void queries.invalidateQueries()],
   clear: [1, ({ queries }) => queries.clear()],
@@ -160,7 +178,7 @@ const ACTIONS = {
   outage: [
     4,
     ({ world }) => {
-      const condition = pick(["down", "hung", "failing_reads", "hung_reads", 404]);
+      const condition = pick(["down", "hung", "failing_reads", "hung_reads", "buffered_feeds", "full", 404]);
       const nodes = pick([[world.near], world.nodes]);
       for (const node of nodes) node.set(condition);
       return `${condition} at ${nodes.length}`;
@@ -168,13 +186,13 @@ const ACTIONS = {
   ],
   slowReads: [2, ({ world }) => (world.near.workMs = pick([300, 3_000]))],
   gap: [1, ({ world }) => world.gap()],
-  // The times of two faults in a row add up, so no other begins until the node has noticed this one.
+  // The next fault may begin just before the node notices this one.
   cut: [
-    1,
+    3,
     (run) => {
       run.world.cut();
       run.world.post(pick(ARTIFACTS), "elsewhere", { at: run.world.far, tenant: run.user.tenant });
-      return run.pass(CUT_NOTICED_MS + 500);
+      return run.pass(CUT_NOTICED_MS + pick([-9_000, -2_000, -100, 500]));
     },
   ],
   offline: [1, ({ world }) => world.setOnline(false)],

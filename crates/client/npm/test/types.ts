@@ -61,6 +61,16 @@ export function lists(client: QueryClient): string | undefined {
   return new QueryObserver(client, live.listQuery("specs/")).getCurrentResult().data?.[0]?.since;
 }
 
+export async function keys(client: QueryClient): Promise<string> {
+  const live = new LiveQueries(plimsoll, client);
+  const status: string | undefined = client.getQueryData(live.projectionQuery("a").queryKey)?.optimistic?.confirmed
+    ?.status;
+  client.setQueryData(live.listQuery().queryKey, (rows) => rows?.map((row) => ({ ...row, status: "saving" })));
+  // @ts-expect-error A list has rows.
+  client.setQueryData(live.listQuery().queryKey, "saving");
+  return (await live.post({ artifact_id: "a", status: status ?? "draft" })).committed_version;
+}
+
 export async function follow(): Promise<void> {
   for await (const event of plimsoll.followChanges({ prefix: "specs/" })) {
     if (event.type !== "change") continue;

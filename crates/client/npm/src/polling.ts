@@ -1,0 +1,44 @@
+// Keeps a page moving while it has no feed: behind a proxy that buffers, or at a node that is full.
+
+import type { Kind } from "./tracker.js";
+import { sleep } from "./waiting.js";
+
+/** The pause before a poll, in milliseconds. Each is shortened by up to a half, so that pages do not poll together. */
+const PAUSE_MS = { first: 5_000, longest: 30_000 };
+
+/** Returns whether it has succeeded. */
+type Poll = (kinds: readonly Kind[], signal: AbortSignal) => Promise<boolean>;
+
+export class Polling {
+  readonly #poll: Poll;
+  #running: AbortController | undefined;
+
+  constructor(poll: Poll) {
+    this.#poll = poll;
+  }
+
+  start(): void {
+    if (this.#running !== undefined) return;
+    this.#running = new AbortController();
+    const { signal } = this.#running;
+    // Cursors are cheap, and share a request. Lists are not, so they back off even when they succeed.
+    this.#repeat(["cursor", "projection"], "after failures", signal).catch(() => {});
+    this.#repeat(["live-list"], "always", signal).catch(() => {});
+  }
+
+  stop(): void {
+    this.#running?.abort();
+    this.#running = undefined;
+  }
+
+  /** Ends only by the signal. */
+  async #repeat(kinds: readonly Kind[], backsOff: "always" | "after failures", signal: AbortSignal): Promise<never> {
+    let pauseMs = PAUSE_MS.first;
+    for (;;) {
+      await sleep(pauseMs * (0.5 + Math.random() / 2), signal);
+      const hasSucceeded = await this.#poll(kinds, signal);
+      const isBackingOff = backsOff === "always" || !hasSucceeded;
+      pauseMs = isBackingOff ? Math.min(2 * pauseMs, PAUSE_MS.longest) : PAUSE_MS.first;
+    }
+  }
+}

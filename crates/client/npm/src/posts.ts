@@ -1,0 +1,120 @@
+// Posts that a page shows before the node's version of them has arrived.
+//
+// A query shows the node's data with the pending posts on top, and keeps the node's own row inside each changed one. So
+// taking a post back needs no snapshot, and cannot undo another change.
+
+import type { Accepted, NewTransition, Plimsoll } from "./client.js";
+import { uuidV7 } from "./nodes.js";
+import { isOlder } from "./versions.js";
+
+/** An accepted post is forgotten when the feed has all that is this much later, in milliseconds. Reads have it by then. */
+const KEPT_MS = 30_000;
+
+/** A transition whose `transition_id` and `produced_refs` may be left out. */
+export type LivePost = Omit<NewTransition, "transition_id" | "produced_refs"> & Partial<NewTransition>;
+
+/** A row or a projection. While it shows a pending post it has `optimistic`, with the node's own state; `null` if it is new. */
+export type Optimistic<Row> = Row & { optimistic?: { confirmed: Row | null } };
+
+/** What the pending posts of an artifact set. */
+export interface PendingFields {
+  status?: string;
+  since?: string;
+  title?: string;
+  url?: string;
+}
+
+interface Post {
+  fields: PendingFields;
+  accepted?: { version: string; at: number };
+  /** Is fulfilled when the node has responded, or the call has failed. */
+  settled?: Promise<unknown>;
+}
+
+export class Posts {
+  readonly #byArtifact = new Map<string, Post[]>();
+  readonly #onChange: (artifact: string) => void;
+
+  constructor(onChange: (artifact: string) => void) {
+    this.#onChange = onChange;
+  }
+
+  get artifacts(): Iterable<string> {
+    return this.#byArtifact.keys();
+  }
+
+  /** What the posts set that a version of an artifact lacks; `undefined` if it lacks none. */
+  pendingFields(artifact: string, version: string | undefined): PendingFields | undefined {
+    const isPending = ({ accepted }: Post) => !accepted || version === undefined || isOlder(version, accepted.version);
+    const pending = this.#byArtifact.get(artifact)?.filter(isPending) ?? [];
+    return pending.length === 0 ? undefined : Object.assign({}, ...pending.map(({ fields }) => fields));
+  }
+
+  /** The posts of one artifact are sent in turn: the last to arrive wins, and that has to be the user's last. */
+  send(plimsoll: Plimsoll, given: LivePost, userChanged: AbortSignal): Promise<Accepted> {
+    const body = { ...given, transition_id: given.transition_id ?? uuidV7(), produced_refs: given.produced_refs ?? [] };
+    const artifact = body.artifact_id;
+    const earlier = this.#byArtifact.get(artifact) ?? [];
+    const post: Post = { fields: fieldsOf(body) };
+    const sending = async (): Promise<Accepted> => {
+      await Promise.all(earlier.map(({ settled }) => settled));
+      const accepted = await plimsoll.post("/projections/transitions", { body, signal: userChanged });
+      if (accepted.superseded) this.#remove(artifact, (other) => other === post);
+      post.accepted = { version: accepted.committed_version, at: performance.now() };
+      this.#onChange(artifact);
+      return accepted;
+    };
+    const outcome = sending().catch((error: unknown) => {
+      this.#remove(artifact, (other) => other === post);
+      throw error;
+    });
+    post.settled = outcome.catch(() => {});
+    this.#byArtifact.set(artifact, [...earlier, post]);
+    this.#onChange(artifact);
+    // A promise of its own, so that a failure which the caller ignores is still reported.
+    return outcome.then();
+  }
+
+  /** The feed has every change from before a time. A version that has not arrived long after that was lost with its node. */
+  noteCompleteAsOf(time: number): void {
+    const isOver = ({ accepted }: Post) => accepted !== undefined && accepted.at + KEPT_MS < time;
+    for (const [artifact, posts] of this.#byArtifact) {
+      if (posts.some(isOver)) this.#remove(artifact, isOver);
+    }
+  }
+
+  /** They belong to a former user, whose data is dropped too. */
+  clear(): void {
+    this.#byArtifact.clear();
+  }
+
+  #remove(artifact: string, isRemoved: (post: Post) => boolean): void {
+    const left = this.#byArtifact.get(artifact)?.filter((post) => !isRemoved(post)) ?? [];
+    if (left.length === 0) this.#byArtifact.delete(artifact);
+    else this.#byArtifact.set(artifact, left);
+    this.#onChange(artifact);
+  }
+}
+
+function fieldsOf({ status, occurred_at, title, url }: NewTransition): PendingFields {
+  return {
+    ...(status && { status, since: occurred_at ?? new Date().toISOString() }),
+    ...(title && { title }),
+    ...(url && { url }),
+  };
+}
+
+/**
+ * A row with pending fields, which is `shown` if that is equal. `blank` stands in for an artifact that does not exist yet.
+ * The result is `undefined` if it will not exist afterwards either.
+ */
+export function optimistic<Row extends { committed_version: string; status: string }>(
+  confirmed: Row | null,
+  blank: Omit<Row, "committed_version" | "status">,
+  fields: PendingFields,
+  shown: Row | null | undefined,
+): Optimistic<Row> | undefined {
+  if (confirmed === null && fields.status === undefined) return undefined;
+  const row = { ...(confirmed ?? { ...blank, committed_version: "" }), ...fields, optimistic: { confirmed } };
+  return (JSON.stringify(row) === JSON.stringify(shown) ? shown : row) as Optimistic<Row>;
+}

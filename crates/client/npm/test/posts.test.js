@@ -1,0 +1,112 @@
+// Optimistic posts, in simulated time.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { isProblem } from "@plimsoll/client";
+import { openPage, statuses } from "./model.js";
+
+/** Records each status that the detail view and the list show for "a". */
+function recordStatuses({ live, mount }) {
+  const seen = { detail: [], list: [] };
+  const note = (into, status) => status === into.at(-1) || into.push(status);
+  mount(live.projectionQuery("a"), ({ data }) => note(seen.detail, data?.status));
+  mount(live.listQuery(), ({ data }) => note(seen.list, data.find((row) => row.artifact_id === "a")?.status));
+  return seen;
+}
+
+test("a post shows at once, and never flips back while other rows change and its version is late", async (t) => {
+  const page = await openPage(t);
+  const { world, live, queries, detail, list } = page;
+  const seen = recordStatuses(page);
+  for (const feed of world.near.feeds) feed.isSilent = true;
+  const posting = live.post({ artifact_id: "a", status: "merged", title: "Log in" });
+  assert.deepEqual([detail.data().title, detail.data().optimistic.confirmed.status], ["Log in", "draft"]);
+  await world.settle(posting);
+  await world.pass(3_000);
+  assert.ok(list.data()[0].optimistic, "accepted, but not here yet");
+  world.post("b", "draft");
+  world.near.breakFeeds();
+  void queries.invalidateQueries();
+  await world.pass(3_000);
+  assert.deepEqual(seen, { detail: ["merged"], list: ["merged"] });
+  assert.deepEqual([detail.data().optimistic, list.data()[0].optimistic], [undefined, undefined]);
+});
+
+test("a refused or superseded post is taken back, to the newest state of the node", async (t) => {
+  for (const status of ["refused", "superseded"]) {
+    await t.test(status, async (t) => {
+      const { world, live, detail, list } = await openPage(t);
+      world.near.roundTripMs = 600;
+      const posting = live.post({ artifact_id: "a", status });
+      world.post("a", "theirs");
+      await world.pass(200);
+      assert.deepEqual(statuses(list.data()), [`a ${status}`]);
+      const { value, error } = await world.settle(posting);
+      assert.ok(status === "refused" ? isProblem(error, "invalid-field") : value.superseded);
+      await world.pass(1_000);
+      assert.deepEqual([detail.data().status, statuses(list.data())], ["theirs", ["a theirs"]]);
+    });
+  }
+});
+
+test("quick posts are sent in their order, and a refused one takes only its own change back", async (t) => {
+  const page = await openPage(t);
+  const { world, live, detail } = page;
+  const seen = recordStatuses(page);
+  world.near.roundTripMs = 600;
+  const refused = live.post({ artifact_id: "a", status: "refused", title: "Wrong" }).catch(() => {});
+  void live.post({ artifact_id: "a", status: "first" });
+  await world.settle(refused);
+  assert.deepEqual([detail.data().status, detail.data().title], ["first", undefined]);
+  world.near.roundTripMs = 10;
+  await world.settle(live.post({ artifact_id: "a", status: "second" }));
+  await world.pass(2_000);
+  assert.deepEqual(seen.list, ["refused", "first", "second"]);
+  assert.equal(world.facts.at(-1).status, "second");
+});
+
+test("a new artifact gets its place in the list, and a later delete does not bring the post back", async (t) => {
+  const { world, live, mount, list } = await openPage(t);
+  const detail = mount(live.projectionQuery("0"));
+  await world.pass(100);
+  const posting = live.post({ artifact_id: "0", status: "new" });
+  assert.deepEqual([statuses(list.data()), detail.data().status], [["0 new", "a draft"], "new"]);
+  await world.settle(posting);
+  world.post("0", null);
+  await world.pass(500);
+  assert.deepEqual([statuses(list.data()), detail.data()], [["a draft"], null]);
+});
+
+test("a post that its node has lost is not shown for ever", async (t) => {
+  const { world, live, list } = await openPage(t);
+  world.cut();
+  for (const feed of world.near.feeds) feed.isSilent = true;
+  await world.settle(live.post({ artifact_id: "a", status: "lost" }));
+  world.facts.pop();
+  world.near.restore(1);
+  world.heal();
+  await world.pass(40_000);
+  assert.deepEqual(statuses(list.data()), ["a draft"]);
+});
+
+test("a row that the page has edited in the cache survives the changes of other rows", async (t) => {
+  const { world, live, queries, list } = await openPage(t);
+  queries.setQueryData(live.listQuery().queryKey, ([row]) => [{ ...row, status: "saving" }]);
+  world.post("b", "draft");
+  await world.pass(1_000);
+  assert.deepEqual(statuses(list.data()), ["a saving", "b draft"]);
+});
+
+test("the posts of a former user are neither shown nor sent with the next user's token", async (t) => {
+  let token = "acme";
+  const { world, live, list } = await openPage(t, { client: { token: () => token } });
+  world.near.roundTripMs = 600;
+  const posts = ["first", "second"].map((status) => live.post({ artifact_id: "a", status }));
+  await world.pass(1);
+  token = "other";
+  const { value } = await world.settle(Promise.allSettled(posts));
+  await world.pass(3_000);
+  assert.deepEqual([value[1].status, list.data()], ["rejected", []]);
+  assert.ok(world.facts.every(({ tenant }) => tenant === "acme"));
+});
