@@ -12,6 +12,13 @@ pub(crate) fn processor(process: u32) -> Duration {
     sum_of_times(process, 11..13)
 }
 
+/// The same to the nanosecond, without the threads that have ended.
+pub(crate) fn processor_of_threads(process: u32) -> Duration {
+    let threads = fs::read_dir(format!("/proc/{process}/task")).expect("the process runs").flatten();
+    let stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("schedstat")).ok());
+    Duration::from_nanos(stats.filter_map(|stat| stat.split(' ').next()?.parse::<u64>().ok()).sum())
+}
+
 /// The same, with that of the child processes that have ended.
 pub(crate) fn processor_with_children(process: u32) -> Duration {
     sum_of_times(process, 11..15)
