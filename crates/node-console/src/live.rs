@@ -125,8 +125,10 @@ impl Follower {
             }
             let (begun, writes) = (Instant::now(), self.writes());
             let rendering = with_outdated_scans(patience, self.visit.render());
-            let ((page, read_again_at), mut took) = with_busy_time(rendering).await;
-            self.read_again_at = read_again_at;
+            let ((page, scans), mut took) = with_busy_time(rendering).await;
+            self.read_again_at = scans.read_again_at;
+            // The pages that have waited for one scan share its cost.
+            took += scans.waited / self.visit.api.console.live_pages.load(Ordering::Relaxed);
             if self.visit.view.compares() {
                 // The work of other threads shows only in the wall time, which the open pages share.
                 took = took.max(begun.elapsed() / self.visit.api.console.live_pages.load(Ordering::Relaxed));

@@ -1,8 +1,8 @@
 //! What the routes of all products share. It names no product: the crate `node` mounts them.
 //!
 //! - [`app`] is the state that they share, and [`mounted`] pairs it with the state of a product.
-//! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones, and
-//!   `event_writer` takes over those that carry an event stream.
+//! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones,
+//!   `crowding` idle ones when few are free, and `event_writer` takes over those that carry an event stream.
 //! - [`middleware`], [`cors`], `unread_body`: steps around every handler. `read_ahead`: one before a handler that streams.
 //! - [`access`]: who may send a request, by an [`api_token`], a [`managed_token`] or a JWT of one of the [`issuers`], and with which [`scopes`].
 //! - [`rate_limits`], `body_memory`, [`concurrency_limits`]: how much a request may take.
@@ -20,6 +20,7 @@ pub(crate) mod body_memory;
 pub mod concurrency_limits;
 mod configured_tokens;
 pub mod cors;
+mod crowding;
 pub mod documented_problems;
 pub mod error;
 mod event_writer;

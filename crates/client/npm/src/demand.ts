@@ -5,7 +5,8 @@ const WANTED_MS = 60_000;
 
 export class Demand {
   readonly #onChange: () => void;
-  #turn: "none" | "first" | "later" = "none";
+  #askedAt = Number.NEGATIVE_INFINITY;
+  #isLaterTurn = false;
   #expiry: ReturnType<typeof setTimeout> | undefined;
 
   constructor(onChange: () => void) {
@@ -18,10 +19,12 @@ export class Demand {
   }
 
   noteQuestion(): void {
-    if (this.#turn === "none") {
-      this.#turn = "first";
+    const isFirst = performance.now() - this.#askedAt > WANTED_MS;
+    this.#askedAt = performance.now();
+    if (isFirst) {
+      this.#isLaterTurn = false;
       setTimeout(() => this.#noteLaterTurn(), 0);
-    } else if (this.#turn === "later") {
+    } else if (this.#isLaterTurn) {
       clearTimeout(this.#expiry);
       this.#expiry = setTimeout(() => this.end(), WANTED_MS);
       this.#onChange();
@@ -35,6 +38,6 @@ export class Demand {
   }
 
   #noteLaterTurn(): void {
-    this.#turn = "later";
+    this.#isLaterTurn = true;
   }
 }

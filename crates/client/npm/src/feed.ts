@@ -100,6 +100,13 @@ export class Feed implements FeedProgress {
     return this.#users.signal;
   }
 
+  /** Returns `userChanged` for whoever the `token` function gives now, who may be new. */
+  async presentUser(): Promise<AbortSignal> {
+    // A function that fails or hangs will do so in the request too.
+    if (this.#checkUser !== undefined) await atMost(USER_CHECK_MS, this.#checkUser()).catch(() => {});
+    return this.userChanged;
+  }
+
   /** Returns once a feed that was just started has connected or failed, or takes too long. */
   async opened(): Promise<void> {
     let opened: Promise<void> | undefined;

@@ -51,14 +51,13 @@ export class Posts {
   }
 
   /** The posts of one artifact are sent in turn: the last to arrive wins, and that has to be the user's last. */
-  send(plimsoll: Plimsoll, given: LivePost, userChanged: AbortSignal): Promise<Accepted> {
-    const body = { ...given, transition_id: given.transition_id ?? uuidV7(), produced_refs: given.produced_refs ?? [] };
+  send(plimsoll: Plimsoll, body: NewTransition, user: Promise<AbortSignal>): Promise<Accepted> {
     const artifact = body.artifact_id;
     const earlier = this.#byArtifact.get(artifact) ?? [];
     const post: Post = { fields: fieldsOf(body) };
     const sending = async (): Promise<Accepted> => {
       await Promise.all(earlier.map(({ settled }) => settled));
-      const accepted = await plimsoll.post("/projections/transitions", { body, signal: userChanged });
+      const accepted = await plimsoll.post("/projections/transitions", { body, signal: await user });
       if (accepted.superseded) this.#remove(artifact, (other) => other === post);
       post.accepted = { version: accepted.committed_version, at: performance.now() };
       this.#onChange(artifact);
@@ -77,9 +76,13 @@ export class Posts {
 
   /** The feed has every change from before a time. A version that has not arrived long after that was lost with its node. */
   noteCompleteAsOf(time: number): void {
-    const isOver = ({ accepted }: Post) => accepted !== undefined && accepted.at + KEPT_MS < time;
+    this.forgetAccepted((_, acceptedAt) => acceptedAt + KEPT_MS < time);
+  }
+
+  forgetAccepted(isOver: (artifact: string, acceptedAt: number) => boolean): void {
     for (const [artifact, posts] of this.#byArtifact) {
-      if (posts.some(isOver)) this.#remove(artifact, isOver);
+      const over = posts.filter(({ accepted }) => accepted !== undefined && isOver(artifact, accepted.at));
+      if (over.length > 0) this.#remove(artifact, (post) => over.includes(post));
     }
   }
 
@@ -94,6 +97,10 @@ export class Posts {
     else this.#byArtifact.set(artifact, left);
     this.#onChange(artifact);
   }
+}
+
+export function completed(post: LivePost): NewTransition {
+  return { ...post, transition_id: post.transition_id ?? uuidV7(), produced_refs: post.produced_refs ?? [] };
 }
 
 function fieldsOf({ status, occurred_at, title, url }: NewTransition): PendingFields {

@@ -10,7 +10,7 @@ import { type Freshness, unreported } from "./freshness.js";
 import type { ListRow } from "./list.js";
 import { isEdgeRuntime, isPage } from "./page.js";
 import { Polling } from "./polling.js";
-import { type LivePost, type Optimistic, Posts } from "./posts.js";
+import { completed, type LivePost, type Optimistic, Posts } from "./posts.js";
 import { Reader } from "./reader.js";
 import type { CachedQuery } from "./tracked.js";
 import { type Cache, type Key, type Kind, newSubject, Tracker } from "./tracker.js";
@@ -55,6 +55,7 @@ const LIVE_FUNCTIONS = new WeakSet<object>();
 
 /** Makes the queries of a page. They share one feed. */
 export class LiveQueries {
+  readonly #plimsoll: Plimsoll;
   readonly #queries: Queries;
   readonly #feed: Feed;
   readonly #tracker: Tracker;
@@ -71,13 +72,14 @@ export class LiveQueries {
   #lingering: ReturnType<typeof setTimeout> | undefined;
 
   constructor(plimsoll: Plimsoll, queries: Queries, options: LiveOptions = {}) {
+    this.#plimsoll = plimsoll;
     this.#queries = queries;
     this.#plainReader = new Reader(plimsoll);
     this.#feed = new Feed(
       plimsoll,
       {
         onChange: (change) => this.#tracker.noteChange(change),
-        onGap: () => this.#tracker.noteGap(),
+        onGap: () => this.#noteGap(),
         onOtherUser: () => this.#forgetUser(),
         onFreshness: () => this.#noteFreshness(),
       },
@@ -106,7 +108,10 @@ export class LiveQueries {
    */
   readonly post = (transition: LivePost): Promise<Accepted> => {
     this.#startTracking();
-    return this.#posts.send(this.#feed.plimsoll, transition, this.#feed.userChanged);
+    const body = completed(transition);
+    // On a server the next read may be another user's.
+    if (!this.#isShown()) return this.#plimsoll.post("/projections/transitions", { body });
+    return this.#posts.send(this.#feed.plimsoll, body, this.#feed.presentUser());
   };
 
   /** Whether the queries are current, and if not, why. It is the same object until it changes. */
@@ -158,6 +163,18 @@ export class LiveQueries {
     return this.#freshness.state === "current" || this.#freshness.state === "stale";
   }
 
+  /** Whether the queries have a reader that stays. Otherwise this may be a server, whose cache has the data of many users. */
+  #isShown(): boolean {
+    const hasReader = this.#tracker.hasObservers || this.#listeners.size > 0 || (isPage() && this.#tracker.hasQueries);
+    return hasReader && !this.#isStopped && !isEdgeRuntime();
+  }
+
+  /** The store may have been restored, and have lost what it had accepted. */
+  #noteGap(): void {
+    this.#tracker.noteGap();
+    this.#posts.forgetAccepted(() => true);
+  }
+
   #forgetUser(): void {
     this.#posts.clear();
     this.#tracker.forgetAll();
@@ -198,24 +215,18 @@ export class LiveQueries {
   #isFresh(key: Key): boolean {
     const subject = this.#tracker.subjectOf(key);
     const data = this.#queries.getQueryData(key);
-    return (
-      this.#feed.isCaughtUp &&
-      subject !== undefined &&
-      data !== undefined &&
-      subject.isCurrent(subject.withoutPosts(data))
-    );
+    if (subject === undefined || data === undefined || !this.#isShown()) return false;
+    return this.#feed.isCaughtUp && subject.isCurrent(subject.withoutPosts(data));
   }
 
   async #fetch(key: Key, signal?: AbortSignal): Promise<unknown> {
     // Lets a queued update start the feed.
     await Promise.resolve();
-    const { isRunning, reader } = this.#feed;
-    if (isRunning) await this.#feed.opened();
-    // On a server the cache may have the data of other requests and users, so nothing from it is used.
-    const subject = (isRunning && this.#tracker.subjectOf(key)) || newSubject(key);
-    const shown = isRunning ? this.#queries.getQueryData(key) : undefined;
-    const confirmed = shown === undefined ? undefined : subject.withoutPosts(shown);
-    const data = await subject.fetch(isRunning ? reader : this.#plainReader, confirmed, signal);
+    if (!this.#feed.isRunning || !this.#isShown()) return newSubject(key).fetch(this.#plainReader, undefined, signal);
+    await this.#feed.opened();
+    const subject = this.#tracker.subjectOf(key) ?? newSubject(key);
+    const shown = this.#queries.getQueryData(key);
+    const data = await subject.fetch(this.#feed.reader, shown && subject.withoutPosts(shown), signal);
     return subject.withPosts(data, this.#posts, shown);
   }
 
@@ -233,14 +244,11 @@ export class LiveQueries {
   /** Rendering on a server fetches queries, but subscribes to nothing. */
   #startOrStopFeed(): void {
     if (this.#isStopped || isEdgeRuntime()) return;
-    const hasSubscribers = this.#tracker.hasObservers || this.#listeners.size > 0 || this.#demand.wantsFeed;
-    if (hasSubscribers || (isPage() && this.#tracker.hasQueries)) {
+    if (this.#isShown() || this.#demand.wantsFeed) {
       clearTimeout(this.#lingering);
       this.#lingering = undefined;
       this.#feed.start(this.#tracker.prefix);
     } else if (this.#feed.isRunning) {
-      // A query that is fetched meanwhile counts on the feed too.
-      this.#feed.start(this.#tracker.prefix);
       this.#lingering ??= setTimeout(() => this.#feed.stop(), LINGER_MS);
     }
   }

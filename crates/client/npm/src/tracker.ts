@@ -1,7 +1,7 @@
 // Finds the live queries in TanStack Query's cache, and reconciles each one whenever it or its subject has changed.
 
 import { ListSubject } from "./list.js";
-import type { Posts } from "./posts.js";
+import type { Optimistic, Posts } from "./posts.js";
 import { commonPrefix } from "./prefix.js";
 import type { Reader } from "./reader.js";
 import { type Change, CursorSubject, ProjectionSubject, type Subject } from "./subjects.js";
@@ -122,6 +122,7 @@ export class Tracker {
     for (const { queries } of this.#groupsOf(artifact)) {
       for (const tracked of queries.values()) logFailure(() => tracked.showPosts());
     }
+    this.#scheduleRound(this.#lastRoundAt + ROUND_PAUSE_MS);
   }
 
   /** Looks for new versions of the queries of some kinds that are shown. Returns whether all reads have succeeded. */
@@ -162,6 +163,16 @@ export class Tracker {
       if (artifact.startsWith(prefix)) groups.push(group);
     }
     return groups;
+  }
+
+  /** Whether a query that is shown still lacks the node's version of a post. Later queries get it from the node. */
+  #awaitsPost(artifact: string): boolean {
+    const awaits = ({ query }: TrackedQuery): boolean => {
+      const rows = [query.state.data].flat() as (Optimistic<{ artifact_id: string }> | null | undefined)[];
+      const isPending = rows.some((row) => row === undefined || (row?.artifact_id === artifact && row.optimistic));
+      return query.isActive() && isPending;
+    };
+    return this.#groupsOf(artifact).some(({ queries }) => [...queries.values()].some(awaits));
   }
 
   #allGroups(): Group[] {
@@ -240,6 +251,7 @@ export class Tracker {
       const isWaiting = logFailure(() => tracked.reconcile()) ?? true;
       if (isWaiting) this.#waiting.add(tracked);
     }
+    this.#owner.posts.forgetAccepted((artifact) => !this.#awaitsPost(artifact));
     this.#isOverdue = [...this.#waiting].some((tracked) => tracked.isOverdue);
     if (this.#waiting.size > 0) this.#scheduleRound(this.#lastRoundAt + RECHECK_MS);
     this.#owner.onUpdate();

@@ -111,8 +111,8 @@ test("the feed has the common prefix of the queries, widens at once and narrows 
   mount(live.projectionQuery("specs/web/login"));
   await world.pass(1_000);
   assert.deepEqual(world.prefixes, ["specs/web/"]);
-  live.subscribe(() => assert.fail("the page is no longer live"));
-  const failures = t.mock.method(console, "error");
+  const warnings = t.mock.fn();
+  live.subscribe(warnings);
 
   world.post("specs/api/a", "draft");
   const wider = mount(live.listQuery("specs/api/"));
@@ -130,7 +130,7 @@ test("the feed has the common prefix of the queries, widens at once and narrows 
   wider.unmount();
   queries.removeQueries(live.listQuery("specs/api/"));
   await world.pass(31_000);
-  assert.deepEqual([world.prefixes, failures.mock.callCount()], [["specs/web/"], 0]);
+  assert.deepEqual([world.prefixes, warnings.mock.callCount()], [["specs/web/"], 0]);
 });
 
 test("the prefix never ends within a character", async (t) => {

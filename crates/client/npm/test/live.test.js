@@ -349,3 +349,21 @@ test("in Node.js, repeated calls of isLive keep the feed open until a minute aft
   await world.pass(11_000);
   assert.deepEqual([world.openFeeds, world.clock.countTimers()], [[], 0]);
 });
+
+test("a server that calls isLive and posts for many users never gives one the data of another", async (t) => {
+  const world = World.of(t, { near: 10 });
+  let token = "acme";
+  const { live, queries } = world.store({ token: () => token });
+  const render = async () => {
+    live.isLive();
+    return statuses((await world.settle(queries.fetchQuery(live.listQuery()))).value);
+  };
+  await world.settle(live.post({ artifact_id: "secret", status: "draft" }));
+  await render();
+  await world.pass(600_000);
+  await render();
+  assert.deepEqual(world.openFeeds, []);
+  for (let count = 0; count < 3; count++) assert.deepEqual(await render(), ["secret draft"]);
+  token = "other";
+  assert.deepEqual(await render(), []);
+});

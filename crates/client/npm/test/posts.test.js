@@ -110,3 +110,22 @@ test("the posts of a former user are neither shown nor sent with the next user's
   assert.deepEqual([value[1].status, list.data()], ["rejected", []]);
   assert.ok(world.facts.every(({ tenant }) => tenant === "acme"));
 });
+
+test("the first post of a new user is sent", async (t) => {
+  let token = "acme";
+  const { world, live, list } = await openPage(t, { client: { token: () => token } });
+  token = "other";
+  const { error } = await world.settle(live.post({ artifact_id: "b", status: "theirs" }));
+  await world.pass(1_000);
+  assert.deepEqual([error, statuses(list.data())], [undefined, ["b theirs"]]);
+});
+
+test("a list that is opened later does not show a post whose artifact was deleted since", async (t) => {
+  const { world, live, mount } = await openPage(t);
+  await world.settle(live.post({ artifact_id: "a", status: "merged" }));
+  await world.pass(500);
+  world.post("a", null);
+  const later = mount(live.listQuery("a"));
+  await world.pass(500);
+  assert.deepEqual(later.data(), []);
+});

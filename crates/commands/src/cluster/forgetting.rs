@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{ClusterMember, MemberState};
+use plimsoll_client::{Client, Error};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -37,7 +37,7 @@ pub(crate) struct ForgetArguments {
 
 pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &mut Printer) -> Result<(), Failure> {
     if let Some(wanted) = &arguments.node_id {
-        return forget(client, &complete_id(client, wanted).await?, printer).await;
+        return forget(client, &[complete_id(client, wanted).await?], printer).await;
     }
     let down_for = Duration::from_secs(arguments.down_for.expect("clap requires it without a node"));
     let mut dead = look_for_dead(client, down_for).await?;
@@ -53,34 +53,34 @@ pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &
         let still_dead = look_for_dead(client, down_for).await?;
         dead.retain(|member| still_dead.iter().any(|other| other.node_id == member.node_id));
     }
-    for member in dead {
-        forget(client, &member.node_id, printer).await?;
-    }
-    Ok(())
+    forget(client, &Vec::from_iter(dead.into_iter().map(|member| member.node_id)), printer).await
 }
 
-async fn forget(client: &Client, node_id: &str, printer: &mut Printer) -> Result<(), Failure> {
-    client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
-    printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))?;
+async fn forget(client: &Client, node_ids: &[String], printer: &mut Printer) -> Result<(), Failure> {
+    for node_id in node_ids {
+        client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
+        printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))?;
+    }
     printer.flush()?;
-    if timeout(VOTE_MOVE_TIME_MAX, until_vote_has_moved(client, node_id)).await.is_err() {
-        printer.remark(format!(
-            "warning: {node_id} still has a vote in the ledger. Do not stop another voter until `plimsoll status` shows that it has moved"
-        ));
+    if !matches!(timeout(VOTE_MOVE_TIME_MAX, until_votes_have_moved(client, node_ids)).await, Ok(Ok(()))) {
+        printer.remark(
+            "warning: a removed member may still have a vote in the ledger. Do not stop another voter until `plimsoll ledger status` \
+             no longer lists it",
+        );
     }
     Ok(())
 }
 
 /// An operator who replaces nodes in turn stops the next one as soon as this returns. If both had votes, the ledger would lose its quorum.
-async fn until_vote_has_moved(client: &Client, node_id: &str) {
+async fn until_votes_have_moved(client: &Client, node_ids: &[String]) -> Result<(), Error> {
     loop {
         match client.cluster().await {
             Ok(status)
-                if status.ledger.as_ref().is_none_or(|ledger| ledger.voters.iter().all(|voter| voter != node_id)) =>
+                if !status.ledger.iter().flat_map(|ledger| &ledger.voters).any(|voter| node_ids.contains(voter)) =>
             {
-                return;
+                return Ok(());
             }
-            Err(error) if !error.is_transient() => return,
+            Err(error) if !error.is_transient() => return Err(error),
             _ => sleep(VOTE_POLL_INTERVAL).await,
         }
     }

@@ -18,6 +18,9 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use super::response::is_event_stream;
 
+/// A client has nothing to send on a stream. This leaves room for a pipelined request, which gets no response.
+const IGNORED_BYTES_MAX: usize = 32 << 10;
+
 /// How the end of a body is marked.
 #[derive(Clone, Copy)]
 pub(super) enum Framing {
@@ -44,6 +47,10 @@ impl Handover {
         let is_open_ended = response.body().size_hint().exact().is_none();
         let Some(framing) = framing.filter(|_| is_open_ended && is_event_stream(response)) else { return };
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        if matches!(framing, Framing::UntilClose) {
+            // Otherwise the library would add `keep-alive` for a client that has asked for it.
+            *response.version_mut() = Version::HTTP_10;
+        }
         let silent = Body::from_stream(stream::pending::<io::Result<Bytes>>());
         let body = std::mem::replace(response.body_mut(), silent);
         *self.0.lock() = Some(EventWriter { body, framing });
@@ -64,12 +71,20 @@ impl EventWriter {
     pub(super) async fn run(mut self, mut connection: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
         connection.flush().await?;
         let mut ignored = [0; 64];
+        let mut ignored_bytes = 0;
         loop {
-            // A client that has gone comes first, so that a busy stream cannot hide it.
+            // The body comes first, because other feeds may wait for it. If the client has gone, the next write fails.
             let frame = tokio::select! {
                 biased;
-                read = connection.read(&mut ignored) => if read? == 0 { return Ok(()) } else { continue },
                 frame = self.body.frame() => frame,
+                read = connection.read(&mut ignored) => {
+                    let count = read?;
+                    ignored_bytes += count;
+                    if count == 0 || ignored_bytes > IGNORED_BYTES_MAX {
+                        return Ok(());
+                    }
+                    continue;
+                }
             };
             let Some(frame) = frame else { break };
             // After an error the last chunk is missing, so the client sees that the stream broke.

@@ -71,6 +71,12 @@ impl Activity {
         self.signs.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// The number of signs so far, if the connection waits for its next request.
+    pub(crate) fn signs_if_idle(&self) -> Option<u64> {
+        let is_between_requests = self.asked.load(Ordering::Relaxed) && !self.is_answering.load(Ordering::Relaxed);
+        (is_between_requests && self.held_up_for().is_none()).then(|| self.signs.load(Ordering::Relaxed))
+    }
+
     /// For how long a write has been waiting for the client, if one is.
     pub(crate) fn held_up_for(&self) -> Option<Duration> {
         self.held_up.lock().map(|since| since.elapsed())

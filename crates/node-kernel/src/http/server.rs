@@ -14,13 +14,15 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::future::Either;
 use http::{HeaderValue, Request, header};
-use hyper::body::Incoming;
+use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
-use hyper::service::service_fn;
+use hyper::service::{HttpService, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use plimsoll_cluster::net::{Listener, Stream};
+use tokio::sync::watch;
 use tokio::time;
 
+use super::crowding::Crowding;
 use super::event_writer::{EventWriter, Framing, Handover};
 use super::idle_connections::{Activity, MonitoredStream};
 use super::middleware::Api;
@@ -59,7 +61,14 @@ pub struct Server {
 pub fn serve(listener: Box<dyn Listener>, server: Server, connections_max: usize) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut connections = Connections::new(connections_max);
-        accept("HTTP", listener, &mut connections, &server.app, |stream, room| server.connection(stream, room)).await;
+        let crowding = Crowding::default();
+        let serve = |stream, room| server.connection(stream, room, &crowding);
+        // Only the first ever ends.
+        tokio::select! {
+            biased;
+            () = accept("HTTP", listener, &mut connections, &server.app, serve) => {}
+            () = crowding.run() => {}
+        }
         let cut_off = connections.finish(server.grace).await;
         if cut_off > 0 {
             tracing::warn!(cut_off, "closed connections with unfinished requests: shutdown_grace_s is over");
@@ -96,10 +105,19 @@ pub async fn accept<Serving: Future<Output = ()> + Send + 'static>(
 }
 
 impl Server {
-    fn connection(&self, stream: Box<dyn Stream>, room: Slot) -> impl Future<Output = ()> + Send + use<> {
+    fn connection(
+        &self,
+        stream: Box<dyn Stream>,
+        room: Slot,
+        crowding: &Crowding,
+    ) -> impl Future<Output = ()> + Send + use<> {
         let open = self.app.metrics.connection();
-        let mut stopping = self.app.stopping.clone();
+        let stopping = self.app.stopping.clone();
         let activity = Arc::new(Activity::default());
+        crowding.add(&activity);
+        if room.is_among_the_last() {
+            crowding.make_room();
+        }
         let api = self.api.on(Arc::clone(&activity));
         let asked = Arc::clone(&activity);
         let handover = Handover::default();
@@ -133,7 +151,7 @@ impl Server {
             }
         });
         // The library's bound of 100 headers stands: setting one makes it fill a table for each request.
-        let mut connection = http1::Builder::new()
+        let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(None)
             .max_buf_size(HEAD_BYTES_MAX)
@@ -141,21 +159,7 @@ impl Server {
             .serve_connection(TokioIo::new(MonitoredStream::new(stream, Arc::clone(&activity))), service);
         async move {
             let _open = open;
-            let serving = async {
-                let served = tokio::select! {
-                    biased;
-                    served = until_handover(&mut connection, &handed, &activity) => served,
-                    () = stopped(&mut stopping) => {
-                        Pin::new(&mut connection).graceful_shutdown();
-                        until_handover(&mut connection, &handed, &activity).await
-                    }
-                };
-                let Some(events) = served.map_err(io::Error::other)? else { return Ok(()) };
-                let stream = connection.into_parts().io.into_inner();
-                // The library has dropped the response, and with it the mark that one is under way.
-                let _answering = activity.answering();
-                events.run(stream).await
-            };
+            let serving = drive(connection, &handed, &activity, stopping);
             // The connection comes first: what it has done is not lost to a deadline of the same moment.
             tokio::select! {
                 biased;
@@ -164,6 +168,32 @@ impl Server {
             }
         }
     }
+}
+
+/// Serves the requests of a connection, and then its event stream, if one of them starts that.
+async fn drive<Service, ResponseBody>(
+    mut connection: http1::Connection<TokioIo<MonitoredStream>, Service>,
+    handover: &Handover,
+    activity: &Arc<Activity>,
+    mut stopping: watch::Receiver<bool>,
+) -> io::Result<()>
+where
+    Service: HttpService<Incoming, ResBody = ResponseBody, Error = Infallible> + Unpin,
+    ResponseBody: Body<Error = axum::Error> + 'static,
+{
+    let served = tokio::select! {
+        biased;
+        served = until_handover(&mut connection, handover, activity) => served,
+        () = stopped(&mut stopping) => {
+            Pin::new(&mut connection).graceful_shutdown();
+            until_handover(&mut connection, handover, activity).await
+        }
+    };
+    let Some(events) = served.map_err(io::Error::other)? else { return Ok(()) };
+    let stream = connection.into_parts().io.into_inner();
+    // The library has dropped the response, and with it the mark that one is under way.
+    let _answering = activity.answering();
+    events.run(stream).await
 }
 
 /// Drives a connection until it has ended, or has written the head of an event stream.

@@ -288,6 +288,25 @@ async fn rest(mut connection: DuplexStream) -> String {
 const HELD: &str = "GET /held HTTP/1.1\r\nhost: a\r\n\r\n";
 
 #[tokio::test(start_paused = true)]
+async fn idle_connections_make_room_when_few_are_free_and_busy_ones_stay() {
+    let running = run(16);
+    let mut busy = running.connection().await;
+    send(&mut busy, HELD).await;
+    let mut idle = Vec::new();
+    for _ in 0..40 {
+        let mut connection = running.connection().await;
+        send(&mut connection, "GET /projections HTTP/1.1\r\nauthorization: Bearer secret\r\n\r\n").await;
+        let mut response = [0; 1_024];
+        assert!(connection.read(&mut response).await.unwrap() > 0 && response.starts_with(b"HTTP/1.1 200"));
+        idle.push(connection);
+        time::sleep(Duration::from_millis(600)).await;
+    }
+    running.held.notify_one();
+    running.stop.send_replace(true);
+    assert!(rest(busy).await.contains("let go"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stop_lets_requests_finish_and_idle_connections_go() {
     let running = run(8);
     let idle = running.connection().await;

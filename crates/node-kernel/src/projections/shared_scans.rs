@@ -7,6 +7,7 @@
 //! in the background as often as its share of the processor allows.
 
 use std::cell::Cell;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -58,20 +59,38 @@ pub type Patience = fn(Outdated) -> Duration;
 
 struct Tolerance {
     patience: Patience,
-    read_again_at: Cell<Option<Instant>>,
+    usage: Cell<ScanUsage>,
+}
+
+/// What a read for an open page has got from the scans.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ScanUsage {
+    /// When to read again, if it has got an outdated result.
+    pub read_again_at: Option<Instant>,
+    /// How long it has waited for scans, which run in other tasks.
+    pub waited: Duration,
+}
+
+fn note_usage(note: impl FnOnce(&mut ScanUsage)) {
+    // Other reads than those of open pages have no tolerance.
+    let _ = TOLERANCE.try_with(|tolerance| {
+        let mut usage = tolerance.usage.get();
+        note(&mut usage);
+        tolerance.usage.set(usage);
+    });
 }
 
 tokio::task_local! {
     static TOLERANCE: Tolerance;
 }
 
-/// Runs a read that is repeated for an open page, and so may use outdated results. If it has, this also returns when to read again.
+/// Runs a read that is repeated for an open page, and so may use outdated results.
 pub async fn with_outdated_scans<Output>(
     patience: Patience,
     read: impl Future<Output = Output>,
-) -> (Output, Option<Instant>) {
-    let reading = async { (read.await, TOLERANCE.with(|tolerance| tolerance.read_again_at.get())) };
-    TOLERANCE.scope(Tolerance { patience, read_again_at: Cell::new(None) }, reading).await
+) -> (Output, ScanUsage) {
+    let reading = async { (read.await, TOLERANCE.with(|tolerance| tolerance.usage.get())) };
+    TOLERANCE.scope(Tolerance { patience, usage: Cell::default() }, reading).await
 }
 
 #[derive(Default)]
@@ -86,11 +105,11 @@ type Key = (TenantId, String);
 
 #[derive(Default)]
 struct Slots {
-    by_question: BTreeMap<Key, Usage>,
+    by_question: BTreeMap<Key, Entry>,
     uses: u64,
 }
 
-struct Usage {
+struct Entry {
     slot: Arc<Slot>,
     last_use: u64,
     watched_at: Option<Instant>,
@@ -120,6 +139,28 @@ struct Tolerated {
     is_due: bool,
 }
 
+impl Slots {
+    /// Takes from the tenant that has the most, and what open pages show last. It spares the newest, which is about to be used.
+    fn evict_one(&mut self) {
+        let mut counts = BTreeMap::<&TenantId, usize>::new();
+        for (tenant, _) in self.by_question.keys() {
+            *counts.entry(tenant).or_default() += 1;
+        }
+        let candidates = self.by_question.iter().filter(|(_, entry)| entry.last_use != self.uses);
+        let victim =
+            candidates.min_by_key(|((tenant, _), entry)| (Reverse(counts[tenant]), entry.is_watched(), entry.last_use));
+        if let Some(key) = victim.map(|(key, _)| key.clone()) {
+            self.by_question.remove(&key);
+        }
+    }
+}
+
+impl Entry {
+    fn is_watched(&self) -> bool {
+        self.watched_at.is_some_and(|at| at.elapsed() < WATCHED_FOR)
+    }
+}
+
 impl Slot {
     fn including(&self, sequence: u64) -> Option<Bytes> {
         self.latest.lock().as_ref().filter(|latest| latest.sequence >= sequence).map(|latest| latest.json.clone())
@@ -141,13 +182,15 @@ impl SharedScans {
             self.shared.fetch_add(1, Ordering::Relaxed);
             json
         } else if let Some(Tolerated { json, is_due }) = self.tolerated(&key, projections) {
-            if is_due && let Some(usage) = self.slots.lock().by_question.get_mut(&key) {
-                usage.background_scan.spawn(refresh);
+            if is_due && let Some(entry) = self.slots.lock().by_question.get_mut(&key) {
+                entry.background_scan.spawn(refresh);
             }
             json
         } else {
             // As a part of a console's stream, the scan would keep its turn when that browser stops reading.
+            let begun = Instant::now();
             let joined = JoinSet::from_iter([refresh]).join_next().await.and_then(Result::ok);
+            note_usage(|usage| usage.waited += begun.elapsed());
             joined.ok_or_else(|| ApiError::new(Kind::Internal, "the node cannot list the artifacts; see its log"))??
         };
         Ok(([(header::CONTENT_TYPE, APPLICATION_JSON), (header::CACHE_CONTROL, CACHE_CONTROL)], json).into_response())
@@ -164,16 +207,15 @@ impl SharedScans {
         let mut slots = self.slots.lock();
         slots.uses += 1;
         let last_use = slots.uses;
-        let new = || Usage { slot: Arc::default(), last_use, watched_at: None, background_scan: JoinSet::new() };
-        let usage = slots.by_question.entry(key).or_insert_with(new);
-        usage.last_use = last_use;
+        let new = || Entry { slot: Arc::default(), last_use, watched_at: None, background_scan: JoinSet::new() };
+        let entry = slots.by_question.entry(key).or_insert_with(new);
+        entry.last_use = last_use;
         if TOLERANCE.try_with(|_| ()).is_ok() {
-            usage.watched_at = Some(Instant::now());
+            entry.watched_at = Some(Instant::now());
         }
-        let slot = Arc::clone(&usage.slot);
+        let slot = Arc::clone(&entry.slot);
         if slots.by_question.len() > SLOTS_MAX {
-            let oldest = slots.by_question.values().map(|usage| usage.last_use).min();
-            slots.by_question.retain(|_, usage| Some(usage.last_use) != oldest);
+            slots.evict_one();
         }
         slot
     }
@@ -182,25 +224,22 @@ impl SharedScans {
     fn tolerated(&self, key: &Key, projections: &Projections) -> Option<Tolerated> {
         let patience = TOLERANCE.try_with(|tolerance| tolerance.patience).ok()?;
         let mut slots = self.slots.lock();
-        let is_watched = |usage: &&Usage| usage.watched_at.is_some_and(|at| at.elapsed() < WATCHED_FOR);
-        let scans = u32::try_from(slots.by_question.values().filter(is_watched).count()).unwrap_or(u32::MAX);
-        let usage = slots.by_question.get_mut(key)?;
-        if let Some(Err(_) | Ok(Err(_))) = usage.background_scan.try_join_next() {
+        let scans = slots.by_question.values().filter(|entry| entry.is_watched()).count();
+        let scans = u32::try_from(scans).unwrap_or(u32::MAX);
+        let entry = slots.by_question.get_mut(key)?;
+        if let Some(Err(_) | Ok(Err(_))) = entry.background_scan.try_join_next() {
             // The page scans by itself then, and shows the error.
-            *usage.slot.latest.lock() = None;
+            *entry.slot.latest.lock() = None;
         }
-        let Scanned { json, sequence, begun, took, cost } = usage.slot.latest.lock().clone()?;
+        let Scanned { json, sequence, begun, took, cost } = entry.slot.latest.lock().clone()?;
         let writes = projections.position().sequence - sequence;
         let left = patience(Outdated { cost, age: begun.elapsed(), writes, scans });
         if left.is_zero() && took < QUICK_SCAN {
             return None;
         }
         let read_again_at = Instant::now() + if left.is_zero() { took / 2 } else { left };
-        TOLERANCE.with(|tolerance| {
-            let earlier = tolerance.read_again_at.get().unwrap_or(read_again_at);
-            tolerance.read_again_at.set(Some(earlier.min(read_again_at)));
-        });
-        Some(Tolerated { json, is_due: left.is_zero() && usage.background_scan.is_empty() })
+        note_usage(|usage| usage.read_again_at = usage.read_again_at.into_iter().chain([read_again_at]).min());
+        Some(Tolerated { json, is_due: left.is_zero() && entry.background_scan.is_empty() })
     }
 
     async fn refresh<Answer: Serialize>(

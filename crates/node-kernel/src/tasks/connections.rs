@@ -24,6 +24,7 @@ pub struct Connections {
     tasks: JoinSet<()>,
     room: Arc<Semaphore>,
     probing: Arc<Semaphore>,
+    max: usize,
 }
 
 /// The slot of one connection. It is released with its last clone.
@@ -34,12 +35,18 @@ struct SlotState {
     permit: Mutex<OwnedSemaphorePermit>,
     /// For an extra slot: the semaphores of the regular and the extra slots.
     others: Option<(Arc<Semaphore>, Arc<Semaphore>)>,
+    is_among_the_last: bool,
 }
 
 impl Slot {
     /// Whether it may serve all requests, not only probes.
     pub(crate) fn is_regular(&self) -> bool {
         self.0.others.as_ref().is_none_or(|(room, _)| Arc::ptr_eq(self.permit().semaphore(), room))
+    }
+
+    /// Whether no more than an eighth of the regular slots were free when it was taken.
+    pub(crate) fn is_among_the_last(&self) -> bool {
+        self.0.is_among_the_last
     }
 
     /// Exchanges an extra slot for a regular one, if one is free now or soon.
@@ -67,7 +74,7 @@ impl Slot {
 impl Connections {
     pub(crate) fn new(max: usize) -> Self {
         let [room, probing] = [max, PROBING_MAX].map(|places| Arc::new(Semaphore::new(places)));
-        Self { tasks: JoinSet::new(), room, probing }
+        Self { tasks: JoinSet::new(), room, probing, max }
     }
 
     /// For a server that has no probes: all slots are regular.
@@ -85,7 +92,8 @@ impl Connections {
             }
         };
         let permit = Mutex::new(permit.expect("the semaphores are never closed"));
-        Slot(Arc::new(SlotState { permit, others }))
+        let is_among_the_last = self.room.available_permits() <= self.max / 8;
+        Slot(Arc::new(SlotState { permit, others, is_among_the_last }))
     }
 
     /// Serves a connection beside the others, and joins those that have ended.

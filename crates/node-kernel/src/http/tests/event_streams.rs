@@ -91,3 +91,10 @@ async fn a_client_that_has_closed_its_sending_side_still_gets_events() {
     drop(frames);
     assert_eq!(rest(client).await.matches("beat").count(), 5);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_keeps_sending_loses_its_stream() {
+    let (_running, frames, mut client) = request(EVENTS, 4_096).await;
+    assert!(client.write_all(&vec![0; 1 << 20]).await.is_err());
+    assert!(frames.is_closed());
+}

@@ -5,8 +5,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
+use tokio::sync::Mutex;
 
+use super::backlog::Backlog;
 use super::channel::{Channel, Event};
 
 /// About 20,000 events. Each tenant has its own limit, so that an import of one does not send the feeds of another to the log.
@@ -15,29 +16,19 @@ const RECENT_BYTES_MAX: usize = 8 << 20;
 /// Several times the longest pause of a channel.
 const RECENT_AGE_MAX: Duration = Duration::from_secs(5);
 
+#[derive(Default)]
 pub(super) struct Audience {
     channels: BTreeMap<Vec<u8>, Joined>,
     /// The events of all its channels, oldest first.
     recent: VecDeque<Arc<Event>>,
     recent_bytes: usize,
     /// One feed at a time reads the log. After a restart all of them have to, and posts must not wait behind thousands of reads.
-    pub(super) log_turn: Arc<Semaphore>,
+    pub(super) backlog: Arc<Mutex<Backlog>>,
 }
 
 struct Joined {
     channel: Arc<Channel>,
     feeds: usize,
-}
-
-impl Default for Audience {
-    fn default() -> Self {
-        Self {
-            channels: BTreeMap::new(),
-            recent: VecDeque::new(),
-            recent_bytes: 0,
-            log_turn: Arc::new(Semaphore::new(1)),
-        }
-    }
 }
 
 impl Audience {

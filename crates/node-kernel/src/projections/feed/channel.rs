@@ -52,7 +52,7 @@ struct Pace {
 pub(super) struct Place {
     /// It has sent all changes up to this sequence.
     pub(super) sent_up_to: u64,
-    /// Its reader may know versions up to this sequence: an event from the log has the present version, which can be ahead of its fact.
+    /// Its reader may know versions up to this sequence, and must not get older ones.
     pub(super) known_up_to: u64,
 }
 

@@ -21,7 +21,6 @@ use plimsoll_store::projection::Interest;
 use plimsoll_wire::http::v1;
 use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 
-use super::channel::Place;
 use super::reader_progress::ReaderProgress;
 use super::shared::{SharedFeed, Subscription};
 use super::stream_lag::{FeedEnd, StreamLag};
@@ -57,8 +56,6 @@ pub(crate) struct Follower {
     app: App,
     subscription: Subscription,
     reader: ReaderProgress,
-    /// See [`Place::known_up_to`].
-    known_up_to: u64,
     pace: Pace,
     lag: StreamLag,
     opened_at: Instant,
@@ -99,16 +96,15 @@ impl Follower {
     ) -> Self {
         let now = Instant::now();
         let subscription = feed.subscribe(&app, tenant, prefix);
-        let progress = app.projections.progress();
+        let stamp = app.projections.progress().latest;
         let phase = app.requests.limits.change_feeds.in_use() / FEEDS_PER_PHASE % PHASES;
         Self {
             subscription,
-            known_up_to: progress.durable,
             pace: Pace::Backlog(now),
             lag: StreamLag::begin(reader.position.sequence, FeedEnd::now(reader.end_at_start())),
             reader,
             opened_at: now,
-            unclosed: Some(Unclosed { stamp: progress.latest, sent_at: now, check_at: now + CLOSING_PAUSE }),
+            unclosed: Some(Unclosed { stamp, sent_at: now, check_at: now + CLOSING_PAUSE }),
             heartbeat: now,
             phase: PHASE_STEP * u32::try_from(phase).unwrap_or_default(),
             verdict_changes: 0,
@@ -190,11 +186,11 @@ impl Follower {
     }
 
     fn copy_from_channel(&mut self) -> Option<String> {
-        if self.reader.seen_elsewhere.is_some() {
+        if self.reader.has_facts_to_skip() {
             return None;
         }
         let sent_up_to = self.reader.position.sequence;
-        let (copied, reached) = self.subscription.copy(Place { sent_up_to, known_up_to: self.known_up_to })?;
+        let (copied, reached) = self.subscription.copy(self.reader.place())?;
         self.reader.skip_to(copied.cut_at.unwrap_or(reached.sequence.max(sent_up_to)), reached.moved_up_to);
         self.note_sent(copied.latest);
         if copied.cut_at.is_some() {
@@ -209,21 +205,23 @@ impl Follower {
     /// Reads one page. It gives up waiting for its turn when a heartbeat is due.
     async fn read_log(&mut self) -> Result<String, ReadError> {
         self.pace = Pace::Backlog(Instant::now());
-        let Subscription { tenant, prefix, log_turn, .. } = &self.subscription;
-        let Ok(turn) = timeout_at(self.heartbeat, log_turn.acquire()).await else { return Ok(String::new()) };
+        let Subscription { tenant, prefix, backlog, .. } = &self.subscription;
+        let Ok(mut backlog) = timeout_at(self.heartbeat, backlog.lock()).await else { return Ok(String::new()) };
         let interest = Interest { tenant, prefix, seen: self.reader.seen_elsewhere.as_ref() };
-        let page = self.app.projections.changes(interest, self.reader.position).await?;
-        self.known_up_to = self.app.projections.position().sequence;
-        let text = page.artifacts.iter().map(|change| self.reader.change_event(&self.app, change)).collect();
-        drop(turn);
+        let place = self.reader.place();
+        let page = backlog.page(&self.app.projections, interest, place).await?;
+        let changes = page.changes_after(place.sent_up_to);
+        let text = self.reader.change_events(&self.app, changes);
+        drop(backlog);
 
-        self.subscription.count_events_from_log(page.artifacts.len());
-        self.note_sent(page.artifacts.iter().map(|change| change.token.stamp.time).max());
-        self.reader.advance(&self.app, &page);
-        let is_skipping = page.artifacts.is_empty() && self.reader.seen_elsewhere.is_some();
+        self.subscription.count_events_from_log(changes.len());
+        self.note_sent(changes.iter().map(|change| change.stamp).max());
+        self.reader.known_up_to = page.known_up_to;
+        self.reader.advance(&self.app, page.next, page.has_gap);
+        let is_skipping = changes.is_empty() && self.reader.has_facts_to_skip();
         let pause = if is_skipping { SKIPPING_PAUSE } else { PAGE_PAUSE };
         self.pace = Pace::Backlog(Instant::now() + pause);
-        if page.artifacts.last().is_some_and(|last| last.position != page.next) {
+        if changes.last().is_some_and(|last| last.position != page.next) {
             self.heartbeat = Instant::now();
         }
         Ok(text)

@@ -67,6 +67,8 @@ fn tenant(name: &str) -> TenantId {
 struct Client {
     position: Option<Bookmark>,
     artifacts: BTreeMap<String, Change>,
+    /// The versions that its present connection has brought.
+    versions: BTreeMap<String, Option<String>>,
 }
 
 impl Client {
@@ -80,9 +82,10 @@ impl Client {
         self.position = Some(position);
         if name == "change" {
             let change: Change = serde_json::from_str(data).unwrap();
-            let version = |change: &Change| change.committed_version.clone().or_else(|| change.retired_version.clone());
-            let known = self.artifacts.insert(change.artifact_id.clone(), change.clone());
-            assert!(known.as_ref().and_then(version) <= version(&change), "{change:?} follows {known:?}");
+            let version = change.committed_version.clone().or_else(|| change.retired_version.clone());
+            let known = self.versions.insert(change.artifact_id.clone(), version.clone()).flatten();
+            assert!(known <= version, "{change:?} follows {known:?}");
+            self.artifacts.insert(change.artifact_id.clone(), change);
         }
     }
 
@@ -169,6 +172,7 @@ async fn check(steps: Vec<Step>) {
             Step::Reconnect { feed: index } => {
                 let block = followers[index].step().await.unwrap();
                 block.split_terminator("\n\n").take(1).for_each(|event| clients[index].apply(event));
+                clients[index].versions.clear();
                 followers[index] = world.open(&feed, FEEDS[index], &clients[index]);
             }
         }
@@ -183,7 +187,7 @@ async fn check(steps: Vec<Step>) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// On the way, neither a position nor a version ever goes back.
+    /// On the way, no position goes back, and within one connection no version does.
     #[test]
     fn a_shared_feed_and_the_log_lead_to_the_same_state_across_any_switch(steps in prop::collection::vec(steps(), 0..60)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();

@@ -4,11 +4,12 @@
 //! together with the end of its feed, and the reader inherits it when the stream has reached that end.
 
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_domain::projection::status_group;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Bookmark, Change, Changes, ClosedTime, Position};
+use plimsoll_store::projection::{Bookmark, ClosedTime, Position};
 use plimsoll_wire::http::v1;
 
+use super::channel::Place;
+use super::encoding::EncodedChange;
 use super::origin::{Origin, expanded, gone};
 use crate::http::app::App;
 use crate::http::error::ApiError;
@@ -22,6 +23,8 @@ pub(crate) struct ReaderProgress {
     next: (Option<ClosedTime>, u64),
     /// What it had seen when it came from another member, and the end that the feed had then. Up to there those facts are passed over.
     pub(super) seen_elsewhere: Option<(ClosedTime, u64)>,
+    /// The reader may know versions up to this sequence: an event from the log has the present version, which can be ahead of its fact.
+    pub(super) known_up_to: u64,
 }
 
 impl ReaderProgress {
@@ -29,7 +32,7 @@ impl ReaderProgress {
     pub(crate) fn now(app: &App) -> Self {
         let next = closed_time_and_end(app);
         let position = Position { sequence: next.1, ..app.projections.position() };
-        Self { position, seen: next.0.clone(), next, seen_elsewhere: None }
+        Self { position, seen: next.0.clone(), known_up_to: next.1, next, seen_elsewhere: None }
     }
 
     pub(crate) fn after(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
@@ -54,7 +57,8 @@ impl ReaderProgress {
         // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
         let brought = bookmark.portable.as_ref().map(|portable| portable.seen.clone()).unwrap_or_default();
         let seen = next.0.as_ref().map(|own| own.common(&brought));
-        Ok(Self { position, seen, next, seen_elsewhere })
+        let known_up_to = seen_elsewhere.as_ref().map_or(position.sequence, |(_, end)| *end);
+        Ok(Self { position, seen, next, seen_elsewhere, known_up_to })
     }
 
     /// The end of the feed when the reader began. Call it before the reader moves.
@@ -62,10 +66,19 @@ impl ReaderProgress {
         self.next.1
     }
 
+    pub(super) const fn place(&self) -> Place {
+        Place { sent_up_to: self.position.sequence, known_up_to: self.known_up_to }
+    }
+
+    /// Whether facts that it has seen elsewhere are still ahead of it.
+    pub(super) fn has_facts_to_skip(&self) -> bool {
+        self.seen_elsewhere.as_ref().is_some_and(|(_, up_to)| *up_to > self.position.sequence)
+    }
+
     /// Moves past a page, after its events are written.
-    pub(super) fn advance(&mut self, app: &App, page: &Changes) {
-        self.position = page.next;
-        if page.has_gap {
+    pub(super) fn advance(&mut self, app: &App, next: Position, has_gap: bool) {
+        self.position = next;
+        if has_gap {
             self.next.1 = app.projections.position().sequence;
         }
         self.update_seen(app);
@@ -99,38 +112,34 @@ impl ReaderProgress {
         Some(seen.time >= time && cluster.all_members_are_in(seen))
     }
 
-    /// The text of the event for a change, which was read before this call.
-    pub(super) fn change_event(&self, app: &App, change: &Change) -> String {
-        let version = change.token.to_text();
-        let is_retired = change.status.is_none();
-        let data = v1::Change {
-            artifact_id: change.artifact.to_string(),
-            committed_version: (!is_retired).then(|| version.clone()),
-            status: change.status.as_ref().map(ToString::to_string),
-            group: change.status.as_ref().map(|status| status_group(status.as_str())),
-            since: change.since.map(UnixNanos::to_text),
-            title: change.metadata.title.as_ref().map(ToString::to_string),
-            url: change.metadata.url.as_ref().map(ToString::to_string),
-            retired_version: is_retired.then_some(version),
-        };
-        let data = serde_json::to_string(&data).expect("texts are JSON");
-        format!("id: {}\nevent: change\ndata: {data}\n\n", self.bookmark(app, change.position))
+    /// The events for some changes, which were read before this call.
+    pub(super) fn change_events(&self, app: &App, changes: &[EncodedChange]) -> String {
+        let mut id_of = self.ids(app);
+        let mut text = String::new();
+        for change in changes {
+            text.extend(["id: ", &id_of(change.position), "\nevent: change\ndata: ", &change.data, "\n\n"]);
+        }
+        text
     }
 
     pub(super) fn position_event(&self, app: &App, heartbeat: &v1::FeedHeartbeat) -> String {
         let data = serde_json::to_string(heartbeat).expect("texts and numbers are JSON");
-        format!("id: {}\nevent: position\ndata: {data}\n\n", self.bookmark(app, self.position))
+        format!("id: {}\nevent: position\ndata: {data}\n\n", self.ids(app)(self.position))
     }
 
-    /// The id of an event at a position, whose data was read before this call.
-    fn bookmark(&self, app: &App, position: Position) -> Bookmark {
+    /// Gives the ids of events whose data was read before this call.
+    fn ids<'a>(&self, app: &'a App) -> impl FnMut(Position) -> String + 'a {
         let portable = self.seen.clone().zip(app.cluster.as_ref()).map(|(seen, cluster)| cluster.portable(seen));
-        let mut bookmark = Bookmark { position, portable };
+        let mut bookmark = Bookmark { position: self.position, portable };
         // Other members know only the incarnation.
-        if app.cluster.as_ref().is_none_or(|cluster| cluster.size() == 1) {
-            bookmark.position.incarnation = app.projections.run_at(bookmark.end().sequence);
+        let names_run = app.cluster.as_ref().is_none_or(|cluster| cluster.size() == 1);
+        move |position| {
+            bookmark.position = position;
+            if names_run {
+                bookmark.position.incarnation = app.projections.run_at(bookmark.end().sequence);
+            }
+            bookmark.to_string()
         }
-        bookmark
     }
 }
 

@@ -13,11 +13,13 @@ use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_store::projection::{Change, ChangeFilter};
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::audience::Audience;
+use super::backlog::Backlog;
 use super::channel::{Channel, Copied, Event, Place};
+use super::encoding::EncodedChange;
 use super::reader_progress::ReaderProgress;
 use super::stream_lag::{FeedEnd, StreamLag};
 use crate::http::app::App;
@@ -100,10 +102,10 @@ impl SharedFeed {
         let audience = audiences.entry(key_of(&tenant).to_owned()).or_default();
         // The end is read under the lock. So the task knows the channel when it comes to any later fact.
         let channel = audience.join(&prefix, app.projections.position().sequence);
-        let log_turn = Arc::clone(&audience.log_turn);
+        let backlog = Arc::clone(&audience.backlog);
         drop(audiences);
         self.subscribed.notify_one();
-        Subscription { feed: Arc::clone(self), tenant, prefix, news: channel.subscribe(), channel, log_turn }
+        Subscription { feed: Arc::clone(self), tenant, prefix, news: channel.subscribe(), channel, backlog }
     }
 
     fn has_feeds(&self) -> bool {
@@ -148,7 +150,7 @@ pub(super) struct Subscription {
     channel: Arc<Channel>,
     /// Signals that there may be something to send.
     pub(super) news: watch::Receiver<()>,
-    pub(super) log_turn: Arc<Semaphore>,
+    pub(super) backlog: Arc<tokio::sync::Mutex<Backlog>>,
 }
 
 impl Subscription {
@@ -258,7 +260,7 @@ impl<'a> Publisher<'a> {
         for change in &page.artifacts {
             self.publish(change, read_at);
         }
-        self.reader.advance(self.app, &page);
+        self.reader.advance(self.app, page.next, page.has_gap);
         let mut reached = self.feed.reached.write();
         reached.sequence = page.next.sequence;
         reached.lag.advance(page.next.sequence, end);
@@ -276,7 +278,7 @@ impl<'a> Publisher<'a> {
             read_at,
             stamp: change.token.stamp.time,
             encoded_at: Instant::now(),
-            text: self.reader.change_event(self.app, change).into(),
+            text: self.reader.change_events(self.app, &[EncodedChange::of(change)]).into(),
         });
         let mut audiences = self.feed.audiences.lock();
         let Some(audience) = audiences.get_mut(key_of(&change.tenant)) else { return };
@@ -291,7 +293,13 @@ impl<'a> Publisher<'a> {
     }
 
     pub(super) fn trim(&self) {
-        self.feed.audiences.lock().values_mut().for_each(Audience::trim);
+        for audience in self.feed.audiences.lock().values_mut() {
+            audience.trim();
+            // A backlog that is in use trims itself.
+            if let Ok(mut backlog) = audience.backlog.try_lock() {
+                backlog.trim();
+            }
+        }
     }
 
     fn wake_due(&mut self) {

@@ -123,15 +123,17 @@ async fn open_pages_never_wait_for_a_slow_scan_and_get_its_result_in_the_end() {
     for _ in 0..200 {
         node.post("one").await;
         let began = Instant::now();
-        let (_, read_again_at) = with_outdated_scans(quarter_of_the_time, node.read()).await;
+        let (_, ScanUsage { read_again_at, .. }) = with_outdated_scans(quarter_of_the_time, node.read()).await;
         assert!(read_again_at.is_some() && began.elapsed().is_zero());
         sleep(SCAN_TIME / 5).await;
     }
     assert!((10..=13).contains(&node.scan_count()), "{} scans in the time of 40", node.scan_count());
-    while let (_, Some(read_again_at)) = with_outdated_scans(quarter_of_the_time, node.read()).await {
+    while let (_, ScanUsage { read_again_at: Some(read_again_at), .. }) =
+        with_outdated_scans(quarter_of_the_time, node.read()).await
+    {
         tokio::time::sleep_until(read_again_at).await;
     }
-    assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await, (200, None));
+    assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await, (200, ScanUsage::default()));
     node.post("one").await;
     assert_eq!(node.read().await, 201, "a request of the API never gets an outdated result");
 }
@@ -157,4 +159,17 @@ async fn the_least_recently_used_result_makes_room() {
     }
     assert_eq!(node.scans.slots.lock().by_question.len(), SLOTS_MAX);
     assert_eq!(node.scan_count(), 1 + 2 * SLOTS_MAX as u64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn paging_through_long_lists_evicts_neither_another_tenant_nor_an_open_page() {
+    let node = Node::new();
+    node.ask("two", "list").await;
+    let (_, usage) = with_outdated_scans(quarter_of_the_time, node.read()).await;
+    assert_eq!(usage.waited, SCAN_TIME);
+    join_all((0..2 * SLOTS_MAX).map(async |number| node.ask("one", &number.to_string()).await)).await;
+    let scans = node.scan_count();
+    node.ask("two", "list").await;
+    node.read().await;
+    assert_eq!(node.scan_count(), scans);
 }

@@ -110,6 +110,23 @@ async fn a_reader_that_stalls_delays_nobody_and_misses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn feeds_that_are_behind_by_the_same_pages_each_continue_from_their_own_position() {
+    let node = Node::for_paused_clock();
+    for number in 0..1_500 {
+        node.accept(&number.to_string(), &number.to_string(), "s").await;
+    }
+    let mut feeds = Vec::new();
+    for first in [700, 0, 999, 1_000, 1_499, 3] {
+        let position = format!("0000000000000007-0000000000000009-{first}");
+        let mut feed = open(&node, changes().header("last-event-id", &position)).await;
+        for number in first..1_500 {
+            assert_eq!(feed.change().await.1, number.to_string());
+        }
+        feeds.push(feed);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_resumed_feed_without_a_change_of_its_prefix_is_current_at_once() {
     let node = Node::for_paused_clock();
     let quiet = || get("/projections/changes?prefix=quiet/");

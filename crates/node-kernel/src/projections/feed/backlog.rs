@@ -1,0 +1,118 @@
+//! The pages of the log that the feeds of one tenant have read lately.
+//!
+//! After a restart or an import, thousands of feeds are behind by the same pages. If each decoded them by itself, they would catch up more
+//! slowly than new changes come.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_store::error::ReadError;
+use plimsoll_store::projection::{ChangeFilter, Interest, Position, Projections};
+use tokio::time::Instant;
+
+use super::channel::Place;
+use super::encoding::EncodedChange;
+
+/// For all kept pages together.
+const BYTES_MAX: usize = 8 << 20;
+const PAGES_MAX: usize = 64;
+
+/// Longer than it takes to send a page to ten thousand feeds.
+const AGE_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub(super) struct Backlog {
+    /// Oldest first.
+    pages: VecDeque<Arc<Page>>,
+}
+
+pub(super) struct Page {
+    prefix: String,
+    after: u64,
+    pub(super) next: Position,
+    pub(super) has_gap: bool,
+    changes: Vec<EncodedChange>,
+    bytes: usize,
+    /// Its versions include every change up to this sequence.
+    read_at: u64,
+    /// They include none after this one.
+    pub(super) known_up_to: u64,
+    encoded_at: Instant,
+}
+
+impl Page {
+    pub(super) fn changes_after(&self, sequence: u64) -> &[EncodedChange] {
+        &self.changes[self.changes.partition_point(|change| change.sequence <= sequence)..]
+    }
+
+    fn continues(&self, prefix: &str, place: Place) -> bool {
+        let covers_place = (self.after..self.next.sequence).contains(&place.sent_up_to);
+        covers_place && self.read_at >= place.known_up_to && self.prefix == prefix
+    }
+}
+
+#[derive(Clone, Copy)]
+struct UpTo<'a> {
+    interest: Interest<'a>,
+    sequence: u64,
+}
+
+impl ChangeFilter for UpTo<'_> {
+    fn wants_fact(&self, tenant: &TenantId, sequence: u64, first: Timestamp, last: Timestamp) -> bool {
+        sequence <= self.sequence && self.interest.wants_fact(tenant, sequence, first, last)
+    }
+
+    fn wants_artifact(&self, tenant: &TenantId, artifact: &ArtifactId) -> bool {
+        self.interest.wants_artifact(tenant, artifact)
+    }
+}
+
+impl Backlog {
+    /// The page with which a feed continues. It may begin before the feed's place.
+    pub(super) async fn page(
+        &mut self,
+        projections: &Projections,
+        interest: Interest<'_>,
+        place: Place,
+    ) -> Result<Arc<Page>, ReadError> {
+        // A page that leaves out what one reader has seen elsewhere is of no use to another. So it ends as soon as it can.
+        let private_up_to = interest.seen.map(|(_, up_to)| *up_to).filter(|up_to| *up_to > place.sent_up_to);
+        let is_shared = private_up_to.is_none();
+        if is_shared && let Some(page) = self.pages.iter().rfind(|page| page.continues(interest.prefix, place)) {
+            return Ok(Arc::clone(page));
+        }
+        let end = projections.position();
+        let filter = UpTo { interest, sequence: private_up_to.unwrap_or(u64::MAX) };
+        let read = projections.changes(filter, Position { sequence: place.sent_up_to, ..end }).await?;
+        let changes = Vec::from_iter(read.artifacts.iter().map(EncodedChange::of));
+        let page = Arc::new(Page {
+            prefix: interest.prefix.to_owned(),
+            after: place.sent_up_to,
+            next: Position { sequence: read.next.sequence.min(filter.sequence), ..end },
+            has_gap: read.has_gap,
+            bytes: changes.iter().map(|change| change.data.len()).sum(),
+            changes,
+            read_at: end.sequence,
+            known_up_to: projections.position().sequence,
+            encoded_at: Instant::now(),
+        });
+        if is_shared && page.next.sequence > page.after {
+            self.pages.push_back(Arc::clone(&page));
+            self.trim();
+        }
+        Ok(page)
+    }
+
+    pub(super) fn trim(&mut self) {
+        while let Some(oldest) = self.pages.front() {
+            let bytes: usize = self.pages.iter().map(|page| page.bytes).sum();
+            if self.pages.len() <= PAGES_MAX && bytes <= BYTES_MAX && oldest.encoded_at.elapsed() <= AGE_MAX {
+                return;
+            }
+            self.pages.pop_front();
+        }
+    }
+}
