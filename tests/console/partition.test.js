@@ -42,7 +42,7 @@ test("a region that stops answering is in the headline long before its connectio
 });
 
 test("on a phone, the warning and the first row of a list are on the first screen", async () => {
-  const [eu, us] = (await Cluster.start(["eu", "us"])).nodes;
+  const [eu, us] = (await Cluster.start(["eu", "us", "ap"])).nodes;
   const statuses = ["draft", "proposed", "accepted", "final", "rejected", "deferred", "withdrawn", "active", "merged"];
   await eu.postMany(120, (number) => [`team-${number % 4}/spec-${number}`, statuses[number % statuses.length]]);
   // What Safari leaves of the screen of an iPhone.

@@ -148,7 +148,7 @@ impl Frame<'_> {
         let headline = self.context.filter(|_| self.view != View::Cluster).and_then(regions::headline);
         html! {
             @if let Some(headline) = headline {
-                p.notice #staleness {
+                p #staleness {
                     span.odd { (parts::icon("odd")) } " " b { a href=(links::CLUSTER) { (headline) } "." } " This page may be out of date."
                 }
             }

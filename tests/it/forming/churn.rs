@@ -56,7 +56,6 @@ fn voters_can_be_replaced_one_right_after_another_because_forget_waits_for_the_v
         let is_victim = |number: &usize| *number != asked && voters_before.contains(&all[*number].status()["node_id"]);
         let victim = (0..all.len()).rfind(is_victim).unwrap();
         let dead = all[victim].status()["node_id"].clone();
-        all[victim].kill();
         all[victim].wipe();
         all[victim].start();
         until("it is forgotten", || all[asked].run(&format!("cluster forget {}", dead.as_str().unwrap())).code == 0);

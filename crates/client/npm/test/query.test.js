@@ -102,7 +102,7 @@ test("a page with a thousand artifacts asks for their cursors at once", async ()
   const shown = Array.from({ length: 1_000 }, (_, number) => page.show(page.live.cursorQuery(`n-${number}`)));
   await until("all are there", () => shown.every((one) => one().isSuccess));
   assert.equal(shown.filter((one) => one().data !== null).length, 1);
-  assert.deepEqual(page.asked, ["POST /projections/cursors"]);
+  assert.deepEqual(page.asked, ["GET /projections/changes", "POST /projections/cursors"], "the feed widens once");
 });
 
 test("a bad id fails only its own query", async () => {
