@@ -1,7 +1,7 @@
 // Keeps a page moving while it has no feed: behind a proxy that buffers, or at a node that is full.
 
 import type { Kind } from "./tracker.js";
-import { sleep } from "./waiting.js";
+import { anyOf, Period, sleep } from "./waiting.js";
 
 /** The pause before a poll, in milliseconds. Each is shortened by up to a half, so that pages do not poll together. */
 const PAUSE_MS = { first: 5_000, longest: 30_000 };
@@ -11,6 +11,7 @@ type Poll = (kinds: readonly Kind[], signal: AbortSignal) => Promise<boolean>;
 
 export class Polling {
   readonly #poll: Poll;
+  readonly #pauses = new Period();
   #running: AbortController | undefined;
 
   constructor(poll: Poll) {
@@ -31,11 +32,17 @@ export class Polling {
     this.#running = undefined;
   }
 
+  /** Ends the present pauses, because the page knows that something has changed. */
+  hurry(): void {
+    this.#pauses.end();
+  }
+
   /** Ends only by the signal. */
   async #repeat(kinds: readonly Kind[], backsOff: "always" | "after failures", signal: AbortSignal): Promise<never> {
     let pauseMs = PAUSE_MS.first;
     for (;;) {
-      await sleep(pauseMs * (0.5 + Math.random() / 2), signal);
+      await sleep(pauseMs * (0.5 + Math.random() / 2), anyOf(signal, this.#pauses.signal)).catch(() => {});
+      signal.throwIfAborted();
       const hasSucceeded = await this.#poll(kinds, signal);
       const isBackingOff = backsOff === "always" || !hasSucceeded;
       pauseMs = isBackingOff ? Math.min(2 * pauseMs, PAUSE_MS.longest) : PAUSE_MS.first;

@@ -70,8 +70,7 @@ export class Posts {
     post.settled = outcome.catch(() => {});
     this.#byArtifact.set(artifact, [...earlier, post]);
     this.#onChange(artifact);
-    // A promise of its own, so that a failure which the caller ignores is still reported.
-    return outcome.then();
+    return outcome;
   }
 
   /** The feed has every change from before a time. A version that has not arrived long after that was lost with its node. */

@@ -79,7 +79,7 @@ export class LiveQueries {
       plimsoll,
       {
         onChange: (change) => this.#tracker.noteChange(change),
-        onGap: () => this.#noteGap(),
+        onGap: () => this.#tracker.noteGap(),
         onOtherUser: () => this.#forgetUser(),
         onFreshness: () => this.#noteFreshness(),
       },
@@ -110,12 +110,16 @@ export class LiveQueries {
     this.#startTracking();
     const body = completed(transition);
     // On a server the next read may be another user's.
-    if (!this.#isShown()) return this.#plimsoll.post("/projections/transitions", { body });
-    return this.#posts.send(this.#feed.plimsoll, body, this.#feed.presentUser());
+    const isShown = this.#isShown() && typeof body.artifact_id === "string";
+    if (!isShown) return this.#plimsoll.post("/projections/transitions", { body });
+    return this.#posts.send(this.#feed.plimsoll, body, this.#feed.presentUser()).finally(() => this.#polling.hurry());
   };
 
   /** Whether the queries are current, and if not, why. It is the same object until it changes. */
-  readonly freshness = (): Freshness => this.#freshness;
+  readonly freshness = (): Freshness => {
+    this.#noteQuestion();
+    return this.#freshness;
+  };
 
   /** What a page shows while it is rendered on a server, and hydrated. */
   readonly serverFreshness = (): Freshness => CONNECTING;
@@ -125,7 +129,7 @@ export class LiveQueries {
    * keep the feed open.
    */
   readonly isLive = (): boolean => {
-    if (!isPage() && !isEdgeRuntime() && !this.#isStopped) this.#demand.noteQuestion();
+    this.#noteQuestion();
     return this.#isLive();
   };
 
@@ -159,6 +163,10 @@ export class LiveQueries {
     this.#feed.stop();
   }
 
+  #noteQuestion(): void {
+    if (!isPage() && !isEdgeRuntime() && !this.#isStopped) this.#demand.noteQuestion();
+  }
+
   #isLive(): boolean {
     return this.#freshness.state === "current" || this.#freshness.state === "stale";
   }
@@ -167,12 +175,6 @@ export class LiveQueries {
   #isShown(): boolean {
     const hasReader = this.#tracker.hasObservers || this.#listeners.size > 0 || (isPage() && this.#tracker.hasQueries);
     return hasReader && !this.#isStopped && !isEdgeRuntime();
-  }
-
-  /** The store may have been restored, and have lost what it had accepted. */
-  #noteGap(): void {
-    this.#tracker.noteGap();
-    this.#posts.forgetAccepted(() => true);
   }
 
   #forgetUser(): void {

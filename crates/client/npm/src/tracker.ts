@@ -60,6 +60,7 @@ export class Tracker {
   #unsubscribe: (() => void) | undefined;
   #nextRound: { at: number; timer: ReturnType<typeof setTimeout> } | undefined;
   #isOverdue = false;
+  #lastGapAt = Number.NEGATIVE_INFINITY;
   /** `undefined` if it has to be computed again. */
   #prefix: string | undefined;
   #lastRoundAt = Number.NEGATIVE_INFINITY;
@@ -141,6 +142,7 @@ export class Tracker {
 
   /** Changes may have been missed. */
   noteGap(): void {
+    this.#lastGapAt = performance.now();
     for (const { subject } of this.#allGroups()) subject.noteGap();
   }
 
@@ -166,11 +168,13 @@ export class Tracker {
   }
 
   /** Whether a query that is shown still lacks the node's version of a post. Later queries get it from the node. */
-  #awaitsPost(artifact: string): boolean {
-    const awaits = ({ query }: TrackedQuery): boolean => {
+  #awaitsPost(artifact: string, acceptedAt: number): boolean {
+    const awaits = ({ query, isCurrent }: TrackedQuery): boolean => {
       const rows = [query.state.data].flat() as (Optimistic<{ artifact_id: string }> | null | undefined)[];
       const isPending = rows.some((row) => row === undefined || (row?.artifact_id === artifact && row.optimistic));
-      return query.isActive() && isPending;
+      // What is missing even from a read after a gap was lost, as by a restore.
+      const isLost = isCurrent && acceptedAt < this.#lastGapAt;
+      return query.isActive() && isPending && !isLost;
     };
     return this.#groupsOf(artifact).some(({ queries }) => [...queries.values()].some(awaits));
   }
@@ -251,7 +255,7 @@ export class Tracker {
       const isWaiting = logFailure(() => tracked.reconcile()) ?? true;
       if (isWaiting) this.#waiting.add(tracked);
     }
-    this.#owner.posts.forgetAccepted((artifact) => !this.#awaitsPost(artifact));
+    this.#owner.posts.forgetAccepted((artifact, acceptedAt) => !this.#awaitsPost(artifact, acceptedAt));
     this.#isOverdue = [...this.#waiting].some((tracked) => tracked.isOverdue);
     if (this.#waiting.size > 0) this.#scheduleRound(this.#lastRoundAt + RECHECK_MS);
     this.#owner.onUpdate();

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { isProblem } from "@plimsoll/client";
-import { openPage, statuses } from "./model.js";
+import { openPage, statuses, World } from "./model.js";
 
 /** Records each status that the detail view and the list show for "a". */
 function recordStatuses({ live, mount }) {
   const seen = { detail: [], list: [] };
   const note = (into, status) => status === into.at(-1) || into.push(status);
   mount(live.projectionQuery("a"), ({ data }) => note(seen.detail, data?.status));
-  mount(live.listQuery(), ({ data }) => note(seen.list, data.find((row) => row.artifact_id === "a")?.status));
+  mount(live.listQuery(), ({ data }) => note(seen.list, data?.find((row) => row.artifact_id === "a")?.status));
   return seen;
 }
 
@@ -128,4 +128,22 @@ test("a list that is opened later does not show a post whose artifact was delete
   const later = mount(live.listQuery("a"));
   await world.pass(500);
   assert.deepEqual(later.data(), []);
+});
+
+test("without a feed a post is confirmed by a poll at once, and does not flip back when the feed returns", async (t) => {
+  const world = World.of(t, { near: 300 });
+  world.post("a", "draft");
+  world.near.set("full");
+  const page = world.store();
+  const seen = recordStatuses(page);
+  const list = page.mount(page.live.listQuery());
+  await world.pass(100_000);
+  await world.settle(page.live.post({ artifact_id: "a", status: "merged" }));
+  await world.pass(1_000);
+  assert.deepEqual([statuses(list.data()), list.data()[0].optimistic], [["a merged"], undefined]);
+  world.near.workMs = 8_000;
+  await world.settle(page.live.post({ artifact_id: "a", status: "released" }));
+  world.near.set("up");
+  await world.pass(60_000);
+  assert.deepEqual(seen.list.filter(Boolean), ["draft", "merged", "released"]);
 });

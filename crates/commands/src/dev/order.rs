@@ -71,7 +71,7 @@ Examples:
         /// The region: eu, us or ap.
         region: String,
         /// The added round-trip time in milliseconds, up to 10000. 0 removes the delay.
-        #[arg(value_name = "MS", value_parser = clap::value_parser!(u32).range(..=10_000))]
+        #[arg(value_name = "MS", allow_negative_numbers = true, value_parser = clap::value_parser!(u32).range(..=10_000))]
         milliseconds: u32,
     },
     /// Delete all data and end all faults, in `dev run`
