@@ -25,7 +25,7 @@ const SEARCHES: [(&str, &str, usize, &str); 53] = [
     ("conflict-without-asking", STANDARD, 40, "honest"),
     ("pending-over-resolved", STANDARD, 40, "converge"),
     ("digest-left-out", STANDARD, 100, "honest"),
-    ("high-water-not-persisted", "regressions/set-back-in-a-crash-13.toml", 100, "forward"),
+    ("high-water-not-persisted", "regressions/set-back-in-a-crash-5.toml", 100, "forward"),
     ("drift-bound-off", "unnoticed-clock", 40, "fenced"),
     ("tombstone-collected-early", STANDARD, 40, "gone"),
     ("bucket-skipped", STANDARD, 40, "live"),
@@ -114,8 +114,8 @@ fn each_planted_bug_is_found_within_its_number_of_seeds() {
 fn a_regression_breaks_with_its_bug() {
     for (name, seed, bug, promise) in [
         ("left-behind-a-cut", 8, "departed-uncounted", "honest"),
-        ("left-while-stalled", 81, "departed-uncounted", "honest"),
-        ("set-back-in-a-crash", 13, "high-water-not-persisted", "forward"),
+        ("left-while-stalled", 2, "departed-uncounted", "honest"),
+        ("set-back-in-a-crash", 5, "high-water-not-persisted", "forward"),
         ("cut-before-the-ledger", 1, "second-ledger", "live"),
         ("corrected-clocks", 1, "corrections-ignored", "timely"),
         ("slow-peer", 1, "single-peer-fences", "fenced"),
