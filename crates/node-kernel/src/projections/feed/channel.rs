@@ -136,3 +136,38 @@ impl Channel {
         self.news.send_replace(());
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each event has its sequence, which is also its text, and was read at once.
+    fn channel_with(sequences: &[u64], text_bytes: usize) -> Channel {
+        let channel = Channel::new(0);
+        for &sequence in sequences {
+            channel.append(Arc::new(Event {
+                artifact: ArtifactId::parse("a").unwrap(),
+                sequence,
+                read_at: sequence,
+                stamp: UnixNanos::new(sequence),
+                encoded_at: Instant::now(),
+                text: sequence.to_string().repeat(text_bytes).into(),
+            }));
+        }
+        channel
+    }
+
+    #[test]
+    fn a_reader_that_knows_later_versions_gets_no_event_that_was_read_before_them() {
+        let channel = channel_with(&[1, 2, 3], 1);
+        let copy = |known_up_to| channel.copy(Place { sent_up_to: 1, known_up_to }, 3).map(|copied| copied.text);
+        assert_eq!((copy(2).as_deref(), copy(3)), (Some("23"), None));
+    }
+
+    #[test]
+    fn a_full_block_ends_only_between_two_facts() {
+        let channel = channel_with(&[1, 1, 2], BLOCK_BYTES);
+        let copied = channel.copy(Place { sent_up_to: 0, known_up_to: 0 }, 2).unwrap();
+        assert_eq!((copied.count, copied.cut_at), (2, Some(1)));
+    }
+}
