@@ -7,6 +7,7 @@
 //! SWIM alone can take minutes to reach a verdict at all nodes of a large cluster. `lost_members` bounds that time.
 
 pub(crate) mod input;
+mod suspicions;
 
 use std::num::{NonZeroU8, NonZeroUsize};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::context::Context;
 use crate::members::failure_detector::input::{Due, Input, RENEWALS_MAX, SwimId};
-use crate::members::roster::Liveness;
+use crate::members::failure_detector::suspicions::Suspicions;
 use crate::net::endpoint::Endpoint;
 
 /// The bound of the queue. Datagrams beyond it are dropped, which SWIM tolerates.
@@ -130,6 +131,7 @@ pub(crate) async fn run(context: Arc<Context>, mut inputs: mpsc::Receiver<Input>
     let here = context.roster.here();
     let identity = SwimId { node: here.node.number(), generation: here.generation.saturating_mul(RENEWALS_MAX) };
     let mut protocol = Foca::new(identity, config(), StdRng::seed_from_u64(seed), SwimCodec);
+    let mut suspicions = Suspicions::default();
     while let Some(input) = inputs.recv().await {
         let mut effects = Effects::default();
         let mut caller = None;
@@ -159,7 +161,7 @@ pub(crate) async fn run(context: Arc<Context>, mut inputs: mpsc::Receiver<Input>
             schedule(&context, timer, after);
         }
         dispatch(&context, effects.sends, caller);
-        record_liveness(&context, &protocol);
+        record_liveness(&context, &protocol, &mut suspicions);
     }
 }
 
@@ -225,16 +227,15 @@ async fn send(context: &Context, to: NodeId, datagram: Vec<u8>) {
 }
 
 /// Copies SWIM's verdicts to the roster.
-fn record_liveness(context: &Context, protocol: &Swim) {
+fn record_liveness(context: &Context, protocol: &Swim, suspicions: &mut Suspicions) {
     for member in protocol.iter_membership_state() {
         let node = NodeId::new(member.id().node);
-        let liveness = match member.state() {
-            State::Alive => Liveness::Alive,
-            State::Suspect => Liveness::Suspect,
-            State::Down => Liveness::Down,
+        let Some((before, heard_at)) = context.roster.peer(node, |peer| (peer.liveness, peer.heard_at)) else {
+            suspicions.forget(node);
+            continue;
         };
-        let before = context.roster.peer(node, |peer| peer.liveness);
-        if before.is_some_and(|before| before != liveness) {
+        let liveness = suspicions.liveness(node, member.state(), heard_at);
+        if before != liveness {
             tracing::info!(peer = %node, state = ?liveness, "a member's state has changed");
             context.roster.update_and_notify(node, |peer| peer.liveness = liveness);
         }
