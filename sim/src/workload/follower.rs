@@ -116,7 +116,9 @@ impl Follower<'_> {
                 followed.hear(artifact, version);
             }
         }
-        events.iter().any(|event| matches!(ahead_and_latest(&event.id), Some((0, _))))
+        // The id of a shared change has the end that the feed had when it was encoded, which can be before this connection began.
+        let mut positions = events.iter().filter(|event| event.change.is_none());
+        positions.any(|event| matches!(ahead_and_latest(&event.id), Some((0, _))))
     }
 
     /// The artifacts that a node lists, and those of the follower that it has retired.
