@@ -79,7 +79,7 @@ impl Reader {
     async fn run(mut self, address: String, mut seed: u64) {
         let mut pause = PAUSE_FIRST;
         loop {
-            // Whatever has ended the connection, a page tries again.
+            // A page reconnects after any kind of failure.
             drop(self.read(&address).await);
             if std::mem::take(&mut self.is_current) {
                 self.tally.current.fetch_sub(1, Ordering::Relaxed);

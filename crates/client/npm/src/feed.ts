@@ -100,7 +100,7 @@ export class Feed implements FeedProgress {
     return this.#users.signal;
   }
 
-  /** Returns `userChanged` for whoever the `token` function gives now, who may be new. */
+  /** Returns `userChanged` for the user of the current token, who may have changed. */
   async presentUser(): Promise<AbortSignal> {
     // A function that fails or hangs will do so in the request too.
     if (this.#checkUser !== undefined) await atMost(USER_CHECK_MS, this.#checkUser()).catch(() => {});
@@ -141,7 +141,7 @@ export class Feed implements FeedProgress {
   }
 
   /**
-   * Resumes at the same position, whatever the prefix was. Queries within the former prefix miss nothing, and the others
+   * Resumes at the same position, even with another prefix. Queries within the former prefix miss nothing, and the others
    * are read at the new connection's position.
    */
   #connect(prefix: string): void {
