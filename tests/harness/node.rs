@@ -388,6 +388,14 @@ impl Node {
         self.send("POST", "/projections/transitions/batch", &headers, lines.as_bytes())
     }
 
+    /// The sum of a metric over all its labels.
+    #[must_use]
+    pub fn metric(&self, name: &str) -> f64 {
+        let text = self.get("/metrics").text;
+        let of_name = |line: &&str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']));
+        text.lines().filter(of_name).filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+    }
+
     #[must_use]
     pub fn process_id(&self) -> u32 {
         self.process.id()

@@ -195,16 +195,9 @@ fn a_poll_with_the_token_it_knows_waits_for_the_next() {
 
 /// Waits until a poll is held open.
 fn wait_for_waiter(node: &Node) {
-    while metric(node, "plimsoll_waiters") < 1.0 {
+    while node.metric("plimsoll_waiters") < 1.0 {
         thread::sleep(Duration::from_millis(5));
     }
-}
-
-/// The sum of a metric over all its labels.
-fn metric(node: &Node, name: &str) -> f64 {
-    let text = node.get("/metrics").text;
-    let of_name = |line: &&str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']));
-    text.lines().filter(of_name).filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
 }
 
 #[test]
@@ -389,11 +382,11 @@ fn metrics_count_writes_refusals_and_requests() {
     node.post(&transition("spec", "t-1", "a", &[]));
     node.get("/projections/spec/cursor");
     node.post(&transition("spec", "t-1", "b", &[]));
-    assert_eq!(metric(&node, "plimsoll_writes_total"), 2.0, "one accepted, one repeated");
-    assert_eq!(metric(&node, "plimsoll_writes_refused_total"), 1.0);
-    assert_eq!(metric(&node, "plimsoll_durable_sequence"), 1.0);
-    assert_eq!(metric(&node, "plimsoll_tenant_transitions"), 1.0);
-    assert!(metric(&node, "plimsoll_http_requests_total") >= 4.0);
-    assert_eq!(metric(&node, "plimsoll_store_facts"), 1.0);
-    assert!(metric(&node, "plimsoll_store_disk_bytes") > 0.0);
+    assert_eq!(node.metric("plimsoll_writes_total"), 2.0, "one accepted, one repeated");
+    assert_eq!(node.metric("plimsoll_writes_refused_total"), 1.0);
+    assert_eq!(node.metric("plimsoll_durable_sequence"), 1.0);
+    assert_eq!(node.metric("plimsoll_tenant_transitions"), 1.0);
+    assert!(node.metric("plimsoll_http_requests_total") >= 4.0);
+    assert_eq!(node.metric("plimsoll_store_facts"), 1.0);
+    assert!(node.metric("plimsoll_store_disk_bytes") > 0.0);
 }

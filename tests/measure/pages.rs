@@ -37,6 +37,8 @@ const POSTING_SECONDS: u32 = 10;
 /// The size of an event with a title.
 const EVENT_BYTES: usize = 336;
 
+const BACKLOG: u32 = 2_000;
+
 const ROUNDS: usize = 5;
 
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
@@ -48,6 +50,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     deliveries(table, &folder.path().join("deliveries"))?;
     many_feeds(table, &folder.path().join("many"))?;
+    backlog(table, &folder.path().join("backlog"))?;
     posts_beside_feeds(table, &folder.path().join("posts"))?;
     cors::measure(table, folder.path())
 }
@@ -134,6 +137,29 @@ fn many_feeds(table: &mut Table, data: &Path) -> Result<(), String> {
         "posts meanwhile",
         format!("{} accepted, none refused, the slowest in {} ms", posts.len(), slowest.as_millis()),
     );
+    Ok(())
+}
+
+/// The feeds resume more than a page of the log behind, as at a member that has caught up after an outage.
+fn backlog(table: &mut Table, data: &Path) -> Result<(), String> {
+    let address = free_address();
+    let node = Start::on(data).at(&address).start()?;
+    let readers = Readers::of_feed(&node, "", MANY);
+    assert!(node.stop().success());
+    let elsewhere = Start::on(data).start()?;
+    prepare(&elsewhere, BACKLOG, 1);
+    assert!(elsewhere.stop().success());
+    let node = Start::on(data).at(&address).start()?;
+    let began = Instant::now();
+    until("all have the backlog", || readers.changes() >= MANY * u64::from(BACKLOG));
+    table.at_most(
+        "after a start, until all have the 2,000 changes that they missed",
+        30.0,
+        began.elapsed().as_secs_f64(),
+        "s",
+    );
+    assert_eq!(readers.changes(), MANY * u64::from(BACKLOG), "no change is sent twice");
+    table.at_most("connections closed for lack of memory", 0.0, node.metric("plimsoll_response_evictions_total"), "");
     Ok(())
 }
 

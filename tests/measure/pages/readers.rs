@@ -50,8 +50,13 @@ impl Readers {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime starts");
         let tally = Arc::new(Tally::default());
         for number in 0..count {
-            let reader =
-                Reader { protocol: protocol.clone(), tally: Arc::clone(&tally), position: None, is_current: false };
+            let reader = Reader {
+                protocol: protocol.clone(),
+                tally: Arc::clone(&tally),
+                position: None,
+                next_id: String::new(),
+                is_current: false,
+            };
             runtime.spawn(reader.run(address.to_owned(), number));
         }
         let readers = Self { tally, _runtime: runtime };
@@ -72,6 +77,8 @@ struct Reader {
     protocol: Protocol,
     tally: Arc<Tally>,
     position: Option<String>,
+    /// It becomes the position only when its event is counted, because a connection can end between the two lines.
+    next_id: String,
     is_current: bool,
 }
 
@@ -117,10 +124,13 @@ impl Reader {
     }
 
     fn note(&mut self, line: &str) -> io::Result<()> {
+        if line.starts_with("event: ") {
+            self.next_id.clone_into(self.position.get_or_insert_default());
+        }
         if line == "event: change" || line == "message" {
             self.tally.changes.fetch_add(1, Ordering::Relaxed);
         } else if let Some(id) = line.strip_prefix("id: ") {
-            id.clone_into(self.position.get_or_insert_default());
+            id.clone_into(&mut self.next_id);
         } else if line.starts_with("HTTP/1.1 ") && !line.starts_with("HTTP/1.1 200") {
             return Err(io::Error::other(line));
         } else if !self.is_current && (line == "subscribe" || line.contains(r#""state":"current""#)) {

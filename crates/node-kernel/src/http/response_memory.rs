@@ -38,6 +38,9 @@ const ANONYMOUS_BYTES_MAX: usize = BYTES_MAX / 4;
 /// Frames of an event stream are counted from this size, because most connections of a node can be such streams.
 const FREE_EVENT_BYTES: usize = 4 << 10;
 
+/// From this many bytes on, feeds send frames that are too small to be counted. It is well below the smallest part.
+const SCARCE_BYTES: usize = ANONYMOUS_BYTES_MAX / 2;
+
 /// A client that has taken nothing for this long loses its connection when memory is short.
 const STALLED: Duration = Duration::from_secs(10);
 
@@ -77,6 +80,11 @@ impl ResponseMemory {
     /// How many bytes are taken.
     pub(crate) fn bytes(&self) -> usize {
         self.0.lock().bytes.total()
+    }
+
+    /// While memory is scarce, the size at which a feed should end a frame. That leaves room for one more event and a heartbeat.
+    pub(crate) fn small_frame_bytes(&self) -> Option<usize> {
+        (self.bytes() >= SCARCE_BYTES).then_some(FREE_EVENT_BYTES * 3 / 4)
     }
 
     /// How many connections were closed to make room.

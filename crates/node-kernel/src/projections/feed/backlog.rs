@@ -23,6 +23,9 @@ const PAGES_MAX: usize = 64;
 /// Longer than it takes to send a page to ten thousand feeds.
 const AGE_MAX: Duration = Duration::from_secs(30);
 
+/// About what the id and the names of the fields add to the data of an event.
+const ENVELOPE_BYTES: usize = 160;
+
 #[derive(Default)]
 pub(super) struct Backlog {
     /// Oldest first.
@@ -44,8 +47,20 @@ pub(super) struct Page {
 }
 
 impl Page {
-    pub(super) fn changes_after(&self, sequence: u64) -> &[EncodedChange] {
-        &self.changes[self.changes.partition_point(|change| change.sequence <= sequence)..]
+    /// The changes for one write. If more follow in this page, it also returns the sequence of the last one.
+    pub(super) fn block_after(&self, sequence: u64, block_bytes: usize) -> (&[EncodedChange], Option<u64>) {
+        let rest = &self.changes[self.changes.partition_point(|change| change.sequence <= sequence)..];
+        let mut bytes = 0;
+        let mut last = sequence;
+        for (index, change) in rest.iter().enumerate() {
+            // The events of one fact stay together.
+            if bytes >= block_bytes && change.sequence != last {
+                return (&rest[..index], Some(last));
+            }
+            bytes += change.data.len() + ENVELOPE_BYTES;
+            last = change.sequence;
+        }
+        (rest, None)
     }
 
     fn continues(&self, prefix: &str, place: Place) -> bool {
@@ -71,19 +86,23 @@ impl ChangeFilter for UpTo<'_> {
 }
 
 impl Backlog {
-    /// The page with which a feed continues. It may begin before the feed's place.
-    pub(super) async fn page(
+    /// A kept page with which a feed can continue. It may begin before the feed's place.
+    pub(super) fn find(&self, interest: Interest<'_>, place: Place) -> Option<Arc<Page>> {
+        if private_up_to(interest, place).is_some() {
+            return None;
+        }
+        self.pages.iter().rfind(|page| page.continues(interest.prefix, place)).cloned()
+    }
+
+    /// Reads the page after a feed's place, and keeps it if other feeds can use it.
+    pub(super) async fn read(
         &mut self,
         projections: &Projections,
         interest: Interest<'_>,
         place: Place,
     ) -> Result<Arc<Page>, ReadError> {
-        // A page that leaves out what one reader has seen elsewhere is of no use to another. So it ends as soon as it can.
-        let private_up_to = interest.seen.map(|(_, up_to)| *up_to).filter(|up_to| *up_to > place.sent_up_to);
+        let private_up_to = private_up_to(interest, place);
         let is_shared = private_up_to.is_none();
-        if is_shared && let Some(page) = self.pages.iter().rfind(|page| page.continues(interest.prefix, place)) {
-            return Ok(Arc::clone(page));
-        }
         let end = projections.position();
         let filter = UpTo { interest, sequence: private_up_to.unwrap_or(u64::MAX) };
         let read = projections.changes(filter, Position { sequence: place.sent_up_to, ..end }).await?;
@@ -115,4 +134,9 @@ impl Backlog {
             self.pages.pop_front();
         }
     }
+}
+
+/// A page that leaves out what one reader has seen elsewhere is of no use to another. So it ends as soon as it can, at this sequence.
+fn private_up_to(interest: Interest<'_>, place: Place) -> Option<u64> {
+    interest.seen.map(|(_, up_to)| *up_to).filter(|up_to| *up_to > place.sent_up_to)
 }

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// A feed copies about this much for one write.
-const BLOCK_BYTES: usize = 32 << 10;
+pub(super) const BLOCK_BYTES: usize = 32 << 10;
 
 /// The pause between two wake-ups of a channel, for each of its feeds. A write costs less than a tenth of this, and the changes of a pause
 /// share one write. So 500 feeds are woken at most every 150 ms.
@@ -82,7 +82,7 @@ impl Channel {
 
     /// Copies the events from a place up to a sequence. `None` if the feed has to read the log: because events are missing here, or because
     /// one may have an older version than its reader knows.
-    pub(super) fn copy(&self, place: Place, up_to: u64) -> Option<Copied> {
+    pub(super) fn copy(&self, place: Place, up_to: u64, block_bytes: usize) -> Option<Copied> {
         let recent = self.recent.read();
         if place.sent_up_to < recent.complete_after {
             return None;
@@ -95,7 +95,7 @@ impl Channel {
                 return None;
             }
             // The events of one fact stay together.
-            if copied.text.len() >= BLOCK_BYTES && event.sequence != last {
+            if copied.text.len() >= block_bytes && event.sequence != last {
                 copied.cut_at = Some(last);
                 break;
             }
@@ -160,14 +160,15 @@ mod tests {
     #[test]
     fn a_reader_that_knows_later_versions_gets_no_event_that_was_read_before_them() {
         let channel = channel_with(&[1, 2, 3], 1);
-        let copy = |known_up_to| channel.copy(Place { sent_up_to: 1, known_up_to }, 3).map(|copied| copied.text);
+        let copy =
+            |known_up_to| channel.copy(Place { sent_up_to: 1, known_up_to }, 3, BLOCK_BYTES).map(|copied| copied.text);
         assert_eq!((copy(2).as_deref(), copy(3)), (Some("23"), None));
     }
 
     #[test]
     fn a_full_block_ends_only_between_two_facts() {
         let channel = channel_with(&[1, 1, 2], BLOCK_BYTES);
-        let copied = channel.copy(Place { sent_up_to: 0, known_up_to: 0 }, 2).unwrap();
+        let copied = channel.copy(Place { sent_up_to: 0, known_up_to: 0 }, 2, BLOCK_BYTES).unwrap();
         assert_eq!((copied.count, copied.cut_at), (2, Some(1)));
     }
 }

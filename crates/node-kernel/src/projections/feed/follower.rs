@@ -9,7 +9,7 @@
 //! freshness changes.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +21,8 @@ use plimsoll_store::projection::Interest;
 use plimsoll_wire::http::v1;
 use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 
+use super::backlog::Page;
+use super::channel::BLOCK_BYTES;
 use super::reader_progress::ReaderProgress;
 use super::shared::{SharedFeed, Subscription};
 use super::stream_lag::{FeedEnd, StreamLag};
@@ -56,6 +58,8 @@ pub(crate) struct Follower {
     app: App,
     subscription: Subscription,
     reader: ReaderProgress,
+    /// The page of which a part was sent. Only the backlog keeps it, so a reader that stalls holds no page.
+    unfinished: Weak<Page>,
     pace: Pace,
     lag: StreamLag,
     opened_at: Instant,
@@ -100,6 +104,7 @@ impl Follower {
         let phase = app.requests.limits.change_feeds.in_use() / FEEDS_PER_PHASE % PHASES;
         Self {
             subscription,
+            unfinished: Weak::new(),
             pace: Pace::Backlog(now),
             lag: StreamLag::begin(reader.position.sequence, FeedEnd::now(reader.end_at_start())),
             reader,
@@ -186,11 +191,12 @@ impl Follower {
     }
 
     fn copy_from_channel(&mut self) -> Option<String> {
-        if self.reader.has_facts_to_skip() {
+        if self.reader.has_facts_to_skip() || self.unfinished.strong_count() > 0 {
             return None;
         }
         let sent_up_to = self.reader.position.sequence;
-        let (copied, reached) = self.subscription.copy(self.reader.place())?;
+        let block_bytes = self.app.requests.response_memory.small_frame_bytes().unwrap_or(BLOCK_BYTES);
+        let (copied, reached) = self.subscription.copy(self.reader.place(), block_bytes)?;
         self.reader.skip_to(copied.cut_at.unwrap_or(reached.sequence.max(sent_up_to)), reached.moved_up_to);
         self.note_sent(copied.latest);
         if copied.cut_at.is_some() {
@@ -202,21 +208,31 @@ impl Follower {
         Some(copied.text)
     }
 
-    /// Reads one page. It gives up waiting for its turn when a heartbeat is due.
+    /// Sends one page, or a part of it while memory is scarce. It gives up waiting for its turn when a heartbeat is due.
     async fn read_log(&mut self) -> Result<String, ReadError> {
         self.pace = Pace::Backlog(Instant::now());
         let Subscription { tenant, prefix, backlog, .. } = &self.subscription;
         let Ok(mut backlog) = timeout_at(self.heartbeat, backlog.lock()).await else { return Ok(String::new()) };
         let interest = Interest { tenant, prefix, seen: self.reader.seen_elsewhere.as_ref() };
         let place = self.reader.place();
-        let page = backlog.page(&self.app.projections, interest, place).await?;
-        let changes = page.changes_after(place.sent_up_to);
+        let kept = std::mem::take(&mut self.unfinished).upgrade().or_else(|| backlog.find(interest, place));
+        let (page, block_bytes) = match kept {
+            Some(page) => (page, self.app.requests.response_memory.small_frame_bytes()),
+            // It is sent whole. Otherwise feeds that share no pages could decode one for each small frame.
+            None => (backlog.read(&self.app.projections, interest, place).await?, None),
+        };
+        let (changes, cut_at) = page.block_after(place.sent_up_to, block_bytes.unwrap_or(usize::MAX));
         let text = self.reader.change_events(&self.app, changes);
         drop(backlog);
 
         self.subscription.count_events_from_log(changes.len());
         self.note_sent(changes.iter().map(|change| change.stamp).max());
         self.reader.known_up_to = page.known_up_to;
+        if let Some(sequence) = cut_at {
+            self.reader.skip_to(sequence, page.known_up_to);
+            self.unfinished = Arc::downgrade(&page);
+            return Ok(text);
+        }
         self.reader.advance(&self.app, page.next, page.has_gap);
         let is_skipping = changes.is_empty() && self.reader.has_facts_to_skip();
         let pause = if is_skipping { SKIPPING_PAUSE } else { PAGE_PAUSE };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::Expectation;
 use plimsoll_store::projection::{Bookmark, Post};
@@ -16,6 +17,7 @@ use super::reader_progress::ReaderProgress;
 use super::shared::{Publisher, SharedFeed};
 use crate::http::app::App;
 use crate::http::extract;
+use crate::http::response_memory::{Recipient, WhenFull};
 
 const TENANTS: [&str; 2] = ["one", "two"];
 const ARTIFACTS: [&str; 4] = ["a/1", "a/2", "a", "b/1"];
@@ -36,6 +38,8 @@ enum Step {
     Publish,
     Expire,
     RestartPublisher,
+    /// Memory becomes scarce, or is free again.
+    SwitchMemory,
     Send {
         feed: usize,
     },
@@ -54,6 +58,7 @@ fn steps() -> impl Strategy<Value = Step> {
         8 => Just(Step::Publish),
         2 => Just(Step::Expire),
         1 => Just(Step::RestartPublisher),
+        3 => Just(Step::SwitchMemory),
         16 => (0..FEEDS.len()).prop_map(|feed| Step::Send { feed }),
         4 => (0..FEEDS.len()).prop_map(|feed| Step::Reconnect { feed }),
     ]
@@ -142,6 +147,14 @@ async fn drain(follower: &mut Follower, client: &mut Client) {
     }
 }
 
+fn large_response(app: &App) -> Response {
+    let memory = &app.requests.response_memory;
+    let response = Response::new(vec![0; 16 << 20].into());
+    let counted = memory.count(response, WhenFull::Send, || Recipient::new(None, Arc::default())).unwrap();
+    assert!(memory.small_frame_bytes().is_some());
+    counted
+}
+
 async fn check(steps: Vec<Step>) {
     let mut world = World::new();
     let app = world.app.clone();
@@ -149,6 +162,7 @@ async fn check(steps: Vec<Step>) {
     let mut clients = FEEDS.map(|_| Client::default());
     let mut followers = FEEDS.map(|interest| world.open(&feed, interest, &Client::default()));
     let mut publisher = Publisher::start(&feed, &app);
+    let mut unread_response = None;
     for step in steps {
         match step {
             Step::Post { tenant, artifact } => world.post(tenant, artifact).await,
@@ -168,6 +182,8 @@ async fn check(steps: Vec<Step>) {
                 publisher.trim();
             }
             Step::RestartPublisher => publisher = Publisher::start(&feed, &app),
+            Step::SwitchMemory if unread_response.is_some() => unread_response = None,
+            Step::SwitchMemory => unread_response = Some(large_response(&app)),
             Step::Send { feed } => clients[feed].apply_all(&followers[feed].step().await.unwrap()),
             Step::Reconnect { feed: index } => {
                 let block = followers[index].step().await.unwrap();
@@ -177,6 +193,7 @@ async fn check(steps: Vec<Step>) {
             }
         }
     }
+    drop(unread_response);
     while publisher.read_page().await.is_none() {}
     for ((follower, client), interest) in followers.iter_mut().zip(&mut clients).zip(FEEDS) {
         drain(follower, client).await;

@@ -84,7 +84,7 @@ impl ReaderProgress {
         self.update_seen(app);
     }
 
-    /// Moves past events of the shared feed. A fact that has left a page of that may now be anywhere up to `moved_up_to`.
+    /// Moves past shared events. A fact that has left their page may now be anywhere up to `moved_up_to`.
     pub(super) fn skip_to(&mut self, sequence: u64, moved_up_to: u64) {
         self.position.sequence = sequence;
         self.next.1 = self.next.1.max(moved_up_to);

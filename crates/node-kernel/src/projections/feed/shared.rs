@@ -155,9 +155,9 @@ pub(super) struct Subscription {
 
 impl Subscription {
     /// The events after a place, and how far they go unless they were cut. `None` if the feed has to read the log.
-    pub(super) fn copy(&self, place: Place) -> Option<(Copied, Reached)> {
+    pub(super) fn copy(&self, place: Place, block_bytes: usize) -> Option<(Copied, Reached)> {
         let reached = *self.feed.reached.read();
-        let copied = self.channel.copy(place, reached.sequence)?;
+        let copied = self.channel.copy(place, reached.sequence, block_bytes)?;
         self.feed.events_copied.fetch_add(copied.count, Ordering::Relaxed);
         Some((copied, reached))
     }

@@ -127,6 +127,27 @@ async fn feeds_that_are_behind_by_the_same_pages_each_continue_from_their_own_po
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_readers_of_a_backlog_stay_far_below_the_memory_at_which_connections_are_closed() {
+    let node = Node::for_paused_clock();
+    for number in 0..1_000 {
+        node.accept(&number.to_string(), &number.to_string(), "s").await;
+    }
+    let from_start = || changes().header("last-event-id", "0000000000000007-0000000000000009-0");
+    let mut unread = Vec::new();
+    for _ in 0..400 {
+        let mut feed = open(&node, from_start()).await;
+        unread.push(feed.body.frame().await.unwrap().unwrap().into_data().unwrap());
+    }
+    let bytes: usize = unread.iter().map(bytes::Bytes::len).sum();
+    assert!(bytes < 20 << 20, "{bytes}");
+
+    let mut feed = open(&node, from_start()).await;
+    for number in 0..1_000 {
+        assert_eq!(feed.change().await.1, number.to_string());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_resumed_feed_without_a_change_of_its_prefix_is_current_at_once() {
     let node = Node::for_paused_clock();
     let quiet = || get("/projections/changes?prefix=quiet/");
