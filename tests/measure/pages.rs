@@ -51,6 +51,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     deliveries(table, &folder.path().join("deliveries"))?;
     many_feeds(table, &folder.path().join("many"))?;
     backlog(table, &folder.path().join("backlog"))?;
+    backlog_of_other_prefixes(table, &folder.path().join("prefixes"))?;
     posts_beside_feeds(table, &folder.path().join("posts"))?;
     cors::measure(table, folder.path())
 }
@@ -140,27 +141,34 @@ fn many_feeds(table: &mut Table, data: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// The feeds resume more than a page of the log behind, as at a member that has caught up after an outage.
 fn backlog(table: &mut Table, data: &Path) -> Result<(), String> {
+    let (node, readers, took) = resume_behind(data, |_| String::new())?;
+    assert_eq!(readers.changes(), MANY * u64::from(BACKLOG), "each feed gets each change once");
+    table.at_most("after a start, until all have the 2,000 changes that they missed", 30.0, took.as_secs_f64(), "s");
+    table.at_most("connections closed for lack of memory", 0.0, node.metric("plimsoll_response_evictions_total"), "");
+    Ok(())
+}
+
+fn backlog_of_other_prefixes(table: &mut Table, data: &Path) -> Result<(), String> {
+    let (_node, _readers, took) = resume_behind(data, |number| format!("quiet/{number}/"))?;
+    table.at_most("the same if each has a prefix of its own, which had no change", 30.0, took.as_secs_f64(), "s");
+    Ok(())
+}
+
+/// The feeds resume more than a page of the log behind, as at a member that has caught up after an outage. Returns when all are current.
+fn resume_behind(data: &Path, prefix_of: fn(u64) -> String) -> Result<(Node, Readers, Duration), String> {
     let address = free_address();
     let node = Start::on(data).at(&address).start()?;
-    let readers = Readers::of_feed(&node, "", MANY);
+    let readers = Readers::of_prefixes(&node, prefix_of, MANY);
     assert!(node.stop().success());
+    until("all feeds have ended", || readers.current() == 0);
     let elsewhere = Start::on(data).start()?;
     prepare(&elsewhere, BACKLOG, 1);
     assert!(elsewhere.stop().success());
     let node = Start::on(data).at(&address).start()?;
     let began = Instant::now();
-    until("all have the backlog", || readers.changes() >= MANY * u64::from(BACKLOG));
-    table.at_most(
-        "after a start, until all have the 2,000 changes that they missed",
-        30.0,
-        began.elapsed().as_secs_f64(),
-        "s",
-    );
-    assert_eq!(readers.changes(), MANY * u64::from(BACKLOG), "no change is sent twice");
-    table.at_most("connections closed for lack of memory", 0.0, node.metric("plimsoll_response_evictions_total"), "");
-    Ok(())
+    until("all are current", || readers.current() == MANY);
+    Ok((node, readers, began.elapsed()))
 }
 
 /// Returns the time of each post.

@@ -30,28 +30,31 @@ struct Tally {
     changes: AtomicU64,
 }
 
-#[derive(Clone)]
 enum Protocol {
-    Feed { prefix: &'static str },
+    Feed { prefix: String },
     Redis,
 }
 
 impl Readers {
-    pub(super) fn of_feed(node: &Node, prefix: &'static str, count: u64) -> Self {
-        Self::open(node.url.trim_start_matches("http://"), &Protocol::Feed { prefix }, count)
+    pub(super) fn of_feed(node: &Node, prefix: &str, count: u64) -> Self {
+        Self::of_prefixes(node, |_| prefix.to_owned(), count)
+    }
+
+    pub(super) fn of_prefixes(node: &Node, prefix_of: impl Fn(u64) -> String, count: u64) -> Self {
+        Self::open(node.url.trim_start_matches("http://"), |number| Protocol::Feed { prefix: prefix_of(number) }, count)
     }
 
     /// Subscribers of the channel `pages`.
     pub(super) fn of_redis(address: &str, count: u64) -> Self {
-        Self::open(address, &Protocol::Redis, count)
+        Self::open(address, |_| Protocol::Redis, count)
     }
 
-    fn open(address: &str, protocol: &Protocol, count: u64) -> Self {
+    fn open(address: &str, protocol_of: impl Fn(u64) -> Protocol, count: u64) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime starts");
         let tally = Arc::new(Tally::default());
         for number in 0..count {
             let reader = Reader {
-                protocol: protocol.clone(),
+                protocol: protocol_of(number),
                 tally: Arc::clone(&tally),
                 position: None,
                 next_id: String::new(),
@@ -116,7 +119,7 @@ impl Reader {
     }
 
     fn request(&self) -> String {
-        let Protocol::Feed { prefix } = self.protocol else { return "SUBSCRIBE pages\r\n".to_owned() };
+        let Protocol::Feed { prefix } = &self.protocol else { return "SUBSCRIBE pages\r\n".to_owned() };
         let resumption = self.position.as_ref().map(|id| format!("last-event-id: {id}\r\n")).unwrap_or_default();
         format!(
             "GET /projections/changes?prefix={prefix} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {TOKEN}\r\n{resumption}\r\n"

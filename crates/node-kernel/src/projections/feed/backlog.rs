@@ -1,7 +1,7 @@
 //! The pages of the log that the feeds of one tenant have read lately.
 //!
 //! After a restart or an import, thousands of feeds are behind by the same pages. If each decoded them by itself, they would catch up more
-//! slowly than new changes come.
+//! slowly than new changes come. A page has the changes of all prefixes, because each open page may have a prefix of its own.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,7 +33,6 @@ pub(super) struct Backlog {
 }
 
 pub(super) struct Page {
-    prefix: String,
     after: u64,
     pub(super) next: Position,
     pub(super) has_gap: bool,
@@ -47,25 +46,32 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// The changes for one write. If more follow in this page, it also returns the sequence of the last one.
-    pub(super) fn block_after(&self, sequence: u64, block_bytes: usize) -> (&[EncodedChange], Option<u64>) {
+    /// The changes of a prefix for one write. If more follow in this page, it also returns the sequence of the last one.
+    pub(super) fn block_after(
+        &self,
+        sequence: u64,
+        prefix: &str,
+        block_bytes: usize,
+    ) -> (Vec<&EncodedChange>, Option<u64>) {
         let rest = &self.changes[self.changes.partition_point(|change| change.sequence <= sequence)..];
+        let mut block = Vec::new();
         let mut bytes = 0;
         let mut last = sequence;
-        for (index, change) in rest.iter().enumerate() {
+        for change in rest.iter().filter(|change| change.artifact.as_str().starts_with(prefix)) {
             // The events of one fact stay together.
             if bytes >= block_bytes && change.sequence != last {
-                return (&rest[..index], Some(last));
+                return (block, Some(last));
             }
+            block.push(change);
             bytes += change.data.len() + ENVELOPE_BYTES;
             last = change.sequence;
         }
-        (rest, None)
+        (block, None)
     }
 
-    fn continues(&self, prefix: &str, place: Place) -> bool {
+    fn continues(&self, place: Place) -> bool {
         let covers_place = (self.after..self.next.sequence).contains(&place.sent_up_to);
-        covers_place && self.read_at >= place.known_up_to && self.prefix == prefix
+        covers_place && self.read_at >= place.known_up_to
     }
 }
 
@@ -91,7 +97,7 @@ impl Backlog {
         if private_up_to(interest, place).is_some() {
             return None;
         }
-        self.pages.iter().rfind(|page| page.continues(interest.prefix, place)).cloned()
+        self.pages.iter().rfind(|page| page.continues(place)).cloned()
     }
 
     /// Reads the page after a feed's place, and keeps it if other feeds can use it.
@@ -103,12 +109,12 @@ impl Backlog {
     ) -> Result<Arc<Page>, ReadError> {
         let private_up_to = private_up_to(interest, place);
         let is_shared = private_up_to.is_none();
+        let interest = if is_shared { Interest { prefix: "", ..interest } } else { interest };
         let end = projections.position();
         let filter = UpTo { interest, sequence: private_up_to.unwrap_or(u64::MAX) };
         let read = projections.changes(filter, Position { sequence: place.sent_up_to, ..end }).await?;
         let changes = Vec::from_iter(read.artifacts.iter().map(EncodedChange::of));
         let page = Arc::new(Page {
-            prefix: interest.prefix.to_owned(),
             after: place.sent_up_to,
             next: Position { sequence: read.next.sequence.min(filter.sequence), ..end },
             has_gap: read.has_gap,

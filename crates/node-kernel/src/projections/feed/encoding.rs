@@ -1,11 +1,13 @@
 //! The data of the event for a change, which is the same for all its readers.
 
+use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::status_group;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::{Change, Position};
 use plimsoll_wire::http::v1;
 
 pub(super) struct EncodedChange {
+    pub(super) artifact: ArtifactId,
     /// The sequence of its fact.
     pub(super) sequence: u64,
     pub(super) position: Position,
@@ -29,6 +31,12 @@ impl EncodedChange {
             retired_version: is_retired.then_some(version),
         };
         let data = serde_json::to_string(&data).expect("texts are JSON");
-        Self { sequence: change.sequence, position: change.position, stamp: change.token.stamp.time, data }
+        Self {
+            artifact: change.artifact.clone(),
+            sequence: change.sequence,
+            position: change.position,
+            stamp: change.token.stamp.time,
+            data,
+        }
     }
 }

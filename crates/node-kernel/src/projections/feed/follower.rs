@@ -221,8 +221,8 @@ impl Follower {
             // It is sent whole. Otherwise feeds that share no pages could decode one for each small frame.
             None => (backlog.read(&self.app.projections, interest, place).await?, None),
         };
-        let (changes, cut_at) = page.block_after(place.sent_up_to, block_bytes.unwrap_or(usize::MAX));
-        let text = self.reader.change_events(&self.app, changes);
+        let (changes, cut_at) = page.block_after(place.sent_up_to, prefix, block_bytes.unwrap_or(usize::MAX));
+        let text = self.reader.change_events(&self.app, &changes);
         drop(backlog);
 
         self.subscription.count_events_from_log(changes.len());

@@ -113,7 +113,7 @@ impl ReaderProgress {
     }
 
     /// The events for some changes, which were read before this call.
-    pub(super) fn change_events(&self, app: &App, changes: &[EncodedChange]) -> String {
+    pub(super) fn change_events(&self, app: &App, changes: &[&EncodedChange]) -> String {
         let mut id_of = self.ids(app);
         let mut text = String::new();
         for change in changes {

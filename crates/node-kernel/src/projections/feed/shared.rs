@@ -278,7 +278,7 @@ impl<'a> Publisher<'a> {
             read_at,
             stamp: change.token.stamp.time,
             encoded_at: Instant::now(),
-            text: self.reader.change_events(self.app, &[EncodedChange::of(change)]).into(),
+            text: self.reader.change_events(self.app, &[&EncodedChange::of(change)]).into(),
         });
         let mut audiences = self.feed.audiences.lock();
         let Some(audience) = audiences.get_mut(key_of(&change.tenant)) else { return };
