@@ -54,12 +54,14 @@ impl Default for ConcurrencyLimits {
 
 impl ConcurrencyLimits {
     /// Change feeds leave a quarter of the connections to other requests, and one tenant leaves a quarter of the feeds to other tenants.
+    /// If it has readers both with and without a token, it leaves an eighth, so that neither kind can shut the other out.
     pub fn new(connections_max: usize) -> Self {
         let three_quarters = |whole: usize| whole - whole / 4;
         let feeds_max = three_quarters(connections_max);
         Self {
             change_feeds: ConcurrencyLimit {
                 caller_max: three_quarters(feeds_max),
+                tenant_max: feeds_max - feeds_max / 8,
                 advice: ": see connections_max",
                 ..ConcurrencyLimit::new("change feeds", feeds_max)
             },
@@ -79,6 +81,8 @@ pub struct ConcurrencyLimit {
     advice: &'static str,
     max: usize,
     pub(crate) caller_max: usize,
+    /// For the callers of one tenant with and without a token together.
+    tenant_max: usize,
     room: Arc<Semaphore>,
     callers: Callers,
 }
@@ -98,7 +102,15 @@ impl ConcurrencyLimit {
     /// `what` is a plural for the messages, such as "batches".
     pub fn new(what: &'static str, max: usize) -> Self {
         let room = Arc::new(Semaphore::new(max));
-        Self { what, advice: "", max, caller_max: max / TENANT_PART, room, callers: Arc::default() }
+        Self {
+            what,
+            advice: "",
+            max,
+            caller_max: max / TENANT_PART,
+            tenant_max: usize::MAX,
+            room,
+            callers: Arc::default(),
+        }
     }
 
     pub(crate) fn in_use(&self) -> usize {
@@ -113,7 +125,8 @@ impl ConcurrencyLimit {
     /// The same for a request that may have no token.
     pub fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let mut callers = self.callers.lock();
-        let most = self.caller_max;
+        let other_kind = Caller { tenant: caller.tenant.clone(), has_token: !caller.has_token };
+        let most = self.caller_max.min(self.tenant_max - callers.of(&other_kind));
         if callers.of(caller) >= most {
             let who = if caller.has_token {
                 "the tenant has reached its limit of"
@@ -186,5 +199,14 @@ mod tests {
         let places: Vec<Permit> = std::iter::from_fn(|| bound.acquire_as(&anonymous).ok()).collect();
         assert_eq!(places.len(), 2);
         assert!(bound.acquire_for(&tenant("a")).is_ok());
+    }
+
+    #[test]
+    fn a_tenant_with_anonymous_readers_cannot_take_all_feeds() {
+        let feeds = ConcurrencyLimits::new(32).change_feeds;
+        let callers =
+            [Caller::without_token(&tenant("a")), Caller::with_token(&tenant("a")), Caller::with_token(&tenant("b"))];
+        let permits = callers.map(|caller| Vec::from_iter(std::iter::from_fn(|| feeds.acquire_as(&caller).ok())));
+        assert_eq!(permits.map(|permits| permits.len()), [18, 3, 3]);
     }
 }
