@@ -9,8 +9,8 @@
 use std::cell::Cell;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use axum::response::{IntoResponse as _, Response};
@@ -118,10 +118,12 @@ struct Entry {
 
 #[derive(Default)]
 struct Slot {
-    /// The task that holds it scans, and the others wait for its result.
-    turn: tokio::sync::Mutex<()>,
+    turn: Mutex<Weak<Turn>>,
     latest: Mutex<Option<Scanned>>,
 }
+
+/// The task that holds it scans, and leaves its result for those that wait. It lasts only while some do, so the result may have any size.
+type Turn = tokio::sync::Mutex<Option<Scanned>>;
 
 #[derive(Clone)]
 struct Scanned {
@@ -162,6 +164,13 @@ impl Entry {
 }
 
 impl Slot {
+    fn turn(&self) -> Arc<Turn> {
+        let mut current = self.turn.lock();
+        let turn = current.upgrade().unwrap_or_else(|| Arc::new(Turn::new(self.latest.lock().clone())));
+        *current = Arc::downgrade(&turn);
+        turn
+    }
+
     fn including(&self, sequence: u64) -> Option<Bytes> {
         self.latest.lock().as_ref().filter(|latest| latest.sequence >= sequence).map(|latest| latest.json.clone())
     }
@@ -249,10 +258,10 @@ impl SharedScans {
         required: u64,
         scan: impl Future<Output = Result<Answer, ApiError>>,
     ) -> Result<Bytes, ApiError> {
-        let _turn = slot.turn.lock().await;
-        if let Some(json) = slot.including(required) {
+        let mut turn = slot.turn().lock_owned().await;
+        if let Some(scanned) = turn.as_ref().filter(|scanned| scanned.sequence >= required) {
             self.shared.fetch_add(1, Ordering::Relaxed);
-            return Ok(json);
+            return Ok(scanned.json.clone());
         }
         self.scanned.fetch_add(1, Ordering::Relaxed);
         let sequence = projections.position().sequence;
@@ -262,7 +271,8 @@ impl SharedScans {
         let took = begun.elapsed();
         let mut latest = slot.latest.lock();
         let cost = latest.as_ref().map_or(Duration::ZERO, |last| last.took.min(took));
-        *latest = (json.len() <= RESULT_BYTES_MAX).then(|| Scanned { json: json.clone(), sequence, begun, took, cost });
+        *turn = Some(Scanned { json: json.clone(), sequence, begun, took, cost });
+        *latest = turn.clone().filter(|_| json.len() <= RESULT_BYTES_MAX);
         Ok(json)
     }
 }

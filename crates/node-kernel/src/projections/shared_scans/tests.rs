@@ -173,3 +173,19 @@ async fn paging_through_long_lists_evicts_neither_another_tenant_nor_an_open_pag
     node.read().await;
     assert_eq!(node.scan_count(), scans);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_large_result_is_shared_by_those_that_wait_for_it_and_is_not_kept() {
+    let node = Node::new();
+    let read = async || {
+        let scan = async {
+            sleep(SCAN_TIME).await;
+            Ok("x".repeat(RESULT_BYTES_MAX))
+        };
+        node.scans.respond(&node.app.projections, (tenant("one"), "list".to_owned()), scan).await.unwrap()
+    };
+    join_all((0..10).map(|_| read())).await;
+    assert_eq!(node.scan_count(), 1);
+    read().await;
+    assert_eq!(node.scan_count(), 2);
+}
