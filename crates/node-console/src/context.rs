@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::http::v1::{EventOrigin, HistoryEntry, NodeList};
+use plimsoll_node_kernel::http::freshness;
+use plimsoll_wire::http::v1::{EventOrigin, FreshnessState, HistoryEntry, NodeList};
 
 use crate::api::{Api, Read};
 use crate::form::Form;
@@ -31,6 +32,11 @@ impl Context {
     /// Whether the node was started with `--only projections`. It then has only the first page, and those of artifacts and of the cluster.
     pub(crate) fn has_only_projections(&self) -> bool {
         self.api.console.app.runs_only_projections
+    }
+
+    /// The verdict that reads of statuses have in their headers.
+    pub(crate) fn is_current(&self) -> bool {
+        freshness::of_node(&self.api.console.app).state == FreshnessState::Current
     }
 
     /// How long ago a time of the API was.

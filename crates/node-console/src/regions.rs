@@ -142,7 +142,12 @@ pub(crate) fn headline(context: &Context) -> Option<Markup> {
         return Some(no_contact(context, &with, silent_ms));
     }
     let troubled = regions.iter().filter(|region| region.health != Health::UpToDate);
-    troubled.min_by_key(|region| region.health).map(|region| region.headline(context))
+    match troubled.min_by_key(|region| region.health) {
+        Some(region) => Some(region.headline(context)),
+        None if context.is_current() => None,
+        // For example, the writes of a member that has left are not all here yet.
+        None => Some(html! { "This node may lack some writes of other nodes" }),
+    }
 }
 
 /// The sentence of the footer about the other regions.

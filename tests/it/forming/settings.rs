@@ -78,3 +78,12 @@ fn a_metric_has_the_expiry_of_the_certificate_for_clients() {
     let hours_left = (end_s - UNIX_EPOCH.elapsed().unwrap().as_secs()) / 3_600;
     assert!((46..=48).contains(&hours_left), "{sample}");
 }
+
+#[test]
+fn the_console_warns_whenever_reads_are_stale_even_if_no_region_is_to_blame() {
+    let [mut tokyo, _paris] = form(only_projections(machines()));
+    tokyo.unset("advertise").unset("seed").restart();
+    assert_eq!(tokyo.node().get("/projections").header("plimsoll-freshness"), "stale");
+    let page = tokyo.browse(&tokyo.sign_in(TOKEN), "/console/artifacts").text;
+    assert!(page.contains("This page may be out of date"), "{page}");
+}

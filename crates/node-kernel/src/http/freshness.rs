@@ -27,7 +27,7 @@ const UNKNOWN: HeaderValue = HeaderValue::from_static("unknown");
 const NONE: HeaderValue = HeaderValue::from_static("0");
 
 /// How current the node's statuses are now.
-pub(crate) fn of_node(app: &App) -> Freshness {
+pub fn of_node(app: &App) -> Freshness {
     match &app.cluster {
         Some(cluster) => cluster.freshness(),
         // A member that was started without its peer settings cannot know how stale it is.
