@@ -9,6 +9,7 @@ mod receiver;
 mod revocation;
 mod settings;
 mod tokens;
+mod waiting;
 
 use std::fs;
 use std::process::Command;

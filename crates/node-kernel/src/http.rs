@@ -29,6 +29,7 @@ pub mod freshness;
 pub mod https;
 pub mod idle_connections;
 pub mod issuers;
+mod loopback;
 pub mod managed_token;
 pub mod metrics;
 pub mod middleware;
@@ -50,6 +51,7 @@ pub mod signature;
 mod tally;
 #[cfg(test)]
 mod tests;
+mod token_watch;
 pub mod trial;
 pub mod turns;
 pub(crate) mod unread_body;

@@ -155,18 +155,33 @@ impl Access {
             // The settings that let in a request without a token do not change while the node runs.
             let Some(credentials) = credentials else { return std::future::pending().await };
             let headers = HeaderMap::from_iter([(header::AUTHORIZATION, credentials.clone())]);
-            loop {
-                let changed = access.tokens_changed();
-                match access.grant(&headers, need) {
-                    Ok(grant) if admitted.as_ref().is_ok_and(|tenant| *tenant == grant.tenant) => {}
-                    Ok(_) => return unauthenticated("the token now belongs to another tenant", INVALID_TOKEN),
-                    Err(refusal) => return refusal,
+            let check = || {
+                let grant = access.grant(&headers, need)?;
+                if admitted.as_ref().is_ok_and(|tenant| *tenant == grant.tenant) {
+                    Ok(())
+                } else {
+                    Err(unauthenticated("the token now belongs to another tenant", INVALID_TOKEN))
                 }
-                tokio::select! {
-                    biased;
-                    () = changed => {}
-                    () = access.may_have_expired(bearer(&credentials).unwrap_or_default()) => {}
-                }
+            };
+            access.until_refused(&credentials, check).await
+        }
+    }
+
+    /// Repeats a check whenever a token may have changed or expired, until it fails.
+    pub(super) async fn until_refused(
+        &self,
+        credentials: &HeaderValue,
+        check: impl Fn() -> Result<(), ApiError>,
+    ) -> ApiError {
+        loop {
+            let changed = self.tokens_changed();
+            if let Err(refusal) = check() {
+                return refusal;
+            }
+            tokio::select! {
+                biased;
+                () = changed => {}
+                () = self.may_have_expired(bearer(credentials).unwrap_or_default()) => {}
             }
         }
     }
@@ -286,6 +301,10 @@ impl Access {
             let detail = "send a token: Authorization: Bearer <token>";
             return self.guest().ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
         };
+        self.grant_of(authorization)
+    }
+
+    pub(super) fn grant_of(&self, authorization: &HeaderValue) -> Result<Grant, ApiError> {
         let Some(token) = bearer(authorization) else {
             let detail = "the header Authorization must be: Bearer <token>";
             return Err(unauthenticated(detail, "Bearer realm=\"plimsoll\", error=\"invalid_request\""));

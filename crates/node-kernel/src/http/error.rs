@@ -57,6 +57,10 @@ impl ApiError {
         Self { token_refusal: Some(Box::new(refusal)), ..self }
     }
 
+    pub(super) fn is_for_expired_token(&self) -> bool {
+        matches!(self.token_refusal.as_deref(), Some(TokenRefusal::Expired { .. }))
+    }
+
     fn unreadable(bad_row: Option<BadRow>) -> Self {
         let error = Self::new(
             Kind::StorageFailed,

@@ -12,8 +12,8 @@
 use std::any::Any;
 use std::convert::Infallible;
 use std::future::Future;
-use std::net::{Ipv4Addr, Ipv6Addr};
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -38,9 +38,10 @@ use super::extract::PREFER;
 use super::freshness::Age;
 use super::idle_connections::Activity;
 use super::issuers::refusal::Refusal;
+use super::loopback::{foreign_host, is_foreign};
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
-use super::{cors, probes, proxy, unread_body};
+use super::{cors, probes, proxy, token_watch, unread_body};
 use crate::http::app::App;
 use crate::metrics::RequestMetrics;
 use crate::tasks::health::LEDGER;
@@ -52,6 +53,9 @@ const READS: &str = "/projections";
 
 /// A read with the method `POST`.
 const POSTED_READ: &str = "/projections/cursors";
+
+/// The end of the path at which a worker waits for a build, with the method `POST`.
+const POSTED_WAIT: &str = "/take";
 
 /// The longest id a client may give its request.
 const REQUEST_ID_BYTES_MAX: usize = 128;
@@ -154,7 +158,7 @@ impl Api {
             request.uri_mut().clone_from(uri);
         }
         let context = RequestContext::of(&request, &self.observer);
-        let (mut request, leftover) = unread_body::watch(request);
+        let (mut request, mut leftover) = unread_body::watch(request);
         let answer = if is_foreign {
             Answer::Refused(foreign_host())
         } else if is_too_long(&request) {
@@ -175,6 +179,11 @@ impl Api {
                 Answer::Refused(refusal) => Ok(Err(refusal)),
                 Answer::Ready(ready) => ready.map(|response| Ok(context.with_cors_headers(response))),
                 Answer::OfTheRouter(answer, client) => {
+                    let credentials = client.authorization.as_ref();
+                    let access = &context.observer.app.access;
+                    let answer = pin!(answer);
+                    let answer =
+                        token_watch::guard_body(access, credentials, client.body, || leftover.is_being_read(), answer);
                     let answered = AssertUnwindSafe(answer).catch_unwind().await;
                     answered.map(|response| client.count(&context.observer.app, response?))
                 }
@@ -221,11 +230,17 @@ impl Api {
         B::Error: Into<axum::BoxError>,
     {
         let app = &self.observer.app;
-        if (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path()) && proxy::is_needed(app) {
-            request.headers_mut().insert(REQUEST_ID, id.clone());
-            proxy::proxy_request(app.clone(), request.map(axum::body::Body::new)).boxed().left_future()
-        } else {
-            self.router.clone().call(request).map(|Ok(response)| Ok(response)).right_future()
+        let reader = request.headers().get(header::AUTHORIZATION).filter(|_| reads_or_waits(&request)).cloned();
+        let answer =
+            if (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path()) && proxy::is_needed(app) {
+                request.headers_mut().insert(REQUEST_ID, id.clone());
+                proxy::proxy_request(app.clone(), request.map(axum::body::Body::new)).boxed().left_future()
+            } else {
+                self.router.clone().call(request).map(|Ok(response)| Ok(response)).right_future()
+            };
+        match reader {
+            Some(credentials) => token_watch::guard_read(app.clone(), credentials, answer).boxed().left_future(),
+            None => answer.right_future(),
         }
     }
 
@@ -286,9 +301,10 @@ enum Answer<F> {
     OfTheRouter(F, Client),
 }
 
-/// What is kept of a request to count the memory of its response. The token is looked up only if that is large.
+/// What is kept of a request to watch its token, and to count the memory of its response.
 struct Client {
     authorization: Option<HeaderValue>,
+    body: token_watch::BodyKind,
     connection: Arc<Activity>,
     when_full: WhenFull,
 }
@@ -300,6 +316,7 @@ impl Client {
         let may_refuse = (request.method() == Method::GET || path == POSTED_READ) && !probes::is_probe(path);
         Self {
             authorization: request.headers().get(header::AUTHORIZATION).cloned(),
+            body: token_watch::BodyKind::of(request.headers()),
             connection: Arc::clone(connection),
             when_full: if may_refuse { WhenFull::Refuse } else { WhenFull::Send },
         }
@@ -414,6 +431,10 @@ fn is_read<B>(request: &Request<B>) -> bool {
     path == POSTED_READ || request.method() == Method::GET && path.starts_with(READS)
 }
 
+fn reads_or_waits<B>(request: &Request<B>) -> bool {
+    request.method().is_safe() || is_read(request) || request.uri().path().ends_with(POSTED_WAIT)
+}
+
 fn is_too_long<B>(request: &Request<B>) -> bool {
     request.uri().path_and_query().is_some_and(|path| path.as_str().len() > URI_BYTES_MAX)
 }
@@ -426,28 +447,6 @@ fn uri_too_long() -> ApiError {
 fn other_node() -> ApiError {
     let detail = "the request has reached another node than the one that it is for, which may be down";
     ApiError::new(Kind::OtherNode, detail).header(header::CONNECTION, CLOSE)
-}
-
-/// Whether a request names a host that is not loopback, in a header or in its URI. A browser always names one.
-fn is_foreign<B>(request: &Request<B>) -> bool {
-    let in_headers = request.headers().get_all(header::HOST).iter().map(|host| host.to_str().unwrap_or_default());
-    !in_headers.chain(request.uri().authority().map(http::uri::Authority::as_str)).all(is_loopback)
-}
-
-/// Takes a host, with or without a port.
-fn is_loopback(authority: &str) -> bool {
-    let with_port = authority.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
-    let host = with_port.map_or(authority, |(host, _)| host);
-    if let Some(address) = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
-        return address.parse::<Ipv6Addr>().is_ok_and(|address| address.to_canonical().is_loopback());
-    }
-    let last_label = host.strip_suffix('.').unwrap_or(host).rsplit('.').next().unwrap_or_default();
-    last_label.eq_ignore_ascii_case("localhost") || host.parse::<Ipv4Addr>().is_ok_and(|address| address.is_loopback())
-}
-
-fn foreign_host() -> ApiError {
-    let detail = "this node serves its own machine only: the host of a request must be localhost or a loopback address";
-    ApiError::new(Kind::Forbidden, detail)
 }
 
 /// Says what a request that matches no route probably meant.
@@ -472,26 +471,4 @@ fn no_such_route(uri: &Uri, hint: Option<String>) -> ApiError {
 /// Answers where a route takes other methods; the router adds which.
 pub async fn method_not_allowed(method: Method) -> ApiError {
     ApiError::new(Kind::MethodNotAllowed, format!("the route does not take {method}; see the header allow"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_localhost_and_loopback_addresses_are_loopback_hosts() {
-        for host in ["localhost", "LocalHost.:7171", "a.b.localhost:1", "127.8.9.10", "[::1]", "[::1]:7171"] {
-            assert!(is_loopback(host), "{host}");
-        }
-        for host in ["", "a.example", "localhost.example", "notlocalhost", "127.0.0.1.example", "0.0.0.0:1", "[::]:1"] {
-            assert!(!is_loopback(host), "{host}");
-        }
-    }
-
-    #[test]
-    fn both_the_header_and_the_uri_must_be_loopback() {
-        let is_refused = |uri, host| is_foreign(&Request::get(uri).header(header::HOST, host).body(()).unwrap());
-        assert!(!is_refused("/", "localhost") && !is_refused("http://127.0.0.1:1/", "localhost"));
-        assert!(is_refused("http://localhost/", "a.example") && is_refused("http://a.example/", "localhost"));
-    }
 }

@@ -17,7 +17,7 @@ use bytes::{Buf, Bytes};
 use http::{Request, header};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
-use tokio::sync::oneshot;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time;
 
 /// The most bytes to drain: several times the size limit of a usual body.
@@ -31,7 +31,7 @@ pub(crate) struct Watched<B> {
     /// `None` once it has gone back.
     body: Option<B>,
     is_awaited: bool,
-    has_ended: bool,
+    /// `None` once the body has ended.
     back: Option<oneshot::Sender<Unread<B>>>,
 }
 
@@ -42,14 +42,18 @@ enum Unread<B> {
 }
 
 /// Where a body comes back to, if it does.
-pub(crate) struct Leftover<B>(Option<oneshot::Receiver<Unread<B>>>);
+pub(crate) struct Leftover<B> {
+    /// `None` once the handler is done with the body.
+    awaited: Option<oneshot::Receiver<Unread<B>>>,
+    returned: Option<Unread<B>>,
+}
 
 pub(crate) fn watch<B: Body + Unpin>(request: Request<B>) -> (Request<Watched<B>>, Leftover<B>) {
     let (head, body) = request.into_parts();
-    let (back, leftover) = (!body.is_end_stream()).then(oneshot::channel).unzip();
+    let (back, awaited) = (!body.is_end_stream()).then(oneshot::channel).unzip();
     let is_awaited = head.headers.contains_key(header::EXPECT);
-    let watched = Watched { body: Some(body), is_awaited, has_ended: false, back };
-    (Request::from_parts(head, watched), Leftover(leftover))
+    let watched = Watched { body: Some(body), is_awaited, back };
+    (Request::from_parts(head, watched), Leftover { awaited, returned: None })
 }
 
 impl<B: Body<Data = Bytes> + Unpin> Body for Watched<B> {
@@ -64,7 +68,9 @@ impl<B: Body<Data = Bytes> + Unpin> Body for Watched<B> {
         let frame = Pin::new(body).poll_frame(context);
         // The first read sends `100 Continue`.
         self.is_awaited = false;
-        self.has_ended |= matches!(frame, Poll::Ready(None | Some(Err(_))));
+        if matches!(frame, Poll::Ready(None | Some(Err(_)))) {
+            self.back = None;
+        }
         frame
     }
 
@@ -79,7 +85,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for Watched<B> {
 
 impl<B> Drop for Watched<B> {
     fn drop(&mut self) {
-        if let (Some(back), Some(body), false) = (self.back.take(), self.body.take(), self.has_ended) {
+        if let (Some(back), Some(body)) = (self.back.take(), self.body.take()) {
             // The receiver is gone if the response was streamed while the body was read.
             let _ = back.send(if self.is_awaited { Unread::Withheld } else { Unread::Arriving(body) });
         }
@@ -87,9 +93,23 @@ impl<B> Drop for Watched<B> {
 }
 
 impl<B: Body + Unpin> Leftover<B> {
+    /// Whether the handler may still read from the body.
+    pub(crate) fn is_being_read(&mut self) -> bool {
+        match self.awaited.as_mut().map(oneshot::Receiver::try_recv) {
+            Some(Err(TryRecvError::Empty)) => return true,
+            Some(Ok(unread)) => self.returned = Some(unread),
+            Some(Err(TryRecvError::Closed)) | None => {}
+        }
+        self.awaited = None;
+        false
+    }
+
     /// Reads on what has come back, within its bounds. Returns whether the connection can take another request.
-    pub(crate) async fn drain(self) -> bool {
-        match self.0.and_then(|mut leftover| leftover.try_recv().ok()) {
+    pub(crate) async fn drain(mut self) -> bool {
+        if self.is_being_read() {
+            return true;
+        }
+        match self.returned {
             None => true,
             Some(Unread::Withheld) => false,
             // Past the deadline, the client has had its chance.
