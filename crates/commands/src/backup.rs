@@ -3,7 +3,7 @@
 //! - `storage` keeps named bytes in a `folder`, an `archive` or a `bucket`; `repository` keeps objects and manifests there.
 //! - `saving` reads a node into a repository by `copying`, and `restoring` a repository into a data directory.
 //! - `earlier` has the backups that a new one finds there, `pruning` removes what is no longer kept, and `lease` keeps two runs apart.
-//! - `comparison` tells what a node has that a backup lacks.
+//! - `comparison` tells what a node has that a backup lacks, and `tokens` does so for managed API tokens.
 
 mod archive;
 mod bucket;
@@ -18,6 +18,7 @@ mod repository;
 mod restoring;
 mod saving;
 mod storage;
+mod tokens;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -69,7 +70,8 @@ pub(crate) struct RestoreArguments {
     /// Verify every hash in the backup without restoring it.
     #[arg(long, conflicts_with = "if_empty")]
     check: bool,
-    /// Report data on these nodes that is missing from the backup. The API token needs the backup scope.
+    /// Report data, tokens and revocations on these nodes that are missing from the backup. Requires the cluster key or an API token with
+    /// the backup scope.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     compare: Vec<String>,
     /// Leave out the files of packages that are damaged or missing in the backup, instead of failing.
@@ -111,7 +113,7 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
     }
     block_on(async {
         let chosen = restoring::Backup::open(source, backup.as_deref()).await?;
-        comparison::print(chosen.point(), compare, global, printer).await?;
+        comparison::print(&chosen, compare, global, printer).await?;
         if *check {
             chosen.check(printer).await
         } else {

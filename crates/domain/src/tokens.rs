@@ -145,8 +145,14 @@ impl TokenSet {
 
     /// The tokens that are neither revoked nor expired.
     pub fn valid(&self, now: UnixNanos) -> impl Iterator<Item = &ManagedToken> {
+        self.valid_with_ids(now).map(|(_, token)| token)
+    }
+
+    pub fn valid_with_ids(&self, now: UnixNanos) -> impl Iterator<Item = (TokenId, &ManagedToken)> {
         let unrevoked = self.entries.values().filter(|entry| !entry.is_revoked);
-        unrevoked.filter_map(|entry| entry.token.as_ref()).filter(move |token| !token.has_expired(now))
+        unrevoked
+            .filter_map(|entry| Some((entry.id, entry.token.as_ref()?)))
+            .filter(move |(_, token)| !token.has_expired(now))
     }
 
     pub fn len(&self) -> usize {

@@ -6,3 +6,4 @@ mod restamping;
 pub mod restore;
 pub(crate) mod restore_marks;
 pub(crate) mod routes;
+pub(crate) mod tokens;

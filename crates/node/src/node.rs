@@ -38,7 +38,7 @@ use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::backup::{empty_ledger, restore_marks};
+use crate::backup::{self, empty_ledger, restore_marks};
 use crate::cluster::ledger_tasks::{self, Peers};
 use crate::cluster::state::OverviewSettings;
 pub use crate::error::StartError;
@@ -154,6 +154,9 @@ async fn start(
         app.access.set_cluster_keys(keys);
     }
     start_kernel_tasks(&app, &mut supervisor, &platform);
+    if is_restored {
+        supervisor.spawn_essential(backup::tokens::log_after_snapshot(app.clone()));
+    }
 
     let reloader = start_reloader(&app, &mut supervisor, &validation);
     let settings = product_settings(&app, &options, &mut platform, validation)?;

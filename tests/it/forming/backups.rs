@@ -13,17 +13,25 @@ fn the_projection_store_alone_is_restored_with_its_tokens_and_revocations() {
     tokyo.post("spec");
     let secrets = ["kept", "before", "after"].map(|name| tokyo.create_token(name));
     tokyo.revoke("before");
-    tokyo.succeeds("backup backup.tar");
+    assert_line(&tokyo.succeeds("backup backup.tar"), &["tokens: 3"]);
+    let compare = format!("restore backup.tar --check --compare {}", tokyo.node().url);
+    assert_line(&tokyo.succeeds(&compare), &["has nothing that the backup lacks"]);
     assert!(
         tokyo.metrics().lines().any(|line| line.starts_with("plimsoll_backup_age_seconds ") && !line.ends_with("NaN"))
     );
     tokyo.revoke("after");
+    tokyo.create_token("new");
+    tokyo.revoke(&tokyo.create_token("brief"));
+    let compared = tokyo.succeeds(&compare);
+    assert_line(&compared, &["would work again: after (", "newer tokens: new ("]);
+    assert!(["kept", "before", "brief"].iter().all(|name| !compared.contains(name)), "{compared}");
     tokyo.wipe();
     paris.wipe();
 
     let restore = tokyo.run("restore backup.tar --data-dir data");
     assert_eq!(restore.code, 0, "{restore:?}");
     assert_line(&restore.remarks, &["revoked", "work again"]);
+    assert_eq!(["  kept (", "  before (", "  after ("].map(|name| restore.remarks.contains(name)), [true, false, true]);
     tokyo.start();
     paris.start();
     for machine in [&tokyo, &paris] {
@@ -95,4 +103,33 @@ fn a_backup_leaves_out_a_closed_ledger_only_if_that_is_empty() {
     let refusal = tokyo.get_with(&operator_token(&tokyo.read("cluster.key")), "/backup");
     assert_eq!(refusal.problem(), "product-unavailable");
     assert!(refusal.text.contains("would lack the ledger"), "{}", refusal.text);
+}
+
+#[test]
+fn the_node_warns_a_program_that_would_leave_out_its_tokens() {
+    let mut tokyo = single();
+    tokyo.set("only", "projections").start();
+    let operator = format!("Bearer {}", operator_token(&tokyo.read("cluster.key")));
+    let warning_for = |version: &str| {
+        let headers = [("authorization", &*operator), ("user-agent", &format!("plimsoll-client/{version}"))];
+        tokyo.node().send("GET", "/backup", &headers, &[]).json()["warning"].to_string()
+    };
+    assert_eq!(warning_for("0.1.5"), "null");
+    tokyo.succeeds("backup backups");
+    assert_line(&tokyo.run("restore backups --data-dir other").remarks, &["no managed API tokens"]);
+    tokyo.create_token("ci");
+    assert_line(&warning_for("0.1.5"), &["leaves out the managed API tokens"]);
+    assert_eq!(["0.1.7", "0.1.10", "0.2.0"].map(warning_for), ["null"; 3]);
+}
+
+#[test]
+fn a_snapshot_that_no_member_can_correct_lists_its_valid_tokens() {
+    let mut tokyo = single();
+    tokyo.start();
+    tokyo.create_token("kept");
+    tokyo.revoke(&tokyo.create_token("gone"));
+    tokyo.stop();
+    tokyo.try_start(|start| start.arguments(&["--restored"])).unwrap();
+    until("the token is listed", || has_line(&tokyo.read("log"), &["WARN", "work again", "kept ("]));
+    assert!(!tokyo.read("log").contains("gone ("));
 }

@@ -1,9 +1,14 @@
 //! Tells what nodes that are still running have, and a backup lacks.
 
-use plimsoll_client::RetryPolicy;
+use anyhow::Context as _;
+use bytes::Bytes;
 use plimsoll_client::wire::http::v1::BackupPoint;
+use plimsoll_client::{Client, RetryPolicy, UnixNanos};
+use plimsoll_domain::tokens::TokenSet;
 use serde_json::json;
 
+use super::restoring::Backup;
+use super::tokens::{self, Undone};
 use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::options::Global;
@@ -11,23 +16,30 @@ use crate::printer::Printer;
 
 /// A node that does not answer is named. If none of them answers, that is a failure.
 pub(super) async fn print(
-    saved: &BackupPoint,
+    backup: &Backup,
     urls: &[String],
     global: &Global,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let mut failures = Vec::new();
     for url in urls {
-        let client =
-            Global { url: vec![url.clone()], ..global.clone() }.client(RetryPolicy::never(), printer.notices())?;
+        let client = Global { url: vec![url.clone()], ..global.clone() }
+            .as_operator()?
+            .client(RetryPolicy::never(), printer.notices())?;
         // A node that does not answer is named below.
         if let Err(refusal @ Failure::Config { .. }) = refuse_balancer(&client, "restore --compare").await {
             return Err(refusal);
         }
-        match client.backup_point().await {
-            Ok(running) => {
-                let newer = newer(saved, &running);
-                printer.answer(&json!({"url": url, "newer": newer}), || match &newer[..] {
+        match read_node(&client).await {
+            Ok((running, token_pages)) => {
+                let mut running_tokens = TokenSet::default();
+                token_pages.iter().try_for_each(|page| tokens::add(&mut running_tokens, page))?;
+                let now = UnixNanos::from_rfc3339(&running.time).context("the node has sent no valid time")?;
+                let undone = Undone::between(&backup.tokens().await?, &running_tokens, now);
+                let mut newer = newer(backup.point(), &running);
+                newer.extend(undone.describe());
+                let value = json!({"url": url, "newer": newer, "revoked_tokens": undone.revoked, "newer_tokens": undone.created});
+                printer.answer(&value, || match &newer[..] {
                     [] => format!("{url} has nothing that the backup lacks"),
                     newer => format!("{url} has {}", newer.join("; ")),
                 })?;
@@ -46,6 +58,13 @@ pub(super) async fn print(
         }
         _ => Ok(()),
     }
+}
+
+/// Returns its point, and the pages of its managed tokens.
+async fn read_node(client: &Client) -> Result<(BackupPoint, Vec<Bytes>), plimsoll_client::Error> {
+    let point = client.backup_point().await?;
+    let token_pages = if point.tokens == 0 { Vec::new() } else { tokens::pages_of_node(client).await? };
+    Ok((point, token_pages))
 }
 
 /// Counts and hashes are compared, so the number of transitions is the least that the backup lacks.

@@ -16,6 +16,7 @@ use plimsoll_client::{Client, Digest, Error};
 
 use super::earlier::{Earlier, Reusable};
 use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
+use super::tokens;
 use crate::failure::Failure;
 
 /// How often a backup takes a new point because files were removed meanwhile. Each pass copies only what is new.
@@ -119,15 +120,10 @@ impl<'a> Saver<'a> {
             return Ok(objects);
         }
         self.format.set(FORMAT);
-        let mut cursor = 0;
-        loop {
-            let page = self.client.backup_tokens(cursor).await.map_err(Failure::request("read the API tokens"))?;
-            if page.cursor <= cursor {
-                return Ok(objects);
-            }
-            objects.push(self.put(page.records).await?);
-            cursor = page.cursor;
+        for page in tokens::pages_of_node(self.client).await.map_err(Failure::request("read the API tokens"))? {
+            objects.push(self.put(page).await?);
         }
+        Ok(objects)
     }
 
     /// So an older release refuses the backup at once, also with `restore --check`, if it could not restore it.

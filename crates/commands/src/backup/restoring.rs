@@ -7,12 +7,15 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::UnixNanos;
 use plimsoll_client::wire::backup::{Manifest, SavedFile};
 use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
+use plimsoll_domain::tokens::TokenSet;
 use plimsoll_node::EngineKind;
+use plimsoll_node::platform::system_time;
 use plimsoll_node::restore::{Restore, RestoreError};
 use serde_json::{Value, json};
 
 use super::repository::{Lost, OBJECTS_AT_ONCE, Repository, digest, is_complete};
 use super::storage::{Location, Storage};
+use super::tokens;
 use crate::failure::Failure;
 use crate::own_files;
 use crate::printer::Printer;
@@ -65,6 +68,10 @@ impl Backup {
         &self.manifest.point
     }
 
+    pub(super) async fn tokens(&self) -> anyhow::Result<TokenSet> {
+        tokens::of_backup(&self.repository, &self.manifest.tokens).await
+    }
+
     /// Reads every object, and names the first that is damaged or missing.
     pub(super) async fn check(&self, printer: &mut Printer) -> Result<(), Failure> {
         let objects = self.repository.objects_of(&self.manifest).await?;
@@ -108,9 +115,6 @@ impl Backup {
         }
         self.print("restored", printer).await?;
         printer.remark(format!("changes after {:.19}Z are not in it", self.point().time));
-        if !self.manifest.tokens.is_empty() {
-            printer.remark("API tokens that were revoked since then work again: check `plimsoll tokens list`, and revoke them once more");
-        }
         printer.remark(if is_drill {
             "start a node on the data directory: it runs alone, and does not push, post webhooks, build or use a bucket"
         } else {
@@ -209,8 +213,24 @@ impl Backup {
         if let Some(complete) = self.complete_predecessor().await {
             printer.remark(format!("the older backup {complete} lacks no file: --backup chooses it"));
         }
-        let (value, text) = describe(&self.name, &self.manifest);
-        printer.answer(&value, || format!("{done} {text}"))
+        if let Some(warning) = &self.point().warning {
+            printer.remark(format!("the backup may be incomplete: {warning}"));
+        }
+        let valid = tokens::valid(&self.tokens().await?, system_time());
+        let (mut value, text) = describe(&self.name, &self.manifest);
+        value["valid_tokens"] = json!(valid);
+        printer.answer(&value, || format!("{done} {text}"))?;
+        printer.remark(if self.manifest.tokens.is_empty() {
+            "the backup has no managed API tokens. `plimsoll backup` leaves them out up to 0.1.6: if the cluster had some, create new ones"
+        } else if valid.is_empty() {
+            "all managed API tokens of the backup are revoked or have expired"
+        } else {
+            "these API tokens are valid after the restore. Any that were revoked since the backup work again, so revoke them once more:"
+        });
+        for token in valid {
+            printer.remark(format!("  {}", token.describe()));
+        }
+        Ok(())
     }
 
     /// The newest complete backup before this one, if this one is incomplete.

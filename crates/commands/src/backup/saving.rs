@@ -188,10 +188,11 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     let events = point.events();
     let value = json!({
         "name": name, "time": point.time, "facts": point.facts, "events": events, "files": files, "written_bytes": written_bytes,
-        "warning": point.warning,
+        "tokens": point.tokens, "warning": point.warning,
     });
     printer.answer(&value, || {
-        let contents = format!("transitions: {}, events: {events}, files: {files}", point.facts);
+        let contents =
+            format!("transitions: {}, events: {events}, files: {files}, tokens: {}", point.facts, point.tokens);
         format!("saved and verified {name} ({contents}); {} written", HumanBytes(written_bytes))
     })?;
     Ok(pruned.context("the backup is complete, but older ones cannot be removed")?)

@@ -1,0 +1,92 @@
+//! The managed API tokens of a backup, and what a restore does to them.
+
+use anyhow::Context as _;
+use plimsoll_client::wire::backup::decode_records;
+use plimsoll_client::wire::record::token::decode_token_entry;
+use plimsoll_client::{Client, UnixNanos};
+use plimsoll_domain::tokens::{ManagedToken, TokenId, TokenSet};
+use serde::Serialize;
+
+use super::repository::{Repository, digest};
+
+/// A token as an operator needs it for `plimsoll tokens revoke`.
+#[derive(Debug, Serialize)]
+pub(super) struct Named {
+    id: String,
+    name: String,
+    tenant: String,
+}
+
+impl Named {
+    fn new(id: TokenId, token: &ManagedToken) -> Self {
+        Self { id: id.to_string(), name: token.name.to_string(), tenant: token.tenant.to_string() }
+    }
+
+    pub(super) fn describe(&self) -> String {
+        format!("{} ({}) of {}", self.name, self.id, self.tenant)
+    }
+}
+
+/// What a node knows about tokens, and a backup lacks.
+pub(super) struct Undone {
+    /// These would work again after a restore.
+    pub(super) revoked: Vec<Named>,
+    /// These would stop working.
+    pub(super) created: Vec<Named>,
+}
+
+impl Undone {
+    pub(super) fn between(saved: &TokenSet, running: &TokenSet, now: UnixNanos) -> Self {
+        Self {
+            revoked: valid_where(saved, now, |id| running.get(id).is_some_and(|entry| entry.is_revoked)),
+            created: valid_where(running, now, |id| saved.get(id).is_none()),
+        }
+    }
+
+    pub(super) fn describe(&self) -> impl Iterator<Item = String> {
+        let kinds = [("revoked tokens that would work again", &self.revoked), ("newer tokens", &self.created)];
+        let found = kinds.into_iter().filter(|(_, tokens)| !tokens.is_empty());
+        found.map(|(kind, tokens)| format!("{kind}: {}", Vec::from_iter(tokens.iter().map(Named::describe)).join(", ")))
+    }
+}
+
+/// The tokens that are neither revoked nor expired, by name.
+pub(super) fn valid(tokens: &TokenSet, now: UnixNanos) -> Vec<Named> {
+    valid_where(tokens, now, |_| true)
+}
+
+fn valid_where(tokens: &TokenSet, now: UnixNanos, is_wanted: impl Fn(TokenId) -> bool) -> Vec<Named> {
+    let wanted = tokens.valid_with_ids(now).filter(|(id, _)| is_wanted(*id));
+    let mut named = Vec::from_iter(wanted.map(|(id, token)| Named::new(id, token)));
+    named.sort_by(|one, other| one.name.cmp(&other.name));
+    named
+}
+
+pub(super) async fn of_backup(repository: &Repository, objects: &[String]) -> anyhow::Result<TokenSet> {
+    let mut tokens = TokenSet::default();
+    for name in objects {
+        add(&mut tokens, &repository.object(&digest(name)?).await?)?;
+    }
+    Ok(tokens)
+}
+
+/// Reads all pages of a node's tokens. Earlier releases have no route for them, so call it only if the node's point has some.
+pub(super) async fn pages_of_node(client: &Client) -> Result<Vec<bytes::Bytes>, plimsoll_client::Error> {
+    let mut pages = Vec::new();
+    let mut cursor = 0;
+    loop {
+        let page = client.backup_tokens(cursor).await?;
+        if page.cursor <= cursor {
+            return Ok(pages);
+        }
+        pages.push(page.records);
+        cursor = page.cursor;
+    }
+}
+
+pub(super) fn add(tokens: &mut TokenSet, records: &[u8]) -> anyhow::Result<()> {
+    for record in decode_records(records)? {
+        tokens.merge(decode_token_entry(record).context("cannot read an API token")?);
+    }
+    Ok(())
+}

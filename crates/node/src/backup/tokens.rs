@@ -1,0 +1,47 @@
+//! Tells the operator when a backup omits the managed API tokens, or a snapshot may bring revoked ones back.
+
+use std::time::Duration;
+
+use http::{HeaderMap, header};
+use plimsoll_node_kernel::http::app::App;
+use tokio::time::sleep;
+
+/// 0.1.7 is the first release that saves tokens. Some earlier ones report a version that is too low, and none a higher one.
+const FIRST_PATCH_WITH_TOKENS: u32 = 7;
+
+const READINESS_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The warning for a program that would leave out this node's tokens.
+pub(super) fn omission(app: &App, headers: &HeaderMap) -> Option<&'static str> {
+    let agent = headers.get(header::USER_AGENT)?.to_str().ok()?;
+    let patch: u32 = agent.strip_prefix("plimsoll-client/0.1.")?.parse().ok()?;
+    let omits_some = patch < FIRST_PATCH_WITH_TOKENS && !app.managed_tokens.read().set.is_empty();
+    omits_some.then_some("`plimsoll backup` of 0.1.6 or earlier leaves out the managed API tokens. Upgrade the program that makes the backups")
+}
+
+/// Logs the valid tokens after a start with `--restored`, once the node has had its chance to fetch revocations.
+pub(crate) async fn log_after_snapshot(app: App) {
+    while app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready()) {
+        sleep(READINESS_INTERVAL).await;
+    }
+    let has_member = app.cluster.iter().flat_map(|cluster| cluster.members()).any(|member| member.is_connected);
+    let known = app.managed_tokens.read();
+    let valid = known.set.valid_with_ids(app.access.now());
+    let tokens =
+        Vec::from_iter(valid.map(|(id, token)| format!("{} ({id}) of {}", token.name, token.tenant))).join(", ");
+    if tokens.is_empty() {
+        return;
+    }
+    if has_member {
+        tracing::info!(
+            tokens,
+            "these API tokens are valid. If the other members were restored too, repeat the revocations since the snapshots"
+        );
+    } else {
+        tracing::warn!(
+            tokens,
+            "these API tokens are valid, and no other member can correct the snapshot. Any that were revoked since then work again, \
+             so revoke them once more"
+        );
+    }
+}
