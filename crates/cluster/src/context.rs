@@ -35,6 +35,7 @@ use crate::managed_tokens::TokenStore;
 use crate::members::cluster_id::ClusterIdentity;
 use crate::members::failure_detector::input::Input;
 use crate::members::own_settings::OwnSettings;
+use crate::members::rivals::Rivals;
 use crate::members::roster::{Peer, Roster};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Greeting, Link, LinkError};
@@ -55,6 +56,7 @@ pub(crate) struct Context {
     pub(crate) dialer: Dialer,
     pub(crate) identity: Arc<ClusterIdentity>,
     pub(crate) seeds: Seeds,
+    pub(crate) rivals: Rivals,
     /// Whether an earlier process has run on this data directory with a peer port.
     pub(crate) is_restarted: bool,
     pub(crate) lifecycle: Lifecycle,
@@ -144,6 +146,10 @@ impl Context {
         let mut unmet = self.seeds.unmet();
         unmet.retain(|(seed, _)| entries.iter().all(|entry| entry.member.peer != *seed));
         unmet
+    }
+
+    pub(crate) fn restore_conflict(&self) -> Option<String> {
+        self.seeds.conflict().filter(|_| self.roster.is_empty()).or_else(|| self.rivals.advice())
     }
 
     pub(crate) fn hello(&self) -> Hello {

@@ -22,8 +22,10 @@ pub(crate) mod probing;
 pub mod proxy;
 pub(crate) mod reconnecting;
 mod reverse_links;
+pub(crate) mod rivals;
 pub(crate) mod roster;
 pub(crate) mod roster_sync;
+pub(crate) mod seed_survey;
 mod seeding;
 
 /// Renamed.

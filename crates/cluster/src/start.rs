@@ -27,6 +27,7 @@ use crate::managed_tokens::TokenStore;
 use crate::members::cluster_id::{self, ClusterIdentity};
 use crate::members::failure_detector::input::Input;
 use crate::members::failure_detector::{self, INPUTS_MAX};
+use crate::members::rivals::Rivals;
 use crate::members::roster::Roster;
 use crate::members::roster_sync::{ROSTER_NOTE, Snapshot};
 use crate::members::{clock_fence, lost_members, probing, reconnecting, roster_sync};
@@ -65,6 +66,7 @@ pub(crate) async fn start(
     let (failure_detector, inputs) = mpsc::channel(INPUTS_MAX);
     let context = Arc::new(Context {
         seeds: Seeds::new(options.seeds.clone()),
+        rivals: Rivals::default(),
         is_restarted: kept.generation > 0,
         options,
         bootstrap,

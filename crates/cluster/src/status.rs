@@ -174,14 +174,25 @@ impl Cluster {
         self.context.identity.id()
     }
 
+    /// What the operator has to do, if a restored cluster and the one that it replaces are both running.
+    pub fn restore_conflict(&self) -> Option<String> {
+        self.context.restore_conflict()
+    }
+
     /// Why a seed refuses this node, if one does. Another seed may have admitted it.
     pub fn seed_refusal(&self) -> Option<String> {
         let (seed, why) = self.context.seeds.refusal()?;
-        let way_out = if self.size() == 1 && self.context.has_data() && self.context.seeds.has_answered(&seed) {
+        if let Some(advice) = self.restore_conflict() {
+            return Some(advice);
+        }
+        let is_own_cluster = self.size() == 1 && self.context.has_data() && self.context.seeds.has_answered(&seed);
+        let way_out = if !is_own_cluster {
+            ""
+        } else if self.context.identity.claim().replaces.is_some() {
+            "; this node has the data of a restored backup. If that seed was missed in the restore, stop it. Otherwise take it out of `seed`"
+        } else {
             "; correct `seed`. To join that cluster with the data of this node, run `plimsoll artifacts export`, start with an \
              empty data directory, and import the files"
-        } else {
-            ""
         };
         Some(format!("{seed} refuses this node: {why}{way_out}"))
     }

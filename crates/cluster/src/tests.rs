@@ -326,6 +326,7 @@ mod order;
 mod purging;
 mod quiet;
 mod regions;
+mod restores;
 mod seeds;
 mod separate_clusters;
 mod slow_disks;

@@ -133,3 +133,27 @@ fn a_snapshot_that_no_member_can_correct_lists_its_valid_tokens() {
     until("the token is listed", || has_line(&tokyo.read("log"), &["WARN", "work again", "kept ("]));
     assert!(!tokyo.read("log").contains("gone ("));
 }
+
+#[test]
+fn all_nodes_name_a_member_that_was_missed_in_a_restore() {
+    let [mut tokyo, mut paris, mut lima] = form(only_projections(machines()));
+    tokyo.post("saved");
+    tokyo.succeeds("backup backups");
+    assert_replicates(&tokyo, &lima, "undone");
+    tokyo.wipe();
+    paris.wipe();
+    tokyo.succeeds("restore backups --data-dir data");
+    tokyo.start();
+    paris.start();
+    let advice = format!("Stop {}", lima.peer);
+    tokyo.until_status_has(&["former cluster", &advice]);
+    paris.until_status_has(&["joins neither", &advice]);
+    lima.until_status_has(&["former cluster", "Stop this node"]);
+
+    lima.wipe();
+    lima.start();
+    for machine in [&paris, &lima] {
+        until("it has the restored data", || machine.has("saved"));
+        assert!(!machine.has("undone"));
+    }
+}

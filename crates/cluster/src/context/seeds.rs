@@ -8,6 +8,7 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::v1::Member;
 use tokio::time::Instant;
 
+use crate::members::rivals::SeedSurvey;
 use crate::mutex::lock;
 
 /// A refused member calls again after 10 s, so it is remembered for longer than three of its calls.
@@ -16,9 +17,11 @@ const STRANGER_KEPT_FOR: Duration = Duration::from_secs(35);
 /// A few are enough to tell an operator.
 const STRANGERS_MAX: usize = 3;
 
-/// Only `seeding` changes it, except for the strangers.
+/// Only `seeding` and `seed_survey` change it, except for the strangers.
 pub(crate) struct Seeds {
     pub(crate) addresses: Vec<String>,
+    pub(crate) survey: tokio::sync::Mutex<SeedSurvey>,
+    conflict: Mutex<Option<String>>,
     unanswered: Mutex<BTreeSet<String>>,
     /// The reason of each seed that refused the latest call.
     refusals: Mutex<BTreeMap<String, String>>,
@@ -34,6 +37,8 @@ impl Seeds {
     pub(crate) fn new(addresses: Vec<String>) -> Self {
         let unmet = addresses.iter().map(|seed| (seed.clone(), "it has not answered yet".to_owned())).collect();
         Self {
+            survey: tokio::sync::Mutex::default(),
+            conflict: Mutex::default(),
             unmet: Mutex::new(unmet),
             unanswered: Mutex::new(addresses.iter().cloned().collect()),
             refusals: Mutex::default(),
@@ -41,6 +46,15 @@ impl Seeds {
             strangers: Mutex::default(),
             addresses,
         }
+    }
+
+    /// Why this node must not join a cluster now, if it must not.
+    pub(crate) fn conflict(&self) -> Option<String> {
+        lock(&self.conflict).clone()
+    }
+
+    pub(crate) fn set_conflict(&self, advice: Option<String>) {
+        *lock(&self.conflict) = advice;
     }
 
     /// Whether each seed has answered at least once, if only with a refusal.

@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::members::cluster_id::{Claim, common};
 use crate::members::duplicate_nodes;
 use crate::members::failure_detector::input::Input;
+use crate::members::rivals::Lineage;
 use crate::members::roster::{Liveness, Peer};
 
 /// A member that has been silent for this long may be evicted from a full roster.
@@ -58,6 +59,7 @@ pub(crate) fn record_peer(context: &Context, hello: Hello) {
     }
     let Hello { member, roster, .. } = hello;
     context.lifecycle.set_contacted();
+    context.rivals.forget(&member.peer);
     let node = member.node;
     let generation = member.generation;
     context.merge_roster(std::iter::once(RosterEntry { member, gone: false }).chain(roster));
@@ -100,7 +102,10 @@ pub(crate) fn agree_on_cluster(
         // Protocol 4: `record_peer` infers whether the caller is settled.
         None => (!is_stranger(context, hello, own)).then_some((own.id, false)),
     });
-    if decided.is_none() && claim.is_some_and(|theirs| theirs.is_settled) {
+    if decided.is_none()
+        && let Some(theirs) = claim.filter(|theirs| theirs.is_settled)
+    {
+        context.rivals.note(context.identity.claim().into(), &hello.member.peer, theirs.into());
         context.seeds.record_stranger(&hello.member);
     }
     decided.ok_or_else(|| other_cluster(context))
@@ -126,6 +131,12 @@ fn is_stranger(context: &Context, hello: &Hello, own: Claim) -> bool {
     own.is_settled && !is_known(hello.member.node) && others.any(|node| !is_known(node))
 }
 
-fn other_cluster(context: &Context) -> HelloRefusal {
-    HelloRefusal::OtherCluster { cluster: format!("{} {}", context.options.cluster, context.identity.id()) }
+/// Whether a caller only asks for this node's cluster, as `seed_survey` does. A node without members calls nothing but its seeds otherwise.
+pub(crate) fn is_survey(hello: &Hello, claim: Option<Claim>) -> bool {
+    let is_alone = hello.roster.iter().all(|entry| entry.member.node == hello.member.node);
+    is_alone && claim.is_some_and(|claim| !claim.is_settled && !claim.calls_seed)
+}
+
+pub(crate) fn other_cluster(context: &Context) -> HelloRefusal {
+    Lineage::from(context.identity.claim()).refusal(&context.options.cluster)
 }

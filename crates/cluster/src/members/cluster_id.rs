@@ -29,6 +29,9 @@ use crate::mutex::lock;
 /// The name under which the id is stored.
 pub(crate) const NOTE: &str = "cluster-id";
 
+/// The name under which [`Claim::replaces`] is stored.
+pub(crate) const REPLACED_NOTE: &str = "replaced-cluster-id";
+
 /// The header that carries a [`Claim`]. Protocol 4 does not have it.
 pub(crate) const HEADER: &str = "plimsoll-cluster";
 
@@ -39,6 +42,8 @@ pub(crate) struct Claim {
     pub(crate) is_settled: bool,
     /// Whether the called node is one of the caller's seeds.
     pub(crate) calls_seed: bool,
+    /// The cluster from whose backup this one was restored.
+    pub(crate) replaces: Option<ClusterId>,
 }
 
 impl Claim {
@@ -56,8 +61,17 @@ impl fmt::Display for Claim {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let settled = if self.is_settled { "settled" } else { "new" };
         let told = if self.calls_seed { " told" } else { "" };
-        write!(formatter, "{} {settled}{told}", self.id)
+        write!(formatter, "{} {settled}{told}{}", self.id, replaces_word(self.replaces))
     }
+}
+
+/// The end of a claim or of a refusal, with its leading space.
+pub(super) fn replaces_word(replaces: Option<ClusterId>) -> String {
+    replaces.map(|former| format!(" replaces={former}")).unwrap_or_default()
+}
+
+pub(super) fn replaces_in(text: &str) -> Option<ClusterId> {
+    text.split(' ').find_map(|word| word.strip_prefix("replaces=")?.parse().ok())
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +89,7 @@ impl FromStr for Claim {
             _ => return Err(MalformedClaim),
         };
         // A later version may say more.
-        Ok(Self { id, is_settled, calls_seed: words.any(|word| word == "told") })
+        Ok(Self { id, is_settled, calls_seed: words.any(|word| word == "told"), replaces: replaces_in(text) })
     }
 }
 
@@ -95,8 +109,14 @@ pub(crate) fn common(caller: Claim, called: Claim, is_open: bool) -> Option<Clus
 }
 
 /// Commits a store that no node has run on to a new cluster id, so that its node joins no cluster that is among its seeds.
-pub async fn found_cluster(projections: &Projections) -> Result<(), WriteError> {
-    projections.set_notes(vec![(NOTE, encode_cluster_id(initial_id(projections)))]).await
+pub async fn found_cluster(projections: &Projections, replaces: Option<ClusterId>) -> Result<(), WriteError> {
+    let mut notes = vec![(NOTE, encode_cluster_id(initial_id(projections)))];
+    notes.extend(replaces.map(|former| (REPLACED_NOTE, encode_cluster_id(former))));
+    projections.set_notes(notes).await
+}
+
+fn stored_id(projections: &Projections, name: &str) -> Result<Option<ClusterId>, ClusterError> {
+    Ok(projections.note(name)?.map(|note| decode_cluster_id(Frames::only(&note)?)).transpose()?)
 }
 
 /// The id that a node has before it has met any other.
@@ -115,14 +135,19 @@ impl ClusterIdentity {
     /// Reads the stored id, if there is one. A node that was never ready stays unsettled, because its stored
     /// id may come from a node that has lost its disk since.
     pub(crate) fn read(projections: &Projections, was_ready: bool, knows_others: bool) -> Result<Self, ClusterError> {
-        let kept = projections.note(NOTE)?.map(|note| decode_cluster_id(Frames::only(&note)?)).transpose()?;
+        let kept = stored_id(projections, NOTE)?;
         let has_served = || Ok::<_, ClusterError>(knows_others || projections.fingerprint()?.count > 0);
         let current = Claim {
             id: kept.unwrap_or_else(|| initial_id(projections)),
             is_settled: was_ready && (kept.is_some() || has_served()?),
             calls_seed: false,
+            replaces: stored_id(projections, REPLACED_NOTE)?,
         };
-        Ok(Self { current: Mutex::new(current), changed: watch::Sender::default() })
+        Ok(Self::new(current))
+    }
+
+    pub(crate) fn new(current: Claim) -> Self {
+        Self { current: Mutex::new(current), changed: watch::Sender::default() }
     }
 
     pub(crate) fn id(&self) -> ClusterId {
@@ -151,6 +176,7 @@ impl ClusterIdentity {
         let is_right = current.id == claimed.id || current.id == decided.id;
         if is_right {
             self.set(&mut current, decided.id, decided.is_settled);
+            self.learn_origin(&mut current, decided);
         }
         is_right
     }
@@ -160,6 +186,15 @@ impl ClusterIdentity {
         let mut current = lock(&self.current);
         let id = current.join(theirs);
         self.set(&mut current, id, theirs.is_settled);
+        self.learn_origin(&mut current, theirs);
+    }
+
+    /// The members of a restored cluster learn from each other which one it replaces.
+    fn learn_origin(&self, current: &mut Claim, theirs: Claim) {
+        if current.id == theirs.id && current.replaces.is_none() && theirs.replaces.is_some() {
+            current.replaces = theirs.replaces;
+            self.changed.send_replace(());
+        }
     }
 
     /// Commits this node to its present id.
@@ -187,7 +222,8 @@ mod tests {
     use super::*;
 
     fn claims() -> impl Strategy<Value = Claim> {
-        let claim = |(id, is_settled, calls_seed)| Claim { id: ClusterId::new(id), is_settled, calls_seed };
+        let claim =
+            |(id, is_settled, calls_seed)| Claim { id: ClusterId::new(id), is_settled, calls_seed, replaces: None };
         (0..4_u64, any::<bool>(), any::<bool>()).prop_map(claim)
     }
 
@@ -218,6 +254,6 @@ mod tests {
             assert_eq!(text.parse::<Claim>(), Err(MalformedClaim), "{text}");
         }
         let more = "00000000000000ff new told and more".parse();
-        assert_eq!(more, Ok(Claim { id: ClusterId::new(255), is_settled: false, calls_seed: true }));
+        assert_eq!(more, Ok(Claim { id: ClusterId::new(255), is_settled: false, calls_seed: true, replaces: None }));
     }
 }

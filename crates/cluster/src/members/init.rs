@@ -64,6 +64,9 @@ pub(crate) async fn run(context: &Context) -> Result<Formed, InitError> {
     let mut had_all_promises = false;
     loop {
         let survey = survey(context, began).await;
+        if let Some(advice) = context.restore_conflict() {
+            return Err(InitError::UnfinishedRestore(advice));
+        }
         let obstacle = match survey.next_step() {
             Ok(Step::Finish { ledger }) => return Ok(finish(context, &survey, ledger).await),
             Ok(Step::Start) => {
@@ -89,7 +92,10 @@ pub(crate) async fn run(context: &Context) -> Result<Formed, InitError> {
                 had_all_promises = true;
                 TIME_MAX
             }
-            InitError::OnlySeed | InitError::TwoLedgers(..) | InitError::WithoutLedger(_) => return Err(obstacle),
+            InitError::OnlySeed
+            | InitError::UnfinishedRestore(_)
+            | InitError::TwoLedgers(..)
+            | InitError::WithoutLedger(_) => return Err(obstacle),
         };
         if began.elapsed() >= time_max {
             return Err(obstacle);

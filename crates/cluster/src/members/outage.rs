@@ -7,6 +7,7 @@ use plimsoll_wire::peer::v1::HelloRefusal;
 use tokio::time::Instant;
 
 use crate::context::Context;
+use crate::members::rivals::Lineage;
 use crate::net::link::{HANDSHAKE_TIMEOUT, LinkError};
 
 /// The back-off is the length of the outage divided by this, within bounds: short partitions heal fast, and dead nodes cost little.
@@ -49,6 +50,9 @@ impl Outage {
         error: &LinkError,
     ) -> Duration {
         context.counters.links_failed.add(1);
+        if let Some(theirs) = Lineage::of_refusal(error) {
+            context.rivals.note(context.identity.claim().into(), address, theirs);
+        }
         self.slow_handshakes =
             if matches!(error, LinkError::HandshakeTimeout(_)) { self.slow_handshakes + 1 } else { 0 };
         let reason = error.to_string();

@@ -70,6 +70,7 @@ pub(crate) async fn store(context: &Context) -> Result<(), WriteError> {
         // In one write: with an id but without `joined`, the node could take its data into another cluster.
         notes.push((cluster_id::NOTE, id));
     }
+    notes.extend(identity.replaces.map(|former| (cluster_id::REPLACED_NOTE, encode_cluster_id(former))));
     context.projections.set_notes(notes).await
 }
 

@@ -12,8 +12,8 @@ use plimsoll_wire::peer::v1::HelloRefusal;
 use tokio::time::sleep;
 
 use crate::context::Context;
-use crate::members::admission;
 use crate::members::outage::{Outage, REFUSED_BACKOFF};
+use crate::members::{admission, seed_survey};
 use crate::mutex::lock;
 use crate::net::link::{Call, Link, LinkError, RefusedByPeer};
 
@@ -45,6 +45,12 @@ pub(super) async fn call_seed(context: Arc<Context>, seed: String) {
 /// Calls a seed once, and records the outcome.
 pub(super) async fn meet_seed(context: &Context, call: Call<'_>) -> Result<Seed, LinkError> {
     let seed = call.name;
+    if let Some(conflict) = seed_survey::objection(context).await {
+        // As after a refusal, the node must not go on alone.
+        context.seeds.set_refusal(seed, Some(conflict.clone()));
+        context.seeds.set_failure(seed, "it is not called while the seeds belong to two clusters".to_owned());
+        return Err(LinkError::Failed(conflict));
+    }
     let met = match context.dialer.connector.resolve(seed).await {
         Err(error) => Err(LinkError::Connect(error)),
         Ok(addresses) => match addresses.as_slice() {

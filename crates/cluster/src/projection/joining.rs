@@ -88,6 +88,9 @@ pub(crate) fn must_join(context: &Context) -> bool {
 
 /// Tells an operator what such a node waits for.
 pub(crate) fn describe_wait(context: &Context) -> String {
+    if let Some(conflict) = context.restore_conflict() {
+        return conflict;
+    }
     if has_ready_peer(context) {
         return "this node is new, and fetches the data of its cluster".to_owned();
     }

@@ -14,8 +14,8 @@ use tokio::sync::SetOnce;
 
 use super::request::{Refused, frame_of};
 use crate::context::Context;
-use crate::members::admission;
 use crate::members::cluster_id::{self, Claim};
+use crate::members::{admission, seed_survey};
 use crate::net::link::{Body, RefusedByUs, whole};
 use crate::net::transport::Tunnel;
 
@@ -47,6 +47,12 @@ impl Drop for Caller {
 pub(super) async fn hello(context: &Context, caller: &Caller, request: Request<Incoming>) -> Result<Body, Refused> {
     let claim = cluster_id::claim_in(request.headers());
     let hello = decode_hello(&frame_of(request.into_body()).await?)?;
+    if admission::is_survey(&hello, claim) {
+        return Ok(whole(encode_welcome(&Welcome::Refused(admission::other_cluster(context)))));
+    }
+    if seed_survey::objection(context).await.is_some() {
+        return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
+    }
     let welcome = match admit(context, &hello, claim).await {
         // Protocol 4 cannot decode this refusal.
         Err(HelloRefusal::Full) if hello.member.versions.newest < LENDS => {

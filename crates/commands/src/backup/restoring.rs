@@ -105,6 +105,7 @@ impl Backup {
             RestoreError::NotEmpty(_) => Failure::Refused { detail: error.to_string() },
             error => Failure::Config { detail: format!("cannot restore into {}: {error}", data_dir.display()) },
         })?;
+        restore.set_origin(self.point());
         if is_drill {
             restore.make_drill();
         }

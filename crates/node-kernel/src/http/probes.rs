@@ -209,10 +209,12 @@ pub fn trouble(app: &App) -> Option<String> {
     let unheard =
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
     let of_cluster = |cluster: &Cluster| cluster.unacknowledged_for().map(unheard).or_else(|| cluster.seed_refusal());
-    let of_cluster = app.cluster.as_ref().and_then(of_cluster).or_else(|| ledger_trouble(app));
+    let of_restore = app.cluster.as_ref().and_then(Cluster::restore_conflict);
+    let awaited_cluster = app.cluster.as_ref().filter(|_| of_restore.is_none()).and_then(Cluster::awaited_cluster);
+    let of_cluster = of_restore.or_else(|| app.cluster.as_ref().and_then(of_cluster)).or_else(|| ledger_trouble(app));
     let troubles = [
         app.projections.damage().map(str::to_owned),
-        app.cluster.as_ref().and_then(Cluster::awaited_cluster),
+        awaited_cluster,
         of_cluster,
         failed_reloads(app),
         disk_trouble(app),

@@ -13,7 +13,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use plimsoll_cluster::managed_tokens::TokenStore;
-use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::id::{ClusterId, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -25,9 +25,9 @@ use plimsoll_store::error::WriteError;
 use plimsoll_store::format::FormatError;
 use plimsoll_store::ledger::{LedgerError, LedgerWriter, ReadEvent};
 use plimsoll_store::options::Options;
-use plimsoll_store::projection::Projections;
+use plimsoll_store::projection::{Position, Projections};
 use plimsoll_wire::backup::{Truncated, decode_records};
-use plimsoll_wire::http::v1::BackupTenant;
+use plimsoll_wire::http::v1::{BackupPoint, BackupTenant};
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
 use plimsoll_wire::record::token::decode_token_entry;
@@ -100,6 +100,7 @@ pub struct Restore {
     random: SplitMix64,
     directory: Directory,
     is_drill: bool,
+    replaces: Option<ClusterId>,
     times: Mutex<Times>,
     /// Keeps a node or another restore out of `path`.
     _lock: File,
@@ -142,6 +143,7 @@ impl Restore {
             random,
             directory,
             is_drill: false,
+            replaces: None,
             times: Mutex::new(Times::kept()),
             _lock: lock,
         })
@@ -150,6 +152,15 @@ impl Restore {
     /// Makes it a drill: a node on the directory runs alone, and does not push, post webhooks, build or use a bucket.
     pub const fn make_drill(&mut self) {
         self.is_drill = true;
+    }
+
+    /// Records where the backup comes from, so that the restored node recognises a member of that cluster which still runs.
+    pub fn set_origin(&mut self, point: &BackupPoint) {
+        self.replaces = match &point.cluster_id {
+            Some(id) => id.parse().ok(),
+            // The id of the cluster that a single node may have started since.
+            None => point.position.parse().ok().map(|position: Position| ClusterId::new(position.incarnation)),
+        };
     }
 
     /// Makes the restore look for stamps from a clock that was ahead. To be called before anything is added.
@@ -165,13 +176,15 @@ impl Restore {
     /// Checks the events, and starts over. The same facts and events have to be added again, and then get new stamps.
     pub fn begin_again_with_new_stamps(self, tenants: &[BackupTenant]) -> Result<Self, RestoreError> {
         self.check_events(tenants)?;
-        let Self { path, projections, writing, ledger, blobs, directory, is_drill, times, _lock: lock, .. } = self;
+        let Self {
+            path, projections, writing, ledger, blobs, directory, is_drill, replaces, times, _lock: lock, ..
+        } = self;
         drop((projections, ledger, blobs));
         join(writing)?;
         let engine = directory.kind();
         drop((directory, lock));
         let times = times.into_inner().unwrap_or_else(PoisonError::into_inner).into_second_pass();
-        Ok(Self { is_drill, times: Mutex::new(times), ..Self::begin(&path, Some(engine))? })
+        Ok(Self { is_drill, replaces, times: Mutex::new(times), ..Self::begin(&path, Some(engine))? })
     }
 
     fn times(&self) -> MutexGuard<'_, Times> {
@@ -232,7 +245,7 @@ impl Restore {
     }
 
     async fn move_into_place(mut self, folders: &[&str]) -> Result<(), RestoreError> {
-        plimsoll_cluster::found_cluster(&self.projections).await?;
+        plimsoll_cluster::found_cluster(&self.projections, self.replaces).await?;
         let node = self.projections.identity().node;
         self.ledger.begin_again(LedgerId::new(self.random.draw()), SeatId::new(self.random.draw()), node)?;
         let Self { path, projections, writing, ledger, blobs, directory, is_drill, _lock, .. } = self;

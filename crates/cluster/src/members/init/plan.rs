@@ -59,6 +59,8 @@ pub enum InitError {
          is not set there, see the log of that node"
     )]
     WithoutLedger(String),
+    #[error("{0}")]
+    UnfinishedRestore(String),
     #[error("not all members accept writes yet: {0}")]
     Unfinished(String),
 }

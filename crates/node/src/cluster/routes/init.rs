@@ -43,9 +43,10 @@ fn problem(error: &InitError) -> ApiError {
     let detail = error.to_string();
     match error {
         InitError::NoPromise(_) => ApiError::new(Kind::MemberDisagrees, detail).retry_after(ELECTION_RETRY),
-        InitError::OnlySeed | InitError::WithoutLedger(_) | InitError::TwoClusters { .. } => {
-            ApiError::new(Kind::BadRequest, detail)
-        }
+        InitError::OnlySeed
+        | InitError::UnfinishedRestore(_)
+        | InitError::WithoutLedger(_)
+        | InitError::TwoClusters { .. } => ApiError::new(Kind::BadRequest, detail),
         InitError::TwoLedgers(..) => ApiError::new(Kind::LedgerFormed, detail),
         InitError::Unfinished(_) => ApiError::not_ready(detail),
     }
