@@ -7,6 +7,7 @@ mod key;
 mod machine;
 mod receiver;
 mod revocation;
+mod secrets;
 mod settings;
 mod tokens;
 mod waiting;

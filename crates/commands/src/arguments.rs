@@ -6,6 +6,7 @@ mod guesses;
 mod nouns;
 #[cfg(test)]
 mod reference;
+mod secrets;
 
 use std::path::PathBuf;
 

@@ -46,6 +46,7 @@ pub mod response_memory;
 pub mod scopes;
 pub mod search_text;
 pub mod secret;
+pub mod secret_forms;
 pub mod server;
 pub mod signature;
 mod tally;

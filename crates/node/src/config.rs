@@ -17,6 +17,7 @@ pub(crate) mod validation_options;
 use std::fmt;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -29,6 +30,7 @@ pub use plimsoll_node_kernel::http::cors::CorsOrigins;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 use plimsoll_node_kernel::http::rate_limits::Rate;
 use plimsoll_node_kernel::http::scopes::{Need, Scopes, only_tenant};
+use plimsoll_node_kernel::http::secret_forms;
 use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_store::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::SPOKEN;
@@ -125,6 +127,10 @@ pub type Setting = crate::settings::Setting<Config>;
 
 impl Setting {
     fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+        // The settings that take secrets are those without a flag.
+        if let Some(rule) = secret_forms::misplaced(text).filter(|_| self.has_flag) {
+            return Err(self.broken(&rule.into(), origin));
+        }
         config.validation.compared.note_text(self.key, text);
         (self.set)(config, text).map_err(|rule| self.broken(&rule, origin))
     }
@@ -300,7 +306,23 @@ impl Config {
         let of_issuers = self.validation.issuers.iter().flat_map(IssuerOptions::warnings);
         let of_tenants =
             without_token.chain(unread).chain(environments).chain(webhooks).filter(|_| !self.can_manage_tokens());
-        unsafe_tokens.chain(has_both.then(|| both.to_owned())).chain(of_tenants).chain(of_issuers).collect()
+        unsafe_tokens
+            .chain(has_both.then(|| both.to_owned()))
+            .chain(of_tenants)
+            .chain(of_issuers)
+            .chain(self.open_key_file())
+            .collect()
+    }
+
+    /// The group is trusted, because that is how Kubernetes lets a pod read its secrets.
+    fn open_key_file(&self) -> Option<String> {
+        let path = self.validation.cluster_key_file.as_ref()?;
+        let mode = path.metadata().ok()?.permissions().mode() & 0o777;
+        let is_open = mode & 0o006 != 0;
+        let path = path.display();
+        is_open.then(|| {
+            format!("other users can read or change the cluster key file {path} (mode {mode:o}), and so control the cluster: run `chmod o= {path}`")
+        })
     }
 
     /// The engine's share of the cache: a sixth, for the scans and lists that nothing else caches.
@@ -413,6 +435,10 @@ impl Config {
         }
         let places = 1..=tokens.len();
         for (place, token) in places.zip(&tokens) {
+            if [token.tenant().as_str(), token.name()].into_iter().any(|shown| secret_forms::misplaced(shown).is_some())
+            {
+                return Err(format!("token {place} has a secret in place of its tenant or name").into());
+            }
             if let Some(before) = tokens[..place - 1].iter().position(|other| other.has_secret_of(token)) {
                 // The tenant of a request would be ambiguous.
                 return Err(format!("tokens {} and {place} must not have the same secret", before + 1).into());

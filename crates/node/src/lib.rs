@@ -58,6 +58,8 @@ pub use forges::github;
 pub use observer::Observer;
 pub use plimsoll_cluster::net::{cluster_key, tls};
 pub use plimsoll_node_kernel::http::rate_limits::Rate;
+#[doc(hidden)]
+pub use plimsoll_node_kernel::http::secret_forms;
 pub use plimsoll_node_kernel::http::trial;
 pub use plimsoll_node_kernel::projections::{check_transition, export};
 pub use plimsoll_store::directory::EngineKind;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::thread;
 
@@ -41,6 +42,7 @@ impl Machine {
     /// Replaces a file atomically, because the node may read it at any time.
     pub(super) fn write(&self, name: &str, content: &str) {
         fs::write(self.path("partial"), content).unwrap();
+        fs::set_permissions(self.path("partial"), fs::Permissions::from_mode(0o600)).unwrap();
         fs::rename(self.path("partial"), self.path(name)).unwrap();
     }
 

@@ -47,6 +47,8 @@ pub enum KeyError {
     TooMany,
     #[error("line {line} of the cluster key file is not a key from `plimsoll cluster key`, which begins with {PREFIX}")]
     NotAKey { line: usize },
+    #[error("line {line} of the cluster key file has several keys: put a line break between them")]
+    Joined { line: usize },
     #[error(
         "the key in line {line} of the cluster key file has {length} characters instead of {TEXT_LENGTH}: copy it again"
     )]
@@ -95,6 +97,9 @@ impl ClusterKey {
     fn parse(text: &str, line: usize) -> Result<Self, KeyError> {
         let text = text.to_ascii_lowercase();
         let digits = text.strip_prefix(PREFIX).ok_or(KeyError::NotAKey { line })?;
+        if digits.contains(PREFIX) {
+            return Err(KeyError::Joined { line });
+        }
         let length = text.chars().count();
         if length != TEXT_LENGTH {
             return Err(KeyError::Length { line, length });

@@ -10,7 +10,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _};
 
-use super::{Arguments, Command, guesses};
+use super::{Arguments, Command, guesses, secrets};
 use crate::options::Global;
 
 /// The names of the commands, under the headings of `--help`.
@@ -105,7 +105,8 @@ fn point_to_global_options(command: clap::Command) -> clap::Command {
 /// Reads a command line, which begins with the name of the program.
 pub(crate) fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Arguments, clap::Error> {
     let mut root = command_with_short_help();
-    let matches = root.try_get_matches_from_mut(line).map_err(guesses::with_hint)?;
+    let matches = root.try_get_matches_from_mut(line).map_err(guesses::with_hint).map_err(secrets::hide)?;
+    secrets::refuse(&root, &matches)?;
     refuse_options_before_verb(&mut root, &matches)?;
     let mut global = Global::from_arg_matches(&matches).map_err(|error| error.format(&mut root))?;
     let is_option = |name| matches.value_source(name) == Some(ValueSource::CommandLine);

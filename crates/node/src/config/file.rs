@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use plimsoll_node_kernel::http::access::{BearerToken, Scopes, TokenRule};
-use plimsoll_node_kernel::http::issuers;
+use plimsoll_node_kernel::http::{issuers, secret_forms};
 use plimsoll_node_kernel::settings::BrokenRule;
 use toml::{Table, Value};
 
@@ -27,13 +27,18 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
     let mut table: Table = text.parse().map_err(|error: toml::de::Error| {
         let line = error.span().map_or(1, |span| line_of(text, span.start));
         let hint = text.lines().nth(line - 1).and_then(typography_hint).unwrap_or_default();
-        ConfigError::Syntax { path: path.to_path_buf(), line, rule: format!("{}{hint}", error.message()) }
+        ConfigError::Syntax {
+            path: path.to_path_buf(),
+            line,
+            rule: format!("{}{hint}", secret_forms::redact(error.message())),
+        }
     })?;
     let origin = Origin::File(path.to_path_buf());
     for key in
         [validation::settings::KEY, repositories::settings::KEY, environments::settings::KEY, issuers::options::KEY]
     {
         if let Some(tables) = table.get(key) {
+            refuse_secrets(tables).map_err(|rule| ConfigError::of_rule(key, origin.clone(), &rule))?;
             config.validation.compared.note_tables(key, tables);
         }
     }
@@ -48,7 +53,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
     }
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {
-            return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key });
+            return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key: secret_forms::redact(&key) });
         };
         match tables(setting, &value) {
             Some(tables) => set_tokens(config, tables).map_err(|rule| setting.broken(&rule, &origin))?,
@@ -59,6 +64,20 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
         }
     }
     Ok(deferred)
+}
+
+/// Tables name files with secrets, and have none themselves.
+fn refuse_secrets(value: &Value) -> Result<(), BrokenRule> {
+    let check = |text: &str| secret_forms::misplaced(text).map_or(Ok(()), |rule| Err(rule.into()));
+    match value {
+        Value::String(text) => check(text),
+        Value::Array(values) => values.iter().try_for_each(refuse_secrets),
+        Value::Table(table) => table.iter().try_for_each(|(key, value)| {
+            check(key)?;
+            refuse_secrets(value).map_err(|rule| rule.at(key.clone()))
+        }),
+        Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_) => Ok(()),
+    }
 }
 
 /// Word processors, wikis and chats replace characters with ones that look the same.
