@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::*;
+use crate::directory::{Directory, EngineKind};
 use crate::engine::{Batch, EngineError, Table};
 use crate::projection::commit::engine_recovery::Disk;
 use crate::projection::commit::held_back::Series;
@@ -161,6 +162,22 @@ async fn a_disk_that_lost_synced_data_stays_failed() {
     let still = progress.wait_for(|progress| progress.failure.is_none());
     assert!(tokio::time::timeout(Duration::from_secs(3), still).await.is_err(), "it was opened anew, and taken");
     assert!(store.post(draft("spec", "t-4", "d")).await.is_err());
+}
+
+#[test]
+fn a_loss_that_recovery_finds_marks_the_directory_as_damaged() {
+    for kind in [EngineKind::Fjall, EngineKind::Redb, EngineKind::Sled] {
+        let folder = tempfile::tempdir().unwrap();
+        let (_directory, engine) =
+            Directory::open(folder.path(), Some(kind), EngineOptions { cache_bytes: 4 << 20 }).unwrap();
+        let disk = Disk::new(engine, 0);
+        disk.recover(0).unwrap();
+        assert_eq!(disk.engine().damage(), None);
+        disk.recover(2).unwrap_err();
+        assert!(disk.engine().damage().is_some());
+        let mark = std::fs::read_to_string(folder.path().join("DAMAGED")).unwrap();
+        assert!(mark.contains("the disk has lost confirmed changes"), "{mark}");
+    }
 }
 
 /// Whichever sync fails, all that was acknowledged is there after a power cut, and all is as if none had failed.

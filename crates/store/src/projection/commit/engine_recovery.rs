@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use plimsoll_wire::record::v1;
 
-use crate::engine::{Batch, Engine, EngineError, Table};
+use crate::engine::{BadRow, Batch, Engine, EngineError, Plane, Table};
 use crate::projection::layout;
 
 /// The engine, with the batches that are not synced yet.
@@ -96,12 +96,11 @@ impl Disk {
     /// # Errors
     /// [`EngineError`]: everything is kept, and it may be tried again.
     pub(crate) fn recover(&self, durable: u64) -> Result<(), EngineError> {
-        self.engine.reopen()?;
-        let reached = reached(&*self.engine)?.unwrap_or_default();
-        if reached < durable {
-            let detail = format!("the disk has lost confirmed changes: it had {durable}, and has {reached} now");
-            return Err(EngineError::Damaged { detail });
+        let reopened = self.reopen(durable);
+        if let Err(EngineError::Damaged { detail }) = &reopened {
+            self.engine.note_damage(&BadRow { plane: Plane::Projection, detail: detail.clone() });
         }
+        reopened?;
         let mut unsynced = lock(&self.unsynced);
         // As one batch: an early one on top of a later one that survived would be a state that never existed.
         let mut all = Batch::default();
@@ -109,6 +108,16 @@ impl Disk {
         self.engine.commit(all)?;
         self.engine.sync()?;
         *unsynced = Unsynced { synced: unsynced.sequence_after(unsynced.batches.len()), ..Unsynced::default() };
+        Ok(())
+    }
+
+    fn reopen(&self, durable: u64) -> Result<(), EngineError> {
+        self.engine.reopen()?;
+        let reached = reached(&*self.engine)?.unwrap_or_default();
+        if reached < durable {
+            let detail = format!("the disk has lost confirmed changes: it had {durable}, and has {reached} now");
+            return Err(EngineError::Damaged { detail });
+        }
         Ok(())
     }
 }

@@ -60,11 +60,13 @@ pub(crate) struct Syncer {
     /// The back-off when the cause of a failure is unknown.
     back_off: BackOff,
     tried: Option<Instant>,
+    /// Why the last recovery has failed, so that each cause is logged once.
+    logged_cause: Option<String>,
 }
 
 impl Syncer {
     pub(crate) const fn new(disk: Arc<Disk>, shared: Arc<Shared>) -> Self {
-        Self { disk, shared, unpublished: Vec::new(), back_off: BACK_OFF, tried: None }
+        Self { disk, shared, unpublished: Vec::new(), back_off: BACK_OFF, tried: None, logged_cause: None }
     }
 
     pub(crate) fn run(mut self, committed: &Receiver<Committed>) {
@@ -163,12 +165,17 @@ impl Syncer {
                     self.publish(sequence, changed);
                 }
                 self.shared.recover();
+                self.logged_cause = None;
                 tracing::info!("the store was reopened, and accepts writes again");
             }
             Err(error) => {
+                let cause = Some(error.to_string());
+                if self.logged_cause != cause {
+                    tracing::error!(%error, "cannot reopen the store yet: writes are refused");
+                    self.logged_cause = cause;
+                }
                 let failure = StoreFailure::of(&error);
                 if self.shared.failure() != Some(failure) {
-                    tracing::error!(%error, "cannot reopen the store yet: writes are refused");
                     self.shared.fail(failure);
                 }
             }
