@@ -390,3 +390,13 @@ fn metrics_count_writes_refusals_and_requests() {
     assert_eq!(node.metric("plimsoll_store_facts"), 1.0);
     assert!(node.metric("plimsoll_store_disk_bytes") > 0.0);
 }
+
+/// Readers that follow OpenMetrics append the suffix otherwise, and dashboards then find no series.
+#[test]
+fn the_name_of_each_counter_ends_in_total() {
+    let (node, _data) = node();
+    let metrics = node.get("/metrics").text;
+    assert!(metrics.contains("# TYPE plimsoll_ledger_term gauge"));
+    let counters = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
+    assert_eq!(Vec::from_iter(counters.filter(|name| !name.ends_with("_total"))), [""; 0]);
+}

@@ -12,7 +12,7 @@ pub(crate) fn render(ledger: Option<&Consensus>, text: &mut String) {
     let (Some(ledger), Some(status)) = (ledger, status) else { return };
     gauge(text, "plimsoll_ledger_leader", "1 while this node leads the ledger.")
         .value(u8::from(status.leader == Some(ledger.node())));
-    counter(text, "plimsoll_ledger_term", "The term of the ledger: it grows with each election.").value(ledger.term());
+    gauge(text, "plimsoll_ledger_term", "The term of the ledger: it grows with each election.").value(ledger.term());
     gauge(text, "plimsoll_ledger_voters", "Voters of the ledger.").value(status.voters.len());
     counter(text, "plimsoll_ledger_voters_replaced_total", "Dead voters that this node has replaced as the leader.")
         .value(ledger.voters_replaced());
