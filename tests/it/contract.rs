@@ -400,3 +400,18 @@ fn the_name_of_each_counter_ends_in_total() {
     let counters = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
     assert_eq!(Vec::from_iter(counters.filter(|name| !name.ends_with("_total"))), [""; 0]);
 }
+
+#[test]
+fn a_bare_line_feed_after_the_last_chunk_cannot_hide_the_next_request() {
+    let (node, _data) = node();
+    let mut stream = TcpStream::connect(node.url.trim_start_matches("http://")).unwrap();
+    let body = transition("spec", "t-1", "draft", &[]).to_string();
+    let requests = format!(
+        "POST /projections/transitions HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {TOKEN}\r\ncontent-type: application/json\r\n\
+         transfer-encoding: chunked\r\n\r\n{:x}\r\n{body}\r\n0\r\n\nGET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n",
+        body.len()
+    );
+    stream.write_all(requests.as_bytes()).unwrap();
+    let status_line = BufReader::new(stream).lines().next().unwrap().unwrap();
+    assert!(status_line.starts_with("HTTP/1.1 400"), "{status_line}");
+}
