@@ -118,6 +118,11 @@ impl Cluster {
         probing::start_and_wait(&self.context).await;
     }
 
+    /// Compares the settings of all members now, instead of within seconds.
+    pub async fn refresh_reports(&self) {
+        condition::refresh_all(&self.context).await;
+    }
+
     /// The time between two heartbeats of a feed.
     pub fn heartbeat_interval(&self) -> Duration {
         self.context.options.pulse
@@ -265,7 +270,7 @@ fn status(context: &Context, peer: &Peer) -> MemberStatus {
         clock_offset: offset.map(|offset| offset.skew - context.clock.read().time_ahead()),
         last_seen: peer.last_seen.max(known_to_run),
         facts: peer.probed_facts.or(peer.heartbeat.map(|heartbeat| heartbeat.facts)),
-        different_settings: context.settings.differences(&peer.report.settings),
+        different_settings: context.settings.differences(if peer.entry.gone { &[] } else { &peer.report.settings }),
         failed_reloads: peer.report.failed_reloads.clone(),
         trouble: refuses_posts.into_iter().chain(of_connection).reduce(|one, other| format!("{one}; {other}")),
     }

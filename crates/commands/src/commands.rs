@@ -85,6 +85,7 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
             Global { timeout, ..global.clone() }.client(PATIENCE, notices)
         }
         DataCommand::Init | DataCommand::Tokens(_) => global.as_operator()?.client(SHORT_PATIENCE, notices),
+        DataCommand::Status { wait: Some(_), .. } => global.as_operator()?.client(RetryPolicy::never(), notices),
         DataCommand::Status { .. }
         | DataCommand::Members
         | DataCommand::Leave
@@ -153,9 +154,14 @@ pub(crate) async fn ask(
         DataCommand::Manifest(arguments) => packages::manifest(client, arguments, printer).await,
         DataCommand::Events(events) => ledger::events(client, events, printer).await,
         DataCommand::Ledger(command) => ledger::run(client, command, printer).await,
-        DataCommand::Status { watch, all } => {
+        DataCommand::Status { watch, all, wait, members: size } => {
             let listing = if *all { members::Listing::All } else { members::Listing::Short };
-            members::status(client, *watch, listing, printer).await
+            match wait.map(Duration::from_secs) {
+                Some(time_max) => {
+                    members::wait_until_sound(client, time_max, size.unwrap_or(1), listing, printer).await
+                }
+                None => members::status(client, *watch, listing, printer).await,
+            }
         }
         DataCommand::Init => forming::init(client, printer).await,
         DataCommand::Tokens(command) => tokens::run(client, command, printer).await,

@@ -28,7 +28,12 @@ impl Reloader {
     pub(crate) async fn watch_files(self) {
         loop {
             self.reload_files();
-            self.app.clock.ticker().tick(INTERVAL).await;
+            // The first must always be polled, because it reports the reload.
+            tokio::select! {
+                biased;
+                () = self.app.own_settings.until_next_reload() => {}
+                () = self.app.clock.ticker().tick(INTERVAL) => {}
+            }
         }
     }
 

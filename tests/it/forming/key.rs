@@ -143,3 +143,22 @@ fn the_key_is_not_sent_even_when_it_is_given_as_a_token() {
     tokyo.start();
     assert_line(&tokyo.fails("list --token-file cluster.key"), &["is not an API token"]);
 }
+
+#[test]
+fn status_confirms_each_step_of_a_rotation_without_a_signal() {
+    let [tokyo, paris] = form(only_projections(machines()));
+    let old = tokyo.read("cluster.key");
+    let new = new_key();
+    for keys in [format!("{old}\n{new}"), format!("{new}\n{old}"), new] {
+        tokyo.succeeds("status --wait 60 --members 2");
+        tokyo.write("cluster.key", &keys);
+        for (asked, other) in [(&paris, &tokyo), (&tokyo, &paris)] {
+            let unfinished = asked.run("status --wait 0");
+            assert_eq!(unfinished.code, 3, "{unfinished:?}");
+            assert_line(&unfinished.answers, &[&other.name(), "cluster_key_file"]);
+        }
+        paris.write("cluster.key", &keys);
+    }
+    tokyo.succeeds("status --wait 60");
+    tokyo.fails("status --wait 0 --members 3");
+}

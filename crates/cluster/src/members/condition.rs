@@ -5,15 +5,17 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::management::{AskReport, Frame as _, Report};
 use plimsoll_wire::peer::v1::{Condition, PostsRefused, decode_condition, encode_condition};
 use plimsoll_wire::peer::{MANAGES_TOKENS, TELLS_CONDITION};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::consensus::WeakConsensus;
 use crate::context::Context;
+use crate::context::contact::SILENT_AFTER;
 use crate::managed_tokens::replication;
 use crate::members::ledger_members;
 use crate::net::endpoint::Endpoint;
@@ -28,14 +30,20 @@ const FIRST_INTERVAL: Duration = Duration::from_millis(250);
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// In place of the hash of this node's settings, it makes a member read its files, and list its own hashes.
+const MATCHES_NO_SETTINGS: u64 = 0;
+
 /// Answers the question `condition`.
 pub(crate) fn answer(context: &Context) -> Vec<u8> {
     encode_condition(current(context))
 }
 
 /// Answers the question `report`.
-pub(crate) fn report(context: &Context, ask: AskReport) -> Report {
+pub(crate) async fn report(context: &Context, ask: AskReport) -> Report {
     let settings = &context.settings;
+    if ask.settings != settings.total() {
+        settings.reload_files().await;
+    }
     Report {
         condition: current(context),
         tokens: context.tokens.read().set.summary().total(),
@@ -60,7 +68,7 @@ pub(crate) fn current(context: &Context) -> Condition {
 pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) -> Infallible {
     let mut interval = FIRST_INTERVAL;
     loop {
-        if let Err(error) = refresh(context, link, node).await {
+        if let Err(error) = refresh(context, link, node, context.settings.total()).await {
             tracing::debug!(peer = %node, %error, "cannot get the report of a member");
         } else if context.lifecycle.is_ready() {
             context.tokens.end_catching_up();
@@ -73,10 +81,26 @@ pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) ->
     }
 }
 
-async fn refresh(context: &Context, link: &Link, node: NodeId) -> Result<(), LinkError> {
+/// Asks all connected members now. One that does not answer in time keeps its last report.
+pub(crate) async fn refresh_all(context: &Context) {
+    context.settings.reload_files().await;
+    let links = context.roster.links();
+    let _timed_out = timeout(
+        SILENT_AFTER,
+        join_all(links.iter().map(|(node, link)| refresh(context, link, *node, MATCHES_NO_SETTINGS))),
+    )
+    .await;
+}
+
+async fn refresh(context: &Context, link: &Link, node: NodeId, settings: u64) -> Result<(), LinkError> {
     if link.version() >= MANAGES_TOKENS {
-        let ask = AskReport { settings: context.settings.total() };
-        let report = link.ask_for(Endpoint::Report, ask.encode(), ANSWER_TIME_MAX, Report::decode).await?;
+        let compared = context.settings.hashes();
+        let ask = AskReport { settings };
+        let mut report = link.ask_for(Endpoint::Report, ask.encode(), ANSWER_TIME_MAX, Report::decode).await?;
+        if report.settings.is_empty() {
+            // The member has what this node had when it asked. That no longer means "equal" once this node changes a setting.
+            report.settings = compared;
+        }
         let has_other_tokens = report.tokens != context.tokens.read().set.summary().total();
         context.roster.update(node, |peer| peer.report = report);
         if has_other_tokens {
@@ -84,7 +108,7 @@ async fn refresh(context: &Context, link: &Link, node: NodeId) -> Result<(), Lin
         }
     } else if link.version() >= TELLS_CONDITION {
         let condition = link.ask_for(Endpoint::Condition, Vec::new(), ANSWER_TIME_MAX, decode_condition).await?;
-        context.roster.update(node, |peer| peer.report.condition = condition);
+        context.roster.update(node, |peer| peer.report = Report { condition, ..Report::default() });
     }
     Ok(())
 }

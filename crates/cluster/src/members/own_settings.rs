@@ -5,14 +5,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use crate::mutex::lock;
+
+/// Files on a disk that hangs must not hold up a report.
+const RELOAD_TIME_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
 pub struct OwnSettings {
     hashes: Mutex<BTreeMap<&'static str, u64>>,
     /// The error of each setting whose last reload has failed.
     failed_reloads: Mutex<BTreeMap<&'static str, String>>,
+    reload_wanted: Notify,
+    reloaded: Notify,
 }
 
 impl OwnSettings {
@@ -21,6 +30,19 @@ impl OwnSettings {
         let hash = blake3::Hasher::new().update(name.as_bytes()).update(value).finalize();
         let hash = u64::from_le_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"));
         lock(&self.hashes).insert(name, hash);
+    }
+
+    /// Has the node read its files now, so that a comparison shows what an operator has just written.
+    pub async fn reload_files(&self) {
+        let reloaded = self.reloaded.notified();
+        self.reload_wanted.notify_one();
+        let _timed_out = timeout(RELOAD_TIME_MAX, reloaded).await;
+    }
+
+    /// For the task that reads the files: says that it has read them, and returns when it is asked to do so again.
+    pub async fn until_next_reload(&self) {
+        self.reloaded.notify_waiters();
+        self.reload_wanted.notified().await;
     }
 
     /// Records the outcome of a reload. Logs an error unless it repeats the previous one.

@@ -169,7 +169,8 @@ async fn hold(context: &Arc<Context>, connection: Connection, node: NodeId, addr
         peer.heartbeat = None;
         peer.probed_facts = None;
         peer.time = None;
-        peer.report = Report::default();
+        // The settings stay, or a member would look equal just when the removal of a key has closed its connection.
+        peer.report = Report { settings: std::mem::take(&mut peer.report.settings), ..Report::default() };
         peer.tunnel_reason = None;
     });
     error

@@ -47,7 +47,7 @@ pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Res
 
 pub(super) async fn report(context: &Context, body: Incoming) -> Result<Body, Refused> {
     let ask = AskReport::decode(&frame_of(body).await?)?;
-    Ok(whole(condition::report(context, ask).encode()))
+    Ok(whole(condition::report(context, ask).await.encode()))
 }
 
 pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refused> {

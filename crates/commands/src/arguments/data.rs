@@ -366,6 +366,7 @@ Example:
     #[command(after_help = "\
 Examples:
   $ plimsoll status --watch
+  $ plimsoll status --wait 60 --members 4
   $ plimsoll --output json status | jq -r '.members[] | select(.silent_ms) | .node_id'")]
     Status {
         /// Refresh every second until Ctrl-C. JSON output has one object per line.
@@ -374,6 +375,12 @@ Examples:
         /// List every member, and the latest ones that have left.
         #[arg(long)]
         all: bool,
+        /// Wait for up to this many seconds, at most 86400, until the node answers and there is no problem. Exit with 3 if one remains.
+        #[arg(long, value_name = "SECONDS", conflicts_with = "watch", value_parser = clap::value_parser!(u64).range(..=86_400))]
+        wait: Option<u64>,
+        /// With --wait, also wait until the cluster has at least this many members.
+        #[arg(long, value_name = "COUNT", requires = "wait")]
+        members: Option<usize>,
     },
     /// List the members of the cluster with their addresses and versions
     ///

@@ -66,6 +66,59 @@ pub(crate) async fn status(
     }
 }
 
+/// `status --wait`: shows the first status without problems, or else the last one.
+pub(crate) async fn wait_until_sound(
+    client: &Client,
+    time_max: Duration,
+    size: usize,
+    listing: Listing,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let deadline = Instant::now() + time_max;
+    let mut facts_min = u64::MAX;
+    let mut differences = Differences::default();
+    loop {
+        match client.cluster_probed().await {
+            Ok(status) => {
+                differences.note(&status);
+                facts_min = facts_min.min(status.facts);
+                let obstacle =
+                    first_obstacle(&status, &differences, size).or_else(|| member_behind(&status, facts_min));
+                if obstacle.is_none() || Instant::now() >= deadline {
+                    show(&status, &differences, false, listing, printer)?;
+                    let Some(obstacle) = obstacle else { return Ok(()) };
+                    return Err(Failure::Passing { detail: format!("after {} s, {obstacle}", time_max.as_secs()) });
+                }
+            }
+            Err(error) if error.is_transient() && Instant::now() < deadline => {}
+            Err(error) => return Err(Failure::request("read the state of the cluster")(error)),
+        }
+        sleep(TELLING_INTERVAL).await;
+    }
+}
+
+fn first_obstacle(status: &ClusterStatus, differences: &Differences, size: usize) -> Option<String> {
+    if let Some(problem) = problems(status, differences).into_iter().next() {
+        return Some(problem);
+    }
+    let present = 1 + status.members.iter().filter(|member| !is_gone(member)).count();
+    if present < size {
+        return Some(format!("the cluster has only {present} of {size} members"));
+    }
+    if differences.are_open() {
+        return Some("the data of a member differs".to_owned());
+    }
+    let ledger = status.ledger.as_ref()?;
+    let is_sound = matches!(ledger.state(), LedgerState::Ready | LedgerState::None);
+    (!is_sound).then(|| ledger_line(status, ledger))
+}
+
+/// Under load the data is never equal. So a member has caught up once it has as many facts as the node had when the wait began.
+fn member_behind(status: &ClusterStatus, facts_min: u64) -> Option<String> {
+    let behind = status.members.iter().find(|member| !is_gone(member) && member.facts < Some(facts_min))?;
+    Some(format!("{} is still fetching data", behind.name()))
+}
+
 /// The members that have other data than the node that is asked.
 #[derive(Default)]
 struct Differences(BTreeMap<String, Difference>);
@@ -326,10 +379,7 @@ fn github_line(ledger: &LedgerStatus) -> String {
 /// Whether all is well, in a line; what is not, in a line each.
 fn summary(status: &ClusterStatus, differences: &Differences) -> String {
     let present: Vec<&ClusterMember> = status.members.iter().filter(|member| !is_gone(member)).collect();
-    let here = (status.state() != NodeState::Ready).then(|| format!("this node is {}", status.state));
-    let others = present.iter().filter_map(|member| what_is_wrong(member, status, differences));
-    let trouble = status.trouble.as_ref().map(|trouble| format!("this node: {trouble}"));
-    let wrong: Vec<String> = here.into_iter().chain(trouble).chain(others).collect();
+    let wrong = problems(status, differences);
     let id = status.cluster_id.as_ref().map(|id| format!(" ({id})")).unwrap_or_default();
     let size = match (present.len() + 1, &status.cluster) {
         (_, None) => "a single node, started without --peer-listen".to_owned(),
@@ -348,6 +398,14 @@ fn summary(status: &ClusterStatus, differences: &Differences) -> String {
         }
         (wrong, _) => format!("{size}, with problems:\n  {}", wrong.join("\n  ")),
     }
+}
+
+fn problems(status: &ClusterStatus, differences: &Differences) -> Vec<String> {
+    let here = (status.state() != NodeState::Ready).then(|| format!("this node is {}", status.state));
+    let trouble = status.trouble.as_ref().map(|trouble| format!("this node: {trouble}"));
+    let present = status.members.iter().filter(|member| !is_gone(member));
+    let others = present.filter_map(|member| what_is_wrong(member, status, differences));
+    here.into_iter().chain(trouble).chain(others).collect()
 }
 
 /// What is wrong with a member, by name; `None` if all is well.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use futures_util::future::{OptionFuture, join};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
 use plimsoll_cluster::cluster::Cluster;
@@ -73,7 +74,7 @@ const DEPARTED_SHOWN_MAX: usize = 8;
 /// Show the cluster
 ///
 /// The state of this node, and of all other members as this node sees them. Of the members that are gone, it has the latest eight.
-/// Of the sources, it has those of the caller's tenant.
+/// Of the sources, it has those of the caller's tenant. With `probe=wait`, the members compare their settings first.
 #[utoipa::path(
     get,
     path = "/cluster",
@@ -87,7 +88,8 @@ pub(super) async fn get_cluster(
     operator: Operator,
     Query(probe): Query<ProbeQuery>,
 ) -> Result<Response, ApiError> {
-    probe.carry_out(&app).await;
+    let compared = app.cluster.as_ref().filter(|_| matches!(probe.probe, Some(Probe::Wait)));
+    join(OptionFuture::from(compared.map(Cluster::refresh_reports)), probe.carry_out(&app)).await;
     let mut sources = overview.reports.sources.status(app.ledger.as_ref());
     sources.retain(|source| operator.may_see(&source.tenant));
     let facts = unless_damaged(&app, app.projections.fingerprint())?;
