@@ -9,6 +9,7 @@ mod receiver;
 mod revocation;
 mod secrets;
 mod settings;
+mod slips;
 mod tokens;
 mod waiting;
 

@@ -267,11 +267,12 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
     Some(match error.kind() {
         Some(Kind::Unauthenticated) => {
             "Set PLIMSOLL_TOKEN to an API token of this node, or to a current JWT. For a token that is renewed, use --token-file. \
-             `plimsoll tokens create` makes a token. Only status, cluster, tokens and backup can use PLIMSOLL_CLUSTER_KEY_FILE instead."
+             `plimsoll tokens create` makes a token. PLIMSOLL_CLUSTER_KEY_FILE works only for commands that manage members, the ledger, \
+             tokens or backups, and not for reading the data or events of a tenant."
         }
         Some(Kind::Forbidden) => {
             "Give PLIMSOLL_TOKEN or --token-file a token with the required scope. A JWT gets its scopes from the node's [[issuers]]. \
-             For status, cluster, tokens and backup, you can unset the token to use the cluster key."
+             To manage members, the ledger, tokens or backups, you can unset the token to use the cluster key."
         }
         Some(Kind::BadRequest) if error.problem()?.field.as_deref() == Some("plimsoll-ack") => {
             "Nothing was written. Regions in --ack, and --ack for a retirement, need a node of release 0.1.5 or later."

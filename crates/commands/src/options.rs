@@ -34,7 +34,7 @@ pub(crate) struct Global {
     /// PLIMSOLL_TOKEN.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN_FILE", value_name = "FILE", help_heading = GLOBAL)]
     pub(crate) token_file: Option<OsString>,
-    /// The file with the cluster key. `status`, `cluster`, `tokens` and `backup` use it if no token is set.
+    /// The file with the cluster key. Commands that manage members, the ledger, tokens or backups use it if no token is set.
     #[arg(long, global = true, env = "PLIMSOLL_CLUSTER_KEY_FILE", hide_env_values = true, value_name = "FILE", help_heading = GLOBAL)]
     pub(crate) cluster_key_file: Option<String>,
     /// The format of results and errors: text for people, json for programs.

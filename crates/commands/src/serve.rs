@@ -170,6 +170,9 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
 }
 
 fn check(config: &Config, variables: &[(String, String)], printer: &mut Printer) -> Result<(), Failure> {
+    if let Some(detail) = config.wildcard_advertised() {
+        return Err(Failure::Config { detail });
+    }
     config.check_files().map_err(|error| failure(&error))?;
     let unknown = config::unknown_variables(variables.iter().map(|(name, _)| name.as_str()));
     let mut warnings = config.warnings();

@@ -1,5 +1,6 @@
 //! `plimsoll tokens`.
 
+use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{ApiToken, MemberName, NewToken, TokenState};
@@ -81,8 +82,16 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
     let mut request = NewToken::new(&arguments.name, &arguments.tenant, arguments.scope.clone());
     request.expires_in_s = arguments.expires;
     let created = client.create_token(&request).await.map_err(Failure::request("create the token"))?;
-    printer.answer(&created, || created.secret.clone())?;
-    printer.flush()?;
+    if let Err(failure) = printer.answer(&created, || created.secret.clone()).and_then(|()| printer.flush()) {
+        let cause =
+            if matches!(failure, Failure::ClosedPipe) { "the pipe is closed".to_owned() } else { failure.summary() };
+        let id = created.token.id.as_deref().unwrap_or_default();
+        let token = describe(&created.token);
+        return Err(anyhow!(
+            "the token {token} was created, but its secret is lost ({cause}): run `plimsoll tokens revoke {id}`"
+        )
+        .into());
+    }
     printer.remark(format!("Created the token {}. Its secret cannot be shown again.", describe(&created.token)));
     if !created.unconfirmed.is_empty() {
         let members = list_of(&created.unconfirmed);

@@ -311,7 +311,17 @@ impl Config {
             .chain(of_tenants)
             .chain(of_issuers)
             .chain(self.open_key_file())
+            .chain(self.wildcard_advertised())
             .collect()
+    }
+
+    /// The mistake, if `advertise` is `0.0.0.0` or `[::]`. A node starts with it all the same, because it works within one machine.
+    #[must_use]
+    pub fn wildcard_advertised(&self) -> Option<String> {
+        let ip = self.advertise.as_ref()?.parse::<SocketAddr>().ok()?.ip();
+        ip.is_unspecified().then(|| {
+            format!("advertise: must be an address at which other machines reach this node, and {ip} is not. To listen on it, use `peer_listen`")
+        })
     }
 
     /// The group is trusted, because that is how Kubernetes lets a pod read its secrets.

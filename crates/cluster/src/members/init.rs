@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use plimsoll_domain::id::{ClusterId, LedgerId, NodeId};
+use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::management::{Frame as _, InitPromise, InitRequest};
 use plimsoll_wire::peer::v1::{HelloRefusal, Member};
 use tokio::time::{Instant, sleep};
@@ -64,6 +65,9 @@ pub(crate) async fn run(context: &Context) -> Result<Formed, InitError> {
     let mut had_all_promises = false;
     loop {
         let survey = survey(context, began).await;
+        if context.projections.fence() == Some(Fence::Identity) {
+            return Err(InitError::CopiedDirectory);
+        }
         if let Some(advice) = context.restore_conflict() {
             return Err(InitError::UnfinishedRestore(advice));
         }
@@ -93,6 +97,7 @@ pub(crate) async fn run(context: &Context) -> Result<Formed, InitError> {
                 TIME_MAX
             }
             InitError::OnlySeed
+            | InitError::CopiedDirectory
             | InitError::UnfinishedRestore(_)
             | InitError::TwoLedgers(..)
             | InitError::WithoutLedger(_) => return Err(obstacle),

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::members::rivals::Lineage;
+use crate::members::roster::Peer;
 use crate::net::link::{HANDSHAKE_TIMEOUT, LinkError};
 
 /// The back-off is the length of the outage divided by this, within bounds: short partitions heal fast, and dead nodes cost little.
@@ -55,10 +56,17 @@ impl Outage {
         }
         self.slow_handshakes =
             if matches!(error, LinkError::HandshakeTimeout(_)) { self.slow_handshakes + 1 } else { 0 };
-        let reason = error.to_string();
+        let is_calling = || node.and_then(|node| context.roster.peer(node, Peer::calls)) == Some(true);
+        let reason = match error {
+            LinkError::AnotherNode | LinkError::Refused(HelloRefusal::Yourself) if is_calling() => {
+                LinkError::SharedAddress.to_string()
+            }
+            LinkError::Refused(HelloRefusal::Yourself) => LinkError::AnotherNode.to_string(),
+            error => error.to_string(),
+        };
         let is_due = self.logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL);
         if is_due && self.reason.as_ref() != Some(&reason) {
-            tracing::warn!(address, %error, "no connection to a peer");
+            tracing::warn!(address, error = %reason, "no connection to a peer");
             self.logged = Some(Instant::now());
         }
         if let Some(node) = node {

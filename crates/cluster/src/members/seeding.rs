@@ -53,10 +53,16 @@ pub(super) async fn meet_seed(context: &Context, call: Call<'_>) -> Result<Seed,
     }
     let met = match context.dialer.connector.resolve(seed).await {
         Err(error) => Err(LinkError::Connect(error)),
-        Ok(addresses) => match addresses.as_slice() {
-            [address] => meet(context, Call { address, ..call }).await,
-            addresses => meet_each(context, call, addresses).await,
-        },
+        Ok(addresses) => {
+            let met = match addresses.as_slice() {
+                [address] => meet(context, Call { address, ..call }).await,
+                addresses => meet_each(context, call, addresses).await,
+            };
+            let has_only_ipv6 = !is_ipv6(seed) && addresses.iter().all(|address| is_ipv6(address));
+            met.map_err(|error| {
+                if has_only_ipv6 && error.is_port_closed() { LinkError::OnlyIpv6(Box::new(error)) } else { error }
+            })
+        }
     };
     if has_answered(&met) {
         context.seeds.set_answered(seed);
@@ -72,6 +78,10 @@ pub(super) async fn meet_seed(context: &Context, call: Call<'_>) -> Result<Seed,
         Err(error) => context.seeds.set_failure(seed, error.to_string()),
     }
     met.map(|node| if node == context.node() { Seed::ThisNode } else { Seed::Member })
+}
+
+fn is_ipv6(address: &str) -> bool {
+    address.starts_with('[')
 }
 
 const fn has_answered(met: &Result<NodeId, LinkError>) -> bool {
@@ -126,7 +136,6 @@ fn judge(
     is_own_name: bool,
     outcomes: Vec<(&str, Result<NodeId, LinkError>)>,
 ) -> Result<NodeId, LinkError> {
-    let is_ipv6 = |address: &str| address.starts_with('[');
     let nodes = BTreeSet::from_iter(outcomes.iter().filter_map(|(_, met)| met.as_ref().ok().copied()));
     let other_node = nodes.iter().copied().find(|node| *node != here);
     // Nodes often listen in only one of the two address families of their names.

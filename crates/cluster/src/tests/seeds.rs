@@ -66,3 +66,12 @@ async fn empty_seeds_do_not_start_a_second_cluster_while_the_first_calls_them() 
     }
     survivor.stop().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_closed_port_at_a_name_with_only_ipv6_addresses_points_to_peer_listen() {
+    let net = Net::default();
+    net.names.lock().unwrap().insert(NAME.to_owned(), vec!["[::1]:1".to_owned()]);
+    let member = net.start(waiting(1, &[NAME.to_owned(), address(2)])).await;
+    let refusal = member.cluster.init().await.unwrap_err().to_string();
+    assert_eq!(refusal.matches("`peer_listen`").count(), 1, "{refusal}");
+}

@@ -198,7 +198,7 @@ fn show(
 }
 
 pub(crate) async fn members(client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-    let status = client.cluster().await.map_err(Failure::request("list the members"))?;
+    let status = client.cluster_probed().await.map_err(Failure::request("list the members"))?;
     printer.answer(&status, || Lines::of(&members_table(&status)))
 }
 
@@ -228,8 +228,8 @@ fn members_table(status: &ClusterStatus) -> String {
         status.version.clone(),
     ];
     let member = |member: &ClusterMember| {
-        let ClusterMember { node_id, region, peer, http, state, version, .. } = member.clone();
-        [node_id, region, peer, http, state, version]
+        let ClusterMember { node_id, region, peer, http, version, .. } = member.clone();
+        [node_id, region, peer, http, state(member).to_owned(), version]
     };
     let header = ["node", "region", "peer", "http", "state", "version"].map(str::to_owned);
     table([header, here].into_iter().chain(status.members.iter().map(member)))

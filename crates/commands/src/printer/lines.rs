@@ -57,9 +57,10 @@ impl fmt::Display for Lines {
     }
 }
 
-/// Control characters (C0, DEL and C1), and those with the property `Bidi_Control` of Unicode.
+/// Control characters (C0, DEL and C1), those with the property `Bidi_Control` of Unicode, its line breaks, and spaces without width.
 fn steers(character: char) -> bool {
     character.is_control()
+        || matches!(character, '\u{200b}' | '\u{2028}' | '\u{2029}' | '\u{2060}')
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 

@@ -59,6 +59,11 @@ pub enum InitError {
          is not set there, see the log of that node"
     )]
     WithoutLedger(String),
+    #[error(
+        "another node has this node's id: one data directory is a copy of the other. Stop both, delete the data directory of the copy, \
+         and start them again"
+    )]
+    CopiedDirectory,
     #[error("{0}")]
     UnfinishedRestore(String),
     #[error("not all members accept writes yet: {0}")]

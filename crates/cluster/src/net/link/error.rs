@@ -51,6 +51,10 @@ pub(crate) enum LinkError {
     /// One of the addresses of a name has failed.
     #[error("{0}: {1}")]
     AtAddress(String, Box<Self>),
+    #[error("{0}. The name has only IPv6 addresses, so that node needs a `peer_listen` such as [::]:7172")]
+    OnlyIpv6(Box<Self>),
+    #[error("it is running, but another node answers at its address: give each node its own `advertise`")]
+    SharedAddress,
     #[error("this node is disconnected for a test, or is stopping")]
     Cut,
     #[error("this node refuses to connect to it: {}", RefusedByUs(.0))]
@@ -65,6 +69,16 @@ pub(crate) enum LinkError {
     Reached,
     #[error("it was restarted")]
     Superseded,
+}
+
+impl LinkError {
+    pub(crate) fn is_port_closed(&self) -> bool {
+        match self {
+            Self::Connect(error) => error.kind() == std::io::ErrorKind::ConnectionRefused,
+            Self::AtAddress(_, error) => error.is_port_closed(),
+            _ => false,
+        }
+    }
 }
 
 /// Displays an error with its innermost source. hyper's own messages say what it was doing, and not what went wrong.

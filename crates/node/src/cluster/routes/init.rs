@@ -44,6 +44,7 @@ fn problem(error: &InitError) -> ApiError {
     match error {
         InitError::NoPromise(_) => ApiError::new(Kind::MemberDisagrees, detail).retry_after(ELECTION_RETRY),
         InitError::OnlySeed
+        | InitError::CopiedDirectory
         | InitError::UnfinishedRestore(_)
         | InitError::WithoutLedger(_)
         | InitError::TwoClusters { .. } => ApiError::new(Kind::BadRequest, detail),
