@@ -49,6 +49,8 @@ export interface FollowOptions {
   onFreshness?: (freshness: Freshness) => void;
   /** @internal */
   onExpiry?: (expiresAt: number) => void;
+  /** @internal */
+  onPosition?: (position: string) => void;
 }
 
 /** The pause before the next connection, which doubles up to the longest. */
@@ -164,6 +166,8 @@ class Follower {
         const isWanted = change.artifact_id.startsWith(prefix) && this.#versions.note(change.artifact_id, change);
         if (isWanted) yield { type: "change", position, ...change };
       }
+      // The reader has handled everything up to here.
+      if (!signal.aborted) this.#options.onPosition?.(position);
       if (this.#shouldGoBack(endpoint)) {
         const doubled = this.#wentBack === undefined ? RETURN_PAUSE_MS.first : 2 * this.#wentBack.pauseMs;
         this.#wentBack = { from: endpoint, at: performance.now(), pauseMs: Math.min(doubled, RETURN_PAUSE_MS.longest) };

@@ -44,7 +44,10 @@ export class Feed implements FeedProgress {
   readonly #gaps = new Period();
   readonly #users = new Period();
   #opened: Promise<void> | undefined;
+  /** Heartbeats move this too, so that a quiet feed has little to replay. */
   #resumeAt: string | undefined;
+  /** Heartbeats do not move this, so that reads do not wait for changes outside the prefix. */
+  #readAt: string | undefined;
   #prefix = "";
   #narrowing: { prefix: string; timer: ReturnType<typeof setTimeout> } | undefined;
   #isConnected = false;
@@ -80,7 +83,7 @@ export class Feed implements FeedProgress {
   }
 
   get position(): string | undefined {
-    return this.#isConnected ? this.#resumeAt : undefined;
+    return this.#isConnected ? this.#readAt : undefined;
   }
 
   /** Until when the feed counts as current without another heartbeat. Infinite while its reader is warned anyway. */
@@ -185,6 +188,9 @@ export class Feed implements FeedProgress {
     const onExpiry = (expiresAt: number): void => {
       this.#expiresAt = expiresAt;
     };
+    const onPosition = (position: string): void => {
+      this.#resumeAt = position;
+    };
     while (!signal.aborted) {
       const options = {
         listed: false,
@@ -193,6 +199,7 @@ export class Feed implements FeedProgress {
         whileHidden: this.#whileHidden,
         onFreshness,
         onExpiry,
+        onPosition,
         signal,
       };
       try {
@@ -215,11 +222,11 @@ export class Feed implements FeedProgress {
   #handle(event: Followed): void {
     switch (event.type) {
       case "change":
-        this.#resumeAt = event.position;
+        this.#resumeAt = this.#readAt = event.position;
         this.#listener.onChange(event);
         break;
       case "ready":
-        this.#resumeAt = event.position;
+        this.#resumeAt = this.#readAt = event.position;
         this.#isConnected = true;
         this.#restarts.end();
         if (event.isResumed) break;
@@ -227,7 +234,7 @@ export class Feed implements FeedProgress {
         this.#listener.onGap();
         break;
       case "gap":
-        this.#resumeAt = undefined;
+        this.#resumeAt = this.#readAt = undefined;
         break;
       case "broken":
         this.#isConnected = false;
@@ -253,7 +260,7 @@ export class Feed implements FeedProgress {
   #switchUser(): void {
     const wasRunning = this.isRunning;
     this.stop();
-    this.#resumeAt = undefined;
+    this.#resumeAt = this.#readAt = undefined;
     for (const period of [this.#restarts, this.#gaps, this.#users]) period.end();
     this.#listener.onOtherUser();
     if (wasRunning) this.start();

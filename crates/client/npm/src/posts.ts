@@ -58,7 +58,8 @@ export class Posts {
     const sending = async (): Promise<Accepted> => {
       await Promise.all(earlier.map(({ settled }) => settled));
       const accepted = await plimsoll.post("/projections/transitions", { body, signal: await user });
-      if (accepted.superseded) this.#remove(artifact, (other) => other === post);
+      // A post without a status is superseded even if its title or URL takes effect.
+      if (accepted.superseded && body.status) this.#remove(artifact, (other) => other === post);
       post.accepted = { version: accepted.committed_version, at: performance.now() };
       this.#onChange(artifact);
       return accepted;

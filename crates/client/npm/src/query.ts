@@ -104,7 +104,7 @@ export class LiveQueries {
 
   /**
    * Posts a transition, and shows its status, title and URL in the queries at once. They stay until the node's version has
-   * arrived. They are taken back if the call fails, or the transition is superseded.
+   * arrived. They are taken back if the call fails, or the status is superseded.
    */
   readonly post = (transition: LivePost): Promise<Accepted> => {
     this.#startTracking();

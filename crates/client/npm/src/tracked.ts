@@ -70,6 +70,13 @@ export class TrackedQuery {
     return data !== undefined && this.subject.isCurrent(data);
   }
 
+  /** Whether the query is kept current. An unmounted one is while it has a post, or it would fall back to older data. */
+  get isWatched(): boolean {
+    const { query } = this;
+    const hasPosts = query.state.data !== this.#confirmed;
+    return query.isActive() || (query.getObserversCount() === 0 && hasPosts);
+  }
+
   /** Whether the reader has seen outdated data for too long. */
   get isOverdue(): boolean {
     return this.#overdueAt !== undefined && performance.now() >= this.#overdueAt;
@@ -129,7 +136,7 @@ export class TrackedQuery {
     else if (isOutdated && feed.isCaughtUp) this.#overdueAt ??= this.#deadline();
 
     const isUnloaded = query.state.data === undefined || query.state.error !== null;
-    const needsFetch = query.isActive() && !feed.isPaused && (isOutdated || isUnloaded);
+    const needsFetch = this.isWatched && !feed.isPaused && (isOutdated || isUnloaded);
     if (needsFetch && performance.now() >= this.#retryAt) this.#ensureFetch();
     if (!needsFetch) this.#pauseMs = PAUSE_MS.first;
     return needsFetch;

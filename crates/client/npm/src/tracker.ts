@@ -126,10 +126,10 @@ export class Tracker {
     this.#scheduleRound(this.#lastRoundAt + ROUND_PAUSE_MS);
   }
 
-  /** Looks for new versions of the queries of some kinds that are shown. Returns whether all reads have succeeded. */
+  /** Looks for new versions of the queries of some kinds that are watched. Returns whether all reads have succeeded. */
   async poll(kinds: readonly Kind[], reader: Reader, signal: AbortSignal): Promise<boolean> {
-    const isPolled = ({ query }: TrackedQuery) =>
-      query.isActive() && query.state.data !== undefined && query.state.fetchStatus !== "fetching";
+    const isPolled = ({ query, isWatched }: TrackedQuery) =>
+      isWatched && query.state.data !== undefined && query.state.fetchStatus !== "fetching";
     const groups = kinds.flatMap((kind) => [...this.#groups[kind].values()]);
     const polls = groups
       .filter(({ queries }) => [...queries.values()].some(isPolled))
@@ -167,14 +167,14 @@ export class Tracker {
     return groups;
   }
 
-  /** Whether a query that is shown still lacks the node's version of a post. Later queries get it from the node. */
+  /** Whether a watched query still lacks the node's version of a post. Later queries get it from the node. */
   #awaitsPost(artifact: string, acceptedAt: number): boolean {
-    const awaits = ({ query, isCurrent }: TrackedQuery): boolean => {
+    const awaits = ({ query, isCurrent, isWatched }: TrackedQuery): boolean => {
       const rows = [query.state.data].flat() as (Optimistic<{ artifact_id: string }> | null | undefined)[];
       const isPending = rows.some((row) => row === undefined || (row?.artifact_id === artifact && row.optimistic));
       // What is missing even from a read after a gap was lost, as by a restore.
       const isLost = isCurrent && acceptedAt < this.#lastGapAt;
-      return query.isActive() && isPending && !isLost;
+      return isWatched && isPending && !isLost;
     };
     return this.#groupsOf(artifact).some(({ queries }) => [...queries.values()].some(awaits));
   }

@@ -142,3 +142,30 @@ test("the prefix never ends within a character", async (t) => {
   await world.pass(1_000);
   assert.deepEqual([world.prefixes, first.data().status], [["a/"], "draft"]);
 });
+
+test("a quiet feed that changes its prefix resumes at its last heartbeat, and misses nothing", async (t) => {
+  const world = World.of(t, { near: 10 });
+  const { live, queries, mount } = world.store();
+  const postElsewhere = () => {
+    for (let number = 0; number < 100; number++) world.post("busy", String(number));
+  };
+  const detail = mount(live.projectionQuery("specs/quiet"));
+  await world.pass(1_000);
+  world.post("specs/early", "draft");
+  postElsewhere();
+  await world.pass(5_000);
+
+  world.post("specs/late", "draft");
+  const list = mount(live.listQuery("specs/"));
+  await world.pass(1);
+  world.post("specs/quiet", "draft");
+  await world.pass(1_000);
+  assert.deepEqual(statuses(list.data()), ["specs/early draft", "specs/late draft", "specs/quiet draft"]);
+  assert.deepEqual([detail.data().status, world.near.replayed], ["draft", 2]);
+
+  postElsewhere();
+  list.unmount();
+  queries.removeQueries(live.listQuery("specs/"));
+  await world.pass(31_000);
+  assert.deepEqual([world.prefixes, world.near.replayed], [["specs/quiet"], 2]);
+});

@@ -39,6 +39,8 @@ class ModelNode {
   workMs = 0;
   clockRate = 1;
   log = [];
+  /** How many facts of the log it has read again for feeds that resumed. */
+  replayed = 0;
   feeds = new Set();
   #newest = new Map();
 
@@ -179,6 +181,7 @@ class ModelNode {
     const seen = new Set(since ? this.#factsAt(since) : this.log);
     const firstUnseen = this.log.findIndex((fact) => !seen.has(fact));
     if (firstUnseen >= 0) {
+      this.replayed += this.log.length - firstUnseen;
       feed.beat(firstUnseen);
       for (let index = firstUnseen; index < this.log.length; index++) feed.tell(this.log[index], index + 1);
     }

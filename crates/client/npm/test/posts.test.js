@@ -147,3 +147,38 @@ test("without a feed a post is confirmed by a poll at once, and does not flip ba
   await world.pass(60_000);
   assert.deepEqual(seen.list.filter(Boolean), ["draft", "merged", "released"]);
 });
+
+test("queries that are cached but unmounted keep a post until they have the node's version", async (t) => {
+  for (const feed of ["timely", "late", "blocked"]) {
+    await t.test(`with a ${feed} feed`, async (t) => {
+      const { world, live, queries, mount, detail, list } = await openPage(t);
+      detail.unmount();
+      list.unmount();
+      if (feed === "late") for (const open of world.near.feeds) open.isSilent = true;
+      if (feed === "blocked") for (const node of world.nodes) node.set("full");
+      const cached = () =>
+        [live.listQuery(), live.projectionQuery("a")].flatMap(({ queryKey }) => queries.getQueryData(queryKey));
+      await world.settle(live.post({ artifact_id: "a", status: "merged" }));
+      for (let ms = 0; ms < 20_000; ms += 50) {
+        assert.deepEqual(statuses(cached()), ["a merged", "a merged"]);
+        await world.pass(50);
+      }
+      assert.doesNotMatch(JSON.stringify(cached()), /optimistic/);
+
+      world.post("a", null);
+      const later = mount(live.listQuery("a"));
+      await world.pass(2_000);
+      assert.deepEqual(later.data(), [], "the post is forgotten");
+    });
+  }
+});
+
+test("a post of only a title is kept, although the node calls it superseded", async (t) => {
+  const { world, live, list } = await openPage(t);
+  for (const feed of world.near.feeds) feed.isSilent = true;
+  const { committed_version } = world.post("a", "draft");
+  t.mock.method(world.near, "respond", async () => Response.json({ committed_version, superseded: true }));
+  await world.settle(live.post({ artifact_id: "a", title: "Log in" }));
+  await world.pass(1_000);
+  assert.equal(list.data()[0].title, "Log in");
+});
