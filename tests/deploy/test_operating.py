@@ -225,7 +225,9 @@ def test_a_cluster_goes_from_installation_to_restore_and_loses_no_write(site, de
     # This node has only the key, and no file with tokens.
     install_by_hand(site, "oslo")
     join(site, "oslo")
-    site.follow(blocks("cluster", "Add a node")[1])
+    # Unlike on that page, the members serve remote clients by now.
+    language, members = blocks("cluster", "Add a node")[1]
+    site.follow((language, re.sub(r"(\S+):7172 +127.0.0.1", r"\1:7172 \1", members)))
     until_sound(site, FOUR)
 
     site.destroy(site["lima"])
