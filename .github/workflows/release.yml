@@ -21,12 +21,12 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - run: apt-get update && apt-get install --yes --no-install-recommends dpkg-dev jq unzip
       # The runner's user owns the checkout, and the container runs as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: deploy/release/build --tag "$GITHUB_REF_NAME" --out target/upload
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: target/upload
@@ -40,7 +40,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: release
       - run: sha256sum --check --strict SHA256SUMS
