@@ -104,6 +104,10 @@ class Machine:
         self.file("/tmp/program").write_text(text)
         self.run(f"install /tmp/program {path}")
 
+    def add_stand_in(self, path, script):
+        python = shutil.which("python3", path="/usr/bin") or Path(sys.executable).resolve()
+        self.add_program(path, f"#!{python} -IS\n" + Path(__file__).with_name(script).read_text())
+
     def prepare_for_services(self):
         """Makes the copy a server on which apt works offline, and which seems to run systemd."""
         need("systemctl", "apt", "ss")
@@ -111,5 +115,4 @@ class Machine:
         # Images for containers have dpkg leave out manual pages.
         self.run("rm -f /etc/dpkg/dpkg.cfg.d/* /etc/apt/apt.conf.d/*; mkdir -p /run/systemd/system")
         self.run('echo "$TEXT" > /etc/apt/apt.conf; mv /bin/systemctl /bin/systemctl.real', TEXT=APT_SETTINGS)
-        python = shutil.which("python3", path="/usr/bin") or Path(sys.executable).resolve()
-        self.add_program("/bin/systemctl", f"#!{python} -IS\n" + Path(__file__).with_name("systemctl.py").read_text())
+        self.add_stand_in("/bin/systemctl", "systemctl.py")

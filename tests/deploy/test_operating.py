@@ -1,6 +1,6 @@
 """Follows the pages on installation, clusters, tokens and backups in sequence, on hosts in network namespaces.
 
-The commands come from the pages. systemd and scp are stand-ins. The log of each node stays in the test's folder.
+The commands come from the pages. systemd, ssh and scp are stand-ins. Each node's log stays in the test's folder.
 """
 
 import json
@@ -179,16 +179,39 @@ def rotate_token(site, client):
     assert is_old_token_refused(site)
 
 
-def rotate_key(site, client):
-    site["tokyo"].shell("cp /etc/plimsoll/cluster.key first.key")
-    create, *steps = blocks("tokens-and-tls", "Rotate the key")
-    site.follow(create, "tokyo")
-    for step in steps:
-        for half in [FOUR[:2], FOUR[2:]]:
-            site.follow(step, *half)
-            client.still_writes(half[0])
-    with_old_key = "cluster members --cluster-key-file ../tokyo/first.key"
-    until("the old key is refused", lambda: is_refused_everywhere(site, with_old_key))
+def succeeds(site, script):
+    code, output = site["tokyo"].paste(script)
+    assert code == 0, output
+    return output
+
+
+def fails(site, script, message):
+    code, output = site["tokyo"].paste(script)
+    assert code != 0 and message in output, output
+
+
+def rotate_key(site):
+    def of_key_files(command):
+        return on_each(FOUR, lambda name: site[name].shell(f"{command} $PLIMSOLL_CLUSTER_KEY_FILE").strip())
+
+    # Secret stores write no final line break.
+    site["tokyo"].shell("truncate -s -1 $PLIMSOLL_CLUSTER_KEY_FILE; cp $PLIMSOLL_CLUSTER_KEY_FILE first.key")
+    access = of_key_files("stat -c %U:%a")
+    (_, prepare), (_, loop) = blocks("tokens-and-tls", "Rotate the key")
+    loop = f"{prepare.splitlines()[0]}\n{loop}"
+    succeeds(site, prepare)
+    new_key = site["tokyo"].shell("cat rotation/3").strip()
+    with site.without_ssh("lima"):
+        fails(site, loop, "failed at lima")
+    assert of_key_files("grep -c .") == ["2", "2", "1", "1"]
+    fails(site, prepare, "File exists")
+    fails(site, loop.replace(" oslo.example", "").replace("--wait 60", "--wait 1"), "cluster_key_file")
+    assert of_key_files("grep -c .") == ["2", "2", "2", "1"]
+    succeeds(site, loop)
+    assert is_refused_everywhere(site, "cluster members --cluster-key-file ../tokyo/first.key")
+    fails(site, loop, "No such file")
+    assert set(of_key_files("cat")) == {new_key}
+    assert of_key_files("stat -c %U:%a") == access
 
 
 def back_up(site, client):
@@ -202,17 +225,37 @@ def back_up(site, client):
     assert "load-1" in client.ask("tokyo", "--url http://127.0.0.1:7181 list")
 
 
-def restore(site, client):
-    compare, stop, restore_one, start = blocks("backup", "Restore")
+def save_newer_changes(site, client):
     client.still_writes()
     client.stop()
     on_each(FOUR, client.has_lost_nothing)
-    site.follow(compare, "tokyo")
+    site.follow(blocks("backup", "Restore")[0], "tokyo")
     site.follow(blocks("backup", "Back up")[0], "tokyo")
-    site.follow(stop, *FOUR)
-    site.follow(restore_one, "tokyo")
-    site.follow(start, "tokyo")
-    site.follow(start, *FOUR[1:])
+
+
+def restore(site, *, has_systemd):
+    _compare, settings, without_systemd, replace_data, start = (text for _, text in blocks("backup", "Restore"))
+    if not has_systemd:
+        settings += without_systemd
+
+    def running():
+        return [name for name in FOUR if ":7172" in site[name].run("ss -Hltn")]
+
+    fails(site, replace_data, "unbound variable")
+    # A node that keeps running keeps its data.
+    fails(site, f"{settings}stop=true\n{replace_data.replace('-w 90', '-w 0.1')}", "failed at tokyo")
+    fails(site, f"{settings}ls -d $data-old.*\n", "No such file")
+    with site.without_ssh("lima"):
+        fails(site, settings + replace_data, "failed at lima")
+    assert running() == ["lima", "oslo"]
+    assert succeeds(site, f"{settings}ls $data\n") == ""
+    assert "smugglr" in succeeds(site, settings + replace_data)
+    assert running() == []
+    succeeds(site, f"{settings}ls -d $data-old.*/ledger\n")
+    with site.without_ssh("lima"):
+        fails(site, settings + start, "failed at lima")
+    assert running() == ["tokyo", "paris"]
+    assert "4 members" in succeeds(site, settings + start)
 
 
 def test_a_cluster_goes_from_installation_to_restore_and_loses_no_write(site, debian_package):
@@ -238,21 +281,33 @@ def test_a_cluster_goes_from_installation_to_restore_and_loses_no_write(site, de
     until_sound(site, FOUR)
 
     rotate_token(site, client)
-    rotate_key(site, client)
+    rotate_key(site)
+    client.still_writes()
     until_sound(site, FOUR)
 
     back_up(site, client)
-    restore(site, client)
+    save_newer_changes(site, client)
+    restore(site, has_systemd=True)
     until_sound(site, FOUR)
     on_each(FOUR, client.has_lost_nothing)
     assert is_old_token_refused(site)
     client.ask("lima", "directives put restored - <<< text")
 
 
-def test_the_binary_alone_forms_a_cluster_on_three_machines(site):
-    on_each(THREE, site.boot_with_binary)
+def test_the_binary_alone_forms_a_cluster_rotates_its_key_and_restores_it(site):
+    need("fuser")
+    on_each(FOUR, site.boot_with_binary)
     for block in blocks("cluster", "Three machines") + blocks("cluster", "Post with a new token"):
         site.follow(block)
+    serve = re.search(r"To join without the service, run `(.*?)`", (ROOT / "docs/operate/cluster.md").read_text())[1]
+    site["tokyo"].shell("scp cluster.key oslo.example:")
+    site["oslo"].shell(f"export PLIMSOLL_CLUSTER_KEY_FILE=cluster.key; {serve} 2> node.log &")
+    site.follow(blocks("cluster", "Add a node")[1])
+
+    rotate_key(site)
+    site["tokyo"].shell("plimsoll backup /var/backups/plimsoll")
+    restore(site, has_systemd=False)
+    assert "in_review" in site["oslo"].shell("plimsoll get spec-1 --token-file ../tokyo/smugglr.token")
 
 
 def test_the_binary_alone_forms_a_cluster_on_one_machine(site):

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import BINARY, PATIENCE_S, ROOT, until
 from machine import PATH, Machine
+from ssh import SOCKET
 
 NUMBERS = {"laptop": 1, "tokyo": 2, "paris": 3, "lima": 4, "oslo": 5}
 
@@ -73,6 +74,14 @@ class Host(Machine):
         assert code == 0, f"{self.name}: {script}\n{output.read_text()}"
         return output.read_text()
 
+    def paste(self, script):
+        """Returns the exit code and the output. As in a terminal, a failure must not end the shell."""
+        _, path = self.type(f'set +e\n{script}\necho "exit code $?"')
+        print(f"{self.name}$ {script}{path.read_text()}")
+        output, is_open, code = path.read_text().rpartition("exit code ")
+        assert is_open, "the shell was closed"
+        return int(code), output
+
     def ip(self, *commands):
         enter = ["nsenter", f"--target={self.process.pid}", "--net", "ip", "-batch", "-"]
         subprocess.run(enter, input="\n".join(commands) + "\n", text=True, env={"PATH": PATH}, check=True)
@@ -101,6 +110,8 @@ class Site(contextlib.ExitStack):
         self.callback(self.destroy, host)
         host.share(self.folder / "homes", "/run/homes", "rw")
         host.add_program("/usr/local/bin/scp", SCP)
+        host.add_stand_in("/usr/local/bin/ssh", "ssh.py")
+        host.start("chroot", host.root, "env", f"--chdir=/run/homes/{name}", "/usr/local/bin/ssh")
         names = "\n".join(f"192.0.2.{number} {other}.example" for other, number in NUMBERS.items())
         host.run('echo "$NAMES" >> /etc/hosts; touch /run/journal.log', NAMES=names)
         if name == "laptop":
@@ -125,6 +136,13 @@ class Site(contextlib.ExitStack):
             host.ip("link delete eth0")
             host.__exit__()
             (self.folder / "homes" / host.name).rename(host.folder.parent / "home")
+
+    @contextlib.contextmanager
+    def without_ssh(self, name):
+        path = self.folder / "homes" / name / SOCKET
+        hidden = path.rename(path.with_suffix(".hidden"))
+        yield
+        hidden.rename(path)
 
     def follow(self, block, *names):
         """Runs a block at once on all these hosts, or on those of its prompts. `node=tokyo` gets each host's name."""
