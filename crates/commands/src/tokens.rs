@@ -22,6 +22,7 @@ pub(crate) enum TokensCommand {
     #[command(after_help = "\
 Examples:
   $ plimsoll tokens create smugglr --tenant acme --scope projections:write
+  $ umask 077
   $ plimsoll tokens create ci --tenant acme --scope read,write --expires 90d > ci.token")]
     Create(CreateArguments),
     /// List the API tokens, without their secrets

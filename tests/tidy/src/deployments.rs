@@ -30,7 +30,8 @@ const LAB_PROGRAMS: [(&str, &str); 9] = [
 ];
 
 /// The programs that the tests run, with their Debian packages.
-const PROGRAMS: [(&str, &str); 16] = [
+const PROGRAMS: [(&str, &str); 17] = [
+    ("fuser", "psmisc"),
     ("shellcheck", "shellcheck"),
     ("prometheus", "prometheus"),
     ("prometheus-alertmanager", "prometheus-alertmanager"),

@@ -221,12 +221,13 @@ impl Backup {
         let (mut value, text) = describe(&self.name, &self.manifest);
         value["valid_tokens"] = json!(valid);
         printer.answer(&value, || format!("{done} {text}"))?;
+        printer.flush()?;
         printer.remark(if self.manifest.tokens.is_empty() {
             "the backup has no managed API tokens. `plimsoll backup` leaves them out up to 0.1.6: if the cluster had some, create new ones"
         } else if valid.is_empty() {
             "all managed API tokens of the backup are revoked or have expired"
         } else {
-            "these API tokens are valid after the restore. Any that were revoked since the backup work again, so revoke them once more:"
+            "these API tokens are valid after a restore. If you have revoked any of them since the backup, they work again until you repeat that:"
         });
         for token in valid {
             printer.remark(format!("  {}", token.describe()));

@@ -20,6 +20,9 @@ use crate::printer::{Format, Lines, Printer, counted};
 /// A larger cluster is summarised by region.
 const LISTED_MEMBERS_MAX: usize = 10;
 
+/// A cluster of at least this many members has as many voters.
+const VOTERS_MIN: usize = 3;
+
 /// How often a status that is watched is asked for.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -109,7 +112,12 @@ fn first_obstacle(status: &ClusterStatus, differences: &Differences, size: usize
         return Some("the data of a member differs".to_owned());
     }
     let ledger = status.ledger.as_ref()?;
-    let is_sound = matches!(ledger.state(), LedgerState::Ready | LedgerState::None);
+    let is_sound = match ledger.state() {
+        LedgerState::None => true,
+        // After a restore, new members get their votes a little later.
+        LedgerState::Ready => size < VOTERS_MIN || ledger.voters.len() >= VOTERS_MIN,
+        _ => false,
+    };
     (!is_sound).then(|| ledger_line(status, ledger))
 }
 
