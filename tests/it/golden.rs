@@ -3,6 +3,7 @@
 //! `PLIMSOLL_GOLDEN=write cargo test --test e2e golden` (or `cargo tidy-up`) writes what is missing or has
 //! changed. A new file is a new version; a changed one breaks compatibility.
 
+mod attributes;
 mod descriptions;
 mod environments;
 mod grpc;
@@ -125,6 +126,7 @@ fn golden_heads_and_refs() {
         place: stamp(1).into(),
         transition: TransitionId::parse("t-1").unwrap(),
         status: Status::parse("in_review").unwrap(),
+        posted_since: None,
     };
     let projection = Projection {
         seen: Some(stamp(2)),

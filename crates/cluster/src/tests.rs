@@ -249,7 +249,8 @@ impl Member {
         self.cluster.clock_checked().await;
         let author =
             (!self.cluster.has_member_before(plimsoll_wire::peer::HAS_PLACES)).then(|| Author::parse("ci").unwrap());
-        let post = Post { submission, expectation: Expectation::Any, author, members_know_titles: true };
+        let post =
+            Post { submission, expectation: Expectation::Any, author, common_protocol: plimsoll_wire::peer::NEWEST };
         self.projections.submit(&tenant(), post).await
     }
 

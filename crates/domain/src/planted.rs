@@ -164,6 +164,9 @@ bugs! {
     /// A callback under the id of its transition makes that the latest one, and so brings its status back. Breaks *ordered*.
     /// Needs such a callback without a time, after a later commit and after the last replay.
     CallbackSetsStatus = "callback-sets-status",
+    /// A transition with attributes replaces all earlier ones, instead of only those that it names. Breaks *ordered*. Needs two posts that name
+    /// different attributes of one artifact.
+    AttributesAsWhole = "attributes-as-whole",
     /// A node closes the time of its own latest fact, without the promises of the other members: a reader that changes nodes misses what was
     /// on its way. Breaks *followed*.
     /// Needs a reader that leaves a node while an older post is on its way there.

@@ -5,48 +5,61 @@
 //!
 //! 1. The facts of one transition id are one transition. Its *effective* stamp is the smallest, and its [`Place`] the earliest: the
 //!    writer's `occurred_at`, or else that stamp ([`Fact::join`]).
-//! 2. The transition with the greatest place gives the status. A callback has no status, and takes no part. The title and the URL
-//!    each come from the transition with the greatest place that has one.
+//! 2. The transition with the greatest place gives the status. A callback has no status, and takes no part. The title, the URL, each
+//!    attribute and the mark of each ref come from the transition with the greatest place that names them ([`Registers`]).
 //! 3. Of one ref, `resolved` beats `pending`; of two resolved, the greater effective stamp wins ([`RefState`]).
 //! 4. A tombstone hides every transition with an earlier place, whenever either arrives.
 //! 5. The token carries the greatest stamp ever seen for the artifact, superseded retries included ([`Token`]).
 //! 6. Of two contents under one transition id, that of the smaller effective stamp stands. Contents that differ only in how far their
 //!    refs are resolved are no conflict: they merge ([`Transition::merge`]).
 
+mod artifact_limits;
+mod attribute;
 mod explain;
 mod fact;
 mod fingerprint;
 mod fold;
 mod group;
+mod invalid;
 mod judge;
 mod key;
 mod mentions;
 mod metadata;
+mod number;
 mod place;
 mod produced_refs;
 mod purging;
 pub mod reconcile;
+mod registers;
 mod search;
 mod submission;
 mod token;
 mod transition;
 
+pub use artifact_limits::{Limits, REMEMBERED_NAMES_MAX};
+pub use attribute::{
+    ATTRIBUTE_VALUE_BYTES_MAX, ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, AttributeFilter, AttributeName, AttributeRule,
+    AttributeValue,
+};
 pub use explain::{DecidedRef, Decider, Explanation, Why, explain};
 pub use fact::{Body, Fact, Joined, Provenance};
 pub use fingerprint::{FactHash, Fingerprint};
 pub use fold::{History, Merge, Merged, Projection, Winner};
 pub use group::{REMOVED, status_group};
+pub use invalid::{Invalid, PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, Rule};
 pub use judge::{Expectation, Refusal, Verdict, judge};
 pub use key::FactKey;
 pub use mentions::Mentions;
-pub use metadata::{Metadata, Placed};
+pub use metadata::{Metadata, REF_MARKS_MAX, RefMark};
+pub use number::{LosesDigits, Number};
 pub use place::Place;
 pub use produced_refs::{RefKey, RefRows, RefState, RefsDigest, Resolution};
 pub use purging::{Horizon, purge_until};
+pub use registers::{Placed, Registers};
 pub use search::SearchTerm;
 pub use submission::{Draft, Submission};
 pub use token::{NotAToken, Token};
-pub use transition::{Invalid, PRODUCED_REFS_MAX, ProducedRef, REFS_TEXT_BYTES_MAX, RefDraft, Rule, Transition};
+pub use transition::{ProducedRef, RefDraft, Transition};
 
 #[cfg(test)]
 mod laws;

@@ -24,7 +24,7 @@ use plimsoll_node_kernel::http::rate_limits::RateLimits;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_node_kernel::http::server::{self, Server};
 use plimsoll_node_kernel::metrics::Metrics;
-use plimsoll_node_kernel::projections::plane::ProjectionSettings;
+use plimsoll_node_kernel::projections::plane::{FACT_PROTOCOLS, ProjectionSettings};
 use plimsoll_node_kernel::tasks::connections::ServerTask;
 pub use plimsoll_node_kernel::tasks::error::StopError;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
@@ -34,7 +34,6 @@ use plimsoll_store::directory::Directory;
 use plimsoll_store::format::FormatError;
 use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
-use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -284,8 +283,7 @@ fn product_settings(
         projections: ProjectionSettings {
             ack_timeout: options.ack_timeout,
             retention: options.retention,
-            had_member_without_places: app.lacks_peer_port && Cluster::had_member_before(&app.projections, HAS_PLACES)?,
-            had_member_without_titles: app.lacks_peer_port && Cluster::had_member_before(&app.projections, HAS_TITLES)?,
+            lacked_protocols: lacked_protocols(app)?,
         },
         packages: PackageSettings {
             options: options.packages.clone(),
@@ -307,6 +305,16 @@ fn product_settings(
         },
         connector: if app.runs_only_projections { None } else { platform.github.take() },
     })
+}
+
+fn lacked_protocols(app: &App) -> Result<Vec<u16>, StartError> {
+    let mut lacked = Vec::new();
+    for version in FACT_PROTOCOLS {
+        if app.lacks_peer_port && Cluster::had_member_before(&app.projections, version)? {
+            lacked.push(version);
+        }
+    }
+    Ok(lacked)
 }
 
 /// Opens the store of projections, and starts its writer.

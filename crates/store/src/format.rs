@@ -4,11 +4,12 @@
 //! 4 may hold heads, log rows and locations of record version 1: `wire` reads both.
 //!
 //! Format 5 may also hold records of version 3. A directory gets that number with its first such fact, so that an earlier release refuses
-//! it as a whole from then on, and opens it until then. Format 6 is the same for records of version 4, which have a title or a URL.
+//! it as a whole from then on, and opens it until then. Format 6 is the same for records of version 4, which have a title or a URL,
+//! and format 7 for those of version 5, which have attributes.
 
 use plimsoll_domain::projection::Fact;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
-use plimsoll_wire::record::{RecordError, v3, v4};
+use plimsoll_wire::record::{RecordError, v3, v4, v5};
 use thiserror::Error;
 
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Table};
@@ -19,14 +20,17 @@ use crate::projection::layout;
 pub const OLDEST: u64 = 4;
 
 /// The newest format that this version writes.
-pub const CURRENT: u64 = WITH_TITLES;
+pub const CURRENT: u64 = WITH_ATTRIBUTES;
 
 const WITH_PLACES: u64 = 5;
 const WITH_TITLES: u64 = 6;
+const WITH_ATTRIBUTES: u64 = 7;
 
 /// The oldest format that can hold a fact.
 pub(crate) fn needed_for(fact: &Fact) -> u64 {
-    if v4::is_needed_for(fact) {
+    if v5::is_needed_for(fact) {
+        WITH_ATTRIBUTES
+    } else if v4::is_needed_for(fact) {
         WITH_TITLES
     } else if v3::is_needed_for(fact) {
         WITH_PLACES

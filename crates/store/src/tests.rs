@@ -22,6 +22,7 @@ use crate::projection::{Changes, Interest, ListFilter};
 use crate::{Accepted, StoredIdentity};
 
 mod anti_entropy;
+mod attributes;
 mod conflicts;
 mod durability;
 mod engine_recovery;
@@ -148,7 +149,7 @@ fn post(draft: Draft) -> Post {
         submission: Submission::parse(draft).unwrap(),
         expectation: Expectation::Any,
         author: author(),
-        members_know_titles: true,
+        common_protocol: plimsoll_wire::peer::NEWEST,
     }
 }
 

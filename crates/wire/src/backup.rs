@@ -11,11 +11,14 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
-use crate::record::is_v1;
 use crate::record::ledger::{Entry, decode_entry};
+use crate::record::{is_v1, schema_of, v5};
 
-/// The newest format, which has managed API tokens.
-pub const FORMAT: u32 = 3;
+/// The newest format. It has the layout of the third, and says that the backup has facts with attributes, which 0.1.7 does not know.
+pub const FORMAT: u32 = 4;
+
+/// It has managed API tokens.
+pub const THIRD_FORMAT: u32 = 3;
 
 /// It has the layout of the first format, and says that the backup has records that 0.1.3 does not know.
 pub const SECOND_FORMAT: u32 = 2;
@@ -107,7 +110,13 @@ pub struct Truncated;
 
 /// The lowest format that can have a fact.
 pub fn format_of_fact(record: &[u8]) -> u32 {
-    if is_v1(record) { FIRST_FORMAT } else { SECOND_FORMAT }
+    if is_v1(record) {
+        FIRST_FORMAT
+    } else if schema_of(record) == Some(v5::SCHEMA) {
+        FORMAT
+    } else {
+        SECOND_FORMAT
+    }
 }
 
 /// The lowest format that can have an entry of the ledger's log.

@@ -25,6 +25,7 @@
 //! | 19 | facts of [version 4](crate::record::v4) |
 //! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
 //! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
+//! | 22 | facts of [version 5](crate::record::v5) |
 
 pub mod blobs;
 pub mod ledger;
@@ -39,7 +40,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 21;
+pub const NEWEST: u16 = 22;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -115,6 +116,9 @@ pub const PACES_LEARNERS: u16 = 21;
 
 /// From this version on nodes understand positions with a digest in place of the departed members.
 pub const ABBREVIATES_DEPARTED: u16 = 21;
+
+/// From this version on nodes read facts with attributes, marks of refs, or a `since`.
+pub const HAS_ATTRIBUTES: u16 = 22;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -13,12 +13,13 @@ pub mod v1;
 pub mod v2;
 pub mod v3;
 pub mod v4;
+pub mod v5;
 
 use bincode::config::{Configuration, Limit};
 use plimsoll_domain::id::TextRule;
 use plimsoll_domain::projection::Invalid;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// Bodies in bincode 2's standard configuration.
@@ -30,7 +31,7 @@ const FORMAT_FRAMES: u8 = 2;
 /// A capacity that most records fit, so that writing one allocates once.
 const RECORD_BYTES_USUAL: usize = 384;
 
-/// The most bytes of one body: the texts of a transition's refs have 128 KiB at most, the rest less than 4 KiB.
+/// The most bytes of one body: the texts of a transition's refs have 128 KiB at most, the rest less than 64 KiB.
 pub const BODY_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug, Error)]
@@ -106,7 +107,7 @@ pub(crate) fn is_v1(value: &[u8]) -> bool {
 }
 
 /// The version of a value's record type, if its body is bincode.
-const fn schema_of(value: &[u8]) -> Option<u8> {
+pub(crate) const fn schema_of(value: &[u8]) -> Option<u8> {
     match value {
         [FORMAT_BINCODE_2, schema, ..] => Some(*schema),
         _ => None,
@@ -119,6 +120,21 @@ fn body_of(expected: u8, schema: u8, value: &[u8]) -> Result<&[u8], RecordError>
         return Err(RecordError::Unknown { format: *format, schema: *actual });
     }
     Ok(body)
+}
+
+/// Reads a body whose last part borrows its texts, and so needs no limit.
+fn decode_with_tail<'a, Start: DeserializeOwned, Tail: Deserialize<'a>>(
+    schema: u8,
+    value: &'a [u8],
+) -> Result<(Start, Tail), RecordError> {
+    let body = body_of(FORMAT_BINCODE_2, schema, value)?;
+    let (start, used) = bincode::serde::decode_from_slice(body, configuration())?;
+    let rest = &body[used..];
+    let (tail, used) = bincode::serde::borrow_decode_from_slice(rest, configuration().with_no_limit())?;
+    if used < rest.len() {
+        return Err(RecordError::Trailing(rest.len() - used));
+    }
+    Ok((start, tail))
 }
 
 pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Body, RecordError> {

@@ -137,8 +137,8 @@ fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadE
             |keys: &[FactKey]| Question { endpoint: Endpoint::Held, frame: encode_ask_held(keys), facts: keys.len() };
         return Ok(keys.chunks(HELD_MAX).map(by_key).collect());
     };
-    let refs_bytes = stored.iter().filter_map(|stored| stored.fact.transition()).map(Transition::refs_text_bytes);
-    let facts_max = FRAME_BYTES_MAX / (FACT_BYTES_MAX + refs_bytes.max().unwrap_or(0));
+    let text_bytes = stored.iter().filter_map(|stored| stored.fact.transition()).map(Transition::text_bytes);
+    let facts_max = FRAME_BYTES_MAX / (FACT_BYTES_MAX + text_bytes.max().unwrap_or(0));
     let whole = |facts: &[StoredFact]| Question {
         endpoint: Endpoint::Covered,
         frame: encode_ask_covered(facts),

@@ -101,7 +101,7 @@ pub(crate) async fn run_with(context: &Context, link: &Link, theirs: Fingerprint
         run.questions += 1;
         context.counters.repair_questions.add(1);
         for (tenant, fact) in facts {
-            fetched_bytes += fact.transition().map_or(0, Transition::refs_text_bytes);
+            fetched_bytes += fact.transition().map_or(0, Transition::text_bytes);
             fetched.push(StoredFact { tenant, fact });
         }
         if fetched.len() >= FACTS_PER_WRITE || fetched_bytes >= BYTES_PER_WRITE {

@@ -116,7 +116,7 @@ async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster()
         submission: Submission::parse(draft).unwrap(),
         expectation: Expectation::Any,
         author: None,
-        members_know_titles: true,
+        common_protocol: plimsoll_wire::peer::NEWEST,
     };
     projections.submit(&tenant(), post).await.unwrap();
     drop(projections);

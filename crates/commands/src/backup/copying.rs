@@ -7,8 +7,8 @@ use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::backup::{
-    FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SECOND_FORMAT, SavedFile, SavedTenant, decode_records,
-    format_of_entry, format_of_fact,
+    FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant, THIRD_FORMAT, decode_records, format_of_entry,
+    format_of_fact,
 };
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
@@ -119,7 +119,7 @@ impl<'a> Saver<'a> {
         if point.tokens == 0 {
             return Ok(objects);
         }
-        self.format.set(FORMAT);
+        self.format.set(self.format.get().max(THIRD_FORMAT));
         for page in tokens::pages_of_node(self.client).await.map_err(Failure::request("read the API tokens"))? {
             objects.push(self.put(page).await?);
         }
@@ -128,7 +128,7 @@ impl<'a> Saver<'a> {
 
     /// So an older release refuses the backup at once, also with `restore --check`, if it could not restore it.
     fn raise_format(&self, records: &[u8], format_of: fn(&[u8]) -> u32) -> Result<(), Failure> {
-        if self.format.get() < SECOND_FORMAT {
+        if self.format.get() < FORMAT {
             let records = decode_records(records).context("the node has sent a damaged page")?;
             self.format.set(records.into_iter().map(format_of).fold(self.format.get(), u32::max));
         }

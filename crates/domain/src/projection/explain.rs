@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use super::attribute::{AttributeName, AttributeValue};
 use super::fact::Fact;
+use super::metadata::RefMark;
 use super::place::Place;
 use super::produced_refs::{RefKey, RefState, Resolution};
 use super::transition::Transition;
@@ -52,6 +54,9 @@ pub struct Explanation {
     pub status: Option<(Status, Decider)>,
     pub title: Option<(Title, Decider)>,
     pub url: Option<(DocumentUrl, Decider)>,
+    /// Removed attributes are here too.
+    pub attributes: BTreeMap<AttributeName, (Option<AttributeValue>, Decider)>,
+    pub ref_marks: BTreeMap<RefKey, (RefMark, Decider)>,
     /// The refs, by key.
     pub refs: Vec<DecidedRef>,
 }
@@ -73,6 +78,8 @@ pub fn explain<'a>(visible: impl IntoIterator<Item = &'a Fact>) -> Explanation {
         status: latest(&transitions, |transition| transition.status.as_ref()),
         title: latest(&transitions, |transition| transition.metadata.title.as_ref()),
         url: latest(&transitions, |transition| transition.metadata.url.as_ref()),
+        attributes: latest_of_each(&transitions, |transition| &transition.metadata.attributes),
+        ref_marks: latest_of_each(&transitions, |transition| &transition.metadata.ref_marks),
         refs: refs.into_iter().map(|(key, mentions)| decide(key, mentions)).collect(),
     }
 }
@@ -84,6 +91,20 @@ fn latest<Value: Clone>(
 ) -> Option<(Value, Decider)> {
     let values = transitions.iter().filter_map(|(by, transition)| Some((field(transition)?, by)));
     values.max_by_key(|(_, by)| by.place).map(|(value, by)| (value.clone(), by.clone()))
+}
+
+/// The same for each name in a field.
+fn latest_of_each<Name: Ord + Clone, Value: Clone>(
+    transitions: &[(Decider, &Transition)],
+    field: fn(&Transition) -> &BTreeMap<Name, Value>,
+) -> BTreeMap<Name, (Value, Decider)> {
+    let mut by_place = Vec::from_iter(transitions);
+    by_place.sort_by_key(|(by, _)| by.place);
+    let mut latest = BTreeMap::new();
+    for (by, transition) in by_place {
+        latest.extend(field(transition).iter().map(|(name, value)| (name, (value, by))));
+    }
+    latest.into_iter().map(|(name, (value, by))| (name.clone(), (value.clone(), by.clone()))).collect()
 }
 
 fn decide(key: &RefKey, mentions: Namings<'_>) -> DecidedRef {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::fact::{Body, Fact};
+use super::metadata::digest_since;
 use super::transition::ProducedRef;
 use crate::digester::Digester;
 use crate::id::{Status, TenantId};
@@ -108,6 +109,7 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
     }
     if let Some(transition) = fact.transition() {
         transition.metadata.add_to(&mut digester);
+        digest_since(&mut digester, transition.since);
     }
     digester.finish_128()
 }

@@ -2,15 +2,16 @@
 
 use super::fact::{Body, Fact, Joined};
 use super::mentions::Mentions;
-use super::metadata::{Metadata, Placed};
+use super::metadata::{Metadata, digest_since};
 use super::place::Place;
 use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest};
+use super::registers::Registers;
 use super::token::Token;
 use super::transition::{ProducedRef, Transition};
 use crate::digester::Digester;
-use crate::id::{ArtifactId, DocumentUrl, Status, Title, TransitionId};
+use crate::id::{ArtifactId, Status, TransitionId};
 use crate::planted::{self, Bug};
-use crate::timestamp::Timestamp;
+use crate::timestamp::{Timestamp, UnixNanos};
 
 /// The state of an artifact, its refs apart: they may be many, and this holds their digest, so that a merge costs the
 /// same for an artifact with two refs and one with two thousand.
@@ -24,9 +25,8 @@ pub struct Projection {
     pub winner: Option<Winner>,
     /// The digest of the visible refs. Without a winner they are those of callbacks, and no reader sees them yet.
     pub refs: RefsDigest,
-    /// Like the refs, title and URL may be here before a winner is.
-    pub title: Option<Placed<Title>>,
-    pub url: Option<Placed<DocumentUrl>>,
+    /// Like the refs, these may be here before a winner is.
+    pub registers: Registers,
 }
 
 /// The transition that gives an artifact its status.
@@ -36,6 +36,8 @@ pub struct Winner {
     pub place: Place,
     pub transition: TransitionId,
     pub status: Status,
+    /// The `since` of its transition. Readers see [`Winner::since`].
+    pub posted_since: Option<UnixNanos>,
 }
 
 /// The stored facts of one artifact.
@@ -87,12 +89,9 @@ impl Projection {
         self.winner.is_some()
     }
 
-    /// The title and the URL.
+    /// The metadata that readers see.
     pub fn metadata(&self) -> Metadata {
-        Metadata {
-            title: self.title.as_ref().map(|title| title.value.clone()),
-            url: self.url.as_ref().map(|url| url.value.clone()),
-        }
+        self.registers.visible()
     }
 
     pub fn check(&self) {
@@ -122,7 +121,8 @@ impl Projection {
         if let Some(time) = self.winner.as_ref().and_then(|winner| winner.place.occurred_at()) {
             digester.number(time.get());
         }
-        self.metadata().add_to(&mut digester);
+        self.registers.add_to(&mut digester);
+        digest_since(&mut digester, self.winner.as_ref().and_then(|winner| winner.posted_since));
         Some(Token { stamp, digest: digester.finish_64() })
     }
 
@@ -158,7 +158,8 @@ impl Projection {
             known.is_none_or(|known| known.artifact() == arriving.artifact()),
             "a projection is folded from the facts of one artifact"
         );
-        let before = self.clone();
+        // A later stamp changes the token in any case.
+        let before = if self.seen < Some(arriving.last) { None } else { self.token(arriving.artifact()) };
         let Joined { fact, conflict, mut disputes } = match known {
             None => Joined { fact: arriving.clone(), conflict: false, disputes: Vec::new() },
             Some(known) => known.join(arriving),
@@ -181,7 +182,7 @@ impl Projection {
             }
         }
         self.check();
-        let same = self.seen == before.seen && self.same_content(&before);
+        let same = before.is_some() && before == self.token(arriving.artifact());
         let merge = if same { Merge::Absorbed } else { Merge::Advanced };
         Ok(Merged { merge, fact, conflict, disputes })
     }
@@ -204,15 +205,7 @@ impl Projection {
         if self.hides(known.place()) {
             return Ok(());
         }
-        if self.winner.as_ref().is_some_and(|winner| winner.place == known.place()) {
-            self.winner = self.latest_before(known.place(), history, Winner::of)?;
-        }
-        if self.title.as_ref().is_some_and(|title| title.place == known.place()) {
-            self.title = self.latest_before(known.place(), history, Placed::title_of)?;
-        }
-        if self.url.as_ref().is_some_and(|url| url.place == known.place()) {
-            self.url = self.latest_before(known.place(), history, Placed::url_of)?;
-        }
+        self.withdraw_values(known.place(), history)?;
         let successor = successor.filter(|successor| !self.hides(successor.place()));
         let may_change = |produced: &&ProducedRef| {
             let key = &produced.key;
@@ -234,19 +227,23 @@ impl Projection {
         Ok(())
     }
 
-    /// The value of the latest visible fact before a place that has one.
-    fn latest_before<H: History, Value>(
-        &self,
-        place: Place,
-        history: &H,
-        value_of: fn(&Fact) -> Option<Value>,
-    ) -> Result<Option<Value>, H::Error> {
+    /// Gives the status and each register that has its value from one place the latest value before that.
+    fn withdraw_values<H: History>(&mut self, place: Place, history: &H) -> Result<(), H::Error> {
+        let count = |projection: &Self| projection.winner.iter().len() + projection.registers.count();
+        let count_before = count(self);
+        self.winner.take_if(|winner| winner.place == place);
+        self.registers.withdraw(place);
+        if count(self) == count_before {
+            return Ok(());
+        }
+        // These facts were applied before, so they can only fill what has just been emptied.
         for fact in history.between(self.floor(), Some(place)) {
-            if let Some(value) = value_of(&fact?) {
-                return Ok(Some(value));
+            self.apply_values(&fact?);
+            if count(self) == count_before {
+                break;
             }
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Folds the visible history again.
@@ -265,13 +262,6 @@ impl Projection {
             Body::Transition(_) => known == Some(fact),
             Body::Tombstone(_) => self.tombstone >= Some(fact.first),
         }
-    }
-
-    fn same_content(&self, other: &Self) -> bool {
-        let content = |winner: &Winner| (winner.transition.clone(), winner.status.clone(), winner.place.occurred_at());
-        self.refs == other.refs
-            && self.winner.as_ref().map(content) == other.winner.as_ref().map(content)
-            && self.metadata() == other.metadata()
     }
 
     /// Takes note of a fact's stamps: rules 4 and 5.
@@ -298,16 +288,16 @@ impl Projection {
         if self.hides(fact.place()) {
             return Vec::new();
         }
+        self.apply_values(fact);
+        self.apply_refs(rows, transition, fact.first)
+    }
+
+    fn apply_values(&mut self, fact: &Fact) {
+        let Some(transition) = fact.transition() else { return };
         if transition.status.is_some() && self.winner.as_ref().is_none_or(|winner| winner.place < fact.place()) {
             self.winner = Winner::of(fact);
         }
-        if let Some(title) = Placed::title_of(fact) {
-            title.merge_into(&mut self.title);
-        }
-        if let Some(url) = Placed::url_of(fact) {
-            url.merge_into(&mut self.url);
-        }
-        self.apply_refs(rows, transition, fact.first)
+        self.registers.merge(fact.place(), &transition.metadata);
     }
 
     fn apply_refs(&mut self, rows: &mut RefRows, transition: &Transition, stamp: Timestamp) -> Vec<RefKey> {
@@ -326,9 +316,19 @@ impl Projection {
 }
 
 impl Winner {
+    /// Since when the artifact has had its status.
+    pub fn since(&self) -> UnixNanos {
+        self.posted_since.map_or(self.place.time(), |since| since.min(self.place.time()))
+    }
+
     /// The fact as a winner; `None` for a callback or a tombstone.
     fn of(fact: &Fact) -> Option<Self> {
         let transition = fact.transition()?;
-        Some(Self { place: fact.place(), transition: transition.id.clone(), status: transition.status.clone()? })
+        Some(Self {
+            place: fact.place(),
+            transition: transition.id.clone(),
+            status: transition.status.clone()?,
+            posted_since: transition.since,
+        })
     }
 }

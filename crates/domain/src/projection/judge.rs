@@ -4,6 +4,8 @@ use thiserror::Error;
 
 use super::fact::Fact;
 use super::fold::Projection;
+use super::invalid::Invalid;
+use super::place::Place;
 use super::produced_refs::{RefKey, RefRows, RefState, Resolution};
 use super::submission::Submission;
 use super::token::Token;
@@ -76,6 +78,9 @@ pub enum Refusal {
         /// Its current resolution.
         standing: Resolution,
     },
+    /// The artifact would exceed a limit.
+    #[error(transparent)]
+    TooLarge(Invalid),
 }
 
 /// Judges a post against the local state. `known` is the fact with the same transition id, if any, and `rows` has loaded each ref of
@@ -121,7 +126,14 @@ pub fn judge(
         let row = if projection.is_visible() { rows.get(key) } else { None };
         judge_resolution(transition, key, resolution, row)?;
     }
-    Ok(if known.is_some() { Verdict::Resolve } else { Verdict::Accept })
+    if known.is_some() {
+        return Ok(Verdict::Resolve);
+    }
+    let place = Place::before_stamping(*occurred_at);
+    if !projection.hides(place) {
+        submission.limits.check(&projection.registers, place, &transition.metadata).map_err(Refusal::TooLarge)?;
+    }
+    Ok(Verdict::Accept)
 }
 
 /// The transition of `known`, if `posted` contradicts nothing in it.

@@ -2,8 +2,9 @@
 //!
 //! A small universe on purpose: six transition ids with two contents each, three refs, three nodes. Almost every run
 //! then holds retries from other nodes, content conflicts, resolutions that disagree and tombstones. Half of the transitions have a
-//! time, some have a title or a URL, and some are callbacks.
+//! time, some have a title, a URL, attributes, removals or marks of refs, and some are callbacks.
 
+mod attributes;
 mod legion;
 mod order;
 
@@ -101,14 +102,23 @@ fn fact(at: usize, act: &Act) -> Fact {
     let status = (*variant != CALLBACK).then(|| format!("s-{id}-{variant}"));
     let title = matches!(id, 2 | 3 | 5).then(|| format!("Title {}", id % 3 + variant));
     let metadata = Metadata::parse(title, matches!(id, 4 | 5).then(|| format!("https://forge.example/{id}"))).unwrap();
+    let metadata = attributes::added_to(metadata, *id, *variant);
+    let since = (*id == 1 && status.is_some()).then(|| UnixNanos::new(START + u64::from(*variant)));
     let transition =
-        Transition::parse_with_metadata("spec".into(), format!("t-{id}"), status, refs.collect(), metadata).unwrap();
+        Transition::parse_with_metadata("spec".into(), format!("t-{id}"), status, refs.collect(), metadata)
+            .unwrap()
+            .with_since(since)
+            .unwrap();
     let author = Author::parse(format!("author-{at}")).unwrap();
     Fact {
         occurred_at: Place::new(time.map(UnixNanos::new), stamp).occurred_at(),
         provenance: Some(Provenance { author, previous_tombstone: None }),
         ..Fact::new(Body::Transition(transition), stamp)
     }
+}
+
+fn placed<Value>((value, by): (Value, Decider)) -> Placed<Value> {
+    Placed { place: by.place, value }
 }
 
 fn facts(acts: &[Act]) -> Vec<Fact> {
@@ -275,10 +285,15 @@ proptest! {
         let replica = Replica::of(&arrivals(&facts(&acts), &picks));
         let visible = replica.facts().filter(|fact| Some(fact.place()) > replica.projection.floor());
         let explanation = explain(visible.clone());
-        let winner = explanation.status.map(|(status, by)| Winner { place: by.place, transition: by.transition, status });
-        prop_assert_eq!(winner, replica.projection.winner.clone());
-        let metadata = Metadata { title: explanation.title.unzip().0, url: explanation.url.unzip().0 };
-        prop_assert_eq!(metadata, replica.projection.metadata());
+        let winner = explanation.status.map(|(status, by)| (by.place, by.transition, status));
+        prop_assert_eq!(winner, replica.projection.winner.clone().map(|winner| (winner.place, winner.transition, winner.status)));
+        let registers = Registers {
+            title: explanation.title.map(placed),
+            url: explanation.url.map(placed),
+            attributes: explanation.attributes.into_iter().map(|(name, decided)| (name, placed(decided))).collect(),
+            ref_marks: explanation.ref_marks.into_iter().map(|(key, decided)| (key, placed(decided))).collect(),
+        };
+        prop_assert_eq!(&registers, &replica.projection.registers);
         let explained: BTreeMap<_, _> =
             explanation.refs.iter().map(|decided| (decided.key.clone(), decided.state())).collect();
         let content = |refs: &BTreeMap<RefKey, RefState>| {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::id::NodeId;
 use crate::timestamp::{Timestamp, UnixNanos};
 
 /// Where a fact stands in the history of its artifact: by when it happened, then by when it was first accepted.
@@ -18,6 +19,11 @@ impl Place {
     /// The place of a fact with this effective stamp. A time that is not before the stamp has no effect.
     pub fn new(occurred_at: Option<UnixNanos>, stamp: Timestamp) -> Self {
         Self { time: occurred_at.map_or(stamp.time, |time| time.min(stamp.time)), stamp }
+    }
+
+    /// Where a post will stand among the facts that its node has: its stamp will be later than all of theirs.
+    pub(super) fn before_stamping(occurred_at: Option<UnixNanos>) -> Self {
+        Self::new(occurred_at, Timestamp { time: UnixNanos::new(u64::MAX), node: NodeId::new(0) })
     }
 
     /// The writer's time, or else that of the stamp.
@@ -63,7 +69,6 @@ impl fmt::Display for Place {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::NodeId;
 
     fn place(occurred_at: Option<u64>, time: u64, node: u64) -> Place {
         Place::new(occurred_at.map(UnixNanos::new), Timestamp { time: UnixNanos::new(time), node: NodeId::new(node) })

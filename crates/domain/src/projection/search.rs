@@ -1,4 +1,4 @@
-//! The search for a text in ids and titles.
+//! The search for a text in ids, titles and attributes.
 
 use std::collections::BTreeSet;
 
@@ -25,9 +25,9 @@ impl SearchTerm {
         Self(words)
     }
 
-    /// Whether each word is in the id or in the title.
-    pub fn matches(&self, id: &str, title: &str) -> bool {
-        let texts = [folded(id), folded(title)];
+    /// Whether each word is in one of the texts.
+    pub fn matches<'a>(&self, texts: impl IntoIterator<Item = &'a str>) -> bool {
+        let texts = Vec::from_iter(texts.into_iter().map(folded));
         self.0.iter().all(|word| texts.iter().any(|text| has_word(text, word)))
     }
 }
@@ -65,8 +65,8 @@ mod tests {
         for (term, text) in
             [("PEP-0703", "peps/pep-0703"), ("größe", "Gro\u{308}ße"), ("E\u{301}t", "été"), ("ΟΣ", "όσοσα")]
         {
-            assert!(SearchTerm::new(term).matches(text, ""), "{term} in {text}");
+            assert!(SearchTerm::new(term).matches([text]), "{term} in {text}");
         }
-        assert!(!SearchTerm::new("queues").matches("queue", ""));
+        assert!(!SearchTerm::new("queues").matches(["queue"]));
     }
 }

@@ -1,11 +1,16 @@
 //! A client's post: a transition, and what is said about it.
 
+use std::collections::BTreeMap;
+
+use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::metadata::Metadata;
+use super::artifact_limits::Limits;
+use super::invalid::{Invalid, Rule};
+use super::metadata::{Metadata, RefMark};
 use super::token::Token;
-use super::transition::{Invalid, RefDraft, Rule, Transition};
+use super::transition::{RefDraft, Transition};
 use crate::id::check_no_control;
 use crate::timestamp::UnixNanos;
 
@@ -20,6 +25,7 @@ pub struct Submission {
     pub occurred_at: Option<UnixNanos>,
     /// The token its emitter last saw: the new stamp is to be greater.
     pub after: Option<Token>,
+    pub limits: Limits,
 }
 
 /// A client's unvalidated input.
@@ -34,6 +40,12 @@ pub struct Draft {
     pub produced_refs: Vec<RefDraft>,
     pub occurred_at: Option<String>,
     pub committed_version: Option<String>,
+    pub since: Option<String>,
+    pub attributes: BTreeMap<String, Value>,
+    /// The repository and the idempotency key of each.
+    pub removed_refs: Vec<(String, String)>,
+    pub restored_refs: Vec<(String, String)>,
+    pub limits: Limits,
 }
 
 impl Submission {
@@ -42,23 +54,29 @@ impl Submission {
     /// # Errors
     /// The first field that breaks its rule.
     pub fn parse(draft: Draft) -> Result<Self, Invalid> {
-        let Draft { artifact_id, transition_id, status, title, url, produced_refs, occurred_at, committed_version } =
-            draft;
+        let Draft {
+            artifact_id, transition_id, status, title, url, produced_refs, occurred_at, committed_version, ..
+        } = draft;
         let after = committed_version
             .map(|text| Token::parse(&text).map_err(|error| Invalid::new("committed_version", error)))
             .transpose()?;
-        let occurred_at = occurred_at
-            .map(|text| instant(&text).ok_or_else(|| Invalid::new("occurred_at", Rule::NotAnInstant)))
-            .transpose()?;
+        let time = |field: &str, text: Option<String>| {
+            text.map(|text| instant(&text).ok_or_else(|| Invalid::new(field, Rule::NotAnInstant))).transpose()
+        };
+        let occurred_at = time("occurred_at", occurred_at)?;
         // Stored facts may have control characters, so this applies only to new input. A line feed would break a row in a listing.
         check_no_control(status.as_deref().unwrap_or_default()).map_err(|rule| Invalid::new("status", rule))?;
         let has_bad_time = |draft: &RefDraft| draft.resolution.as_ref().is_some_and(|(.., at)| has_bad_separator(at));
         let bad_time = produced_refs.iter().position(has_bad_time);
-        let metadata = Metadata::parse(title, url)?;
+        let metadata = Metadata::parse(title, url)?
+            .with_attributes(draft.attributes)?
+            .with_marks(RefMark::Removed, draft.removed_refs)?
+            .with_marks(RefMark::Restored, draft.restored_refs)?;
         let transition = Transition::parse_with_metadata(artifact_id, transition_id, status, produced_refs, metadata)?;
+        let transition = transition.with_since(time("since", draft.since)?)?;
         match bad_time {
             Some(index) => Err(Invalid::new(format_args!("produced_refs[{index}].created_at"), Rule::NotATime)),
-            None => Ok(Self { transition, occurred_at, after }),
+            None => Ok(Self { transition, occurred_at, after, limits: draft.limits }),
         }
     }
 }

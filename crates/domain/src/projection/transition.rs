@@ -2,16 +2,14 @@
 
 use std::fmt;
 
-use thiserror::Error;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::invalid::{Invalid, NUMBER_MAX, PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, Rule};
 use super::metadata::Metadata;
 use super::produced_refs::{RefKey, Resolution};
-use super::token::NotAToken;
-use crate::id::{ArtifactId, Status, TextRule, TransitionId, check_plain};
-
-pub const PRODUCED_REFS_MAX: usize = 256;
+use crate::id::{ArtifactId, Status, TransitionId, check_plain};
+use crate::timestamp::UnixNanos;
 
 /// The most bytes of a repository's name and of an idempotency key.
 const NAME_BYTES_MAX: usize = 256;
@@ -19,15 +17,8 @@ const NAME_BYTES_MAX: usize = 256;
 /// The most bytes of a ref's URL: the length that all browsers and proxies accept.
 const URL_BYTES_MAX: usize = 2_048;
 
-/// The most bytes of all texts of one transition's refs together, so that a fact fits one value of every engine (sled
-/// keeps values up to 192 KiB in its log). 256 refs may have 512 bytes each; ten times what a forge gives.
-pub const REFS_TEXT_BYTES_MAX: usize = 128 << 10;
-
 /// The most bytes of a creation time: RFC 3339 with nanoseconds has 35.
 const TIME_BYTES_MAX: usize = 64;
-
-/// The greatest number a JSON reader with 64-bit floats can hold exactly (RFC 8259, section 6).
-const NUMBER_MAX: u64 = (1 << 53) - 1;
 
 /// One immutable fact in the making: an artifact takes on a status and produces refs.
 ///
@@ -38,10 +29,12 @@ pub struct Transition {
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
-    /// `None` for a callback, whose refs are all resolved. It may have only a title or a URL instead.
+    /// `None` for a callback, whose refs are all resolved. It may have only metadata instead.
     pub status: Option<Status>,
     refs: Vec<ProducedRef>,
     pub metadata: Metadata,
+    /// Since when the artifact has had this status, if the transition only repeats it.
+    pub since: Option<UnixNanos>,
 }
 
 /// A ref as one transition knows it.
@@ -72,51 +65,6 @@ impl RefDraft {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{field} {rule}")]
-pub struct Invalid {
-    /// The field, as a path: `produced_refs[3].url`.
-    pub field: String,
-    pub rule: Rule,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Rule {
-    #[error(transparent)]
-    Text(#[from] TextRule),
-    #[error("must have at most {PRODUCED_REFS_MAX} items, and has {actual}")]
-    TooMany { actual: usize },
-    /// More text than allowed.
-    #[error("must have at most {REFS_TEXT_BYTES_MAX} bytes of text together, and has {actual}")]
-    TooMuchText { actual: usize },
-    #[error("must be 1 to {NUMBER_MAX}, and is {actual}")]
-    Number { actual: u64 },
-    #[error("must be an RFC 3339 time, such as 2026-04-22T18:04:11Z")]
-    NotATime,
-    #[error(
-        "must be an RFC 3339 time from 1970 on, with at most nine digits of a second, such as 2026-04-22T18:04:11Z"
-    )]
-    NotAnInstant,
-    #[error(
-        "is missing: a transition without a status needs a title, a url or refs, and all its refs must be resolved"
-    )]
-    NoStatus,
-    /// The ref stands in the same request already.
-    #[error("repeats produced_refs[{first}]: one transition may hold a ref once as pending and once as resolved")]
-    Repeated {
-        /// The index of the first.
-        first: usize,
-    },
-    #[error(transparent)]
-    Token(#[from] NotAToken),
-}
-
-impl Invalid {
-    pub(super) fn new(field: impl fmt::Display, rule: impl Into<Rule>) -> Self {
-        Self { field: field.to_string(), rule: rule.into() }
-    }
-}
-
 impl Transition {
     /// Checks the rules of a transition's content.
     ///
@@ -144,7 +92,7 @@ impl Transition {
         Self::parse_with_metadata(artifact_id, transition_id, status, produced_refs, Metadata::default())
     }
 
-    /// The same with a title or a URL, which need neither a status nor refs.
+    /// The same with metadata, which needs neither a status nor refs.
     ///
     /// # Errors
     /// The first field that breaks its rule.
@@ -175,17 +123,26 @@ impl Transition {
             .enumerate()
             .map(|(index, draft)| ProducedRef::parse(index, draft))
             .collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { artifact, id, status, refs: in_canonical_order(refs)?, metadata })
+        Ok(Self { artifact, id, status, refs: in_canonical_order(refs)?, metadata, since: None })
     }
 
-    /// Whether it has nothing but a title or a URL.
+    /// # Errors
+    /// There is a time, but no status.
+    pub fn with_since(self, since: Option<UnixNanos>) -> Result<Self, Invalid> {
+        if since.is_some() && self.status.is_none() {
+            return Err(Invalid::new("since", Rule::SinceWithoutStatus));
+        }
+        Ok(Self { since, ..self })
+    }
+
+    /// Whether it has nothing but metadata.
     pub const fn has_only_metadata(&self) -> bool {
         self.status.is_none() && self.refs.is_empty()
     }
 
-    /// Whether the two have the same id, artifact, status, metadata and keys of refs. They can differ in how far the refs are resolved.
+    /// Whether the two have the same id, artifact, status, metadata, `since` and keys of refs. They can differ in how far the refs are resolved.
     pub fn is_same_transition(&self, other: &Self) -> bool {
-        let heads = [self, other].map(|of| (&of.artifact, &of.id, &of.status, &of.metadata));
+        let heads = [self, other].map(|of| (&of.artifact, &of.id, &of.status, &of.metadata, of.since));
         let [own, theirs] = [self, other].map(|of| of.ref_states().map(|produced| &produced.key));
         heads[0] == heads[1] && own.eq(theirs)
     }
@@ -222,6 +179,7 @@ impl Transition {
             status: self.status.clone(),
             refs,
             metadata: self.metadata.clone(),
+            since: self.since,
         };
         let fits = merged.refs.len() <= PRODUCED_REFS_MAX && merged.refs_text_bytes() <= REFS_TEXT_BYTES_MAX;
         fits.then_some((merged, disputes))
@@ -262,7 +220,11 @@ impl Transition {
         &self.refs
     }
 
-    /// The bytes of the refs' texts: nearly all that a large transition has.
+    /// The bytes of its refs and metadata: nearly all that a large transition has.
+    pub fn text_bytes(&self) -> usize {
+        self.refs_text_bytes() + self.metadata.text_bytes()
+    }
+
     pub fn refs_text_bytes(&self) -> usize {
         let of_ref = |produced: &ProducedRef| {
             produced.key.text_bytes() + produced.resolution.as_ref().map_or(0, Resolution::text_bytes)
@@ -282,6 +244,19 @@ fn in_canonical_order(refs: Vec<ProducedRef>) -> Result<Vec<ProducedRef>, Invali
     Ok(order.into_iter().filter_map(|index| refs[index].take()).collect())
 }
 
+impl RefKey {
+    /// `item` is the path of the ref in its post.
+    ///
+    /// # Errors
+    /// The first field that breaks its rule.
+    pub fn parse(item: impl fmt::Display, target_repo: String, idempotency_key: String) -> Result<Self, Invalid> {
+        for (name, text) in [("target_repo", &target_repo), ("idempotency_key", &idempotency_key)] {
+            check_plain(text, NAME_BYTES_MAX).map_err(|rule| Invalid::new(format_args!("{item}.{name}"), rule))?;
+        }
+        Ok(Self { target_repo: target_repo.into(), idempotency_key: idempotency_key.into() })
+    }
+}
+
 impl ProducedRef {
     /// Checks the rules of one ref, the one with this index among those of its transition.
     ///
@@ -291,8 +266,7 @@ impl ProducedRef {
         let field = |name: &str| format!("produced_refs[{index}].{name}");
         let plain =
             |name: &str, text: &str, max: usize| check_plain(text, max).map_err(|rule| Invalid::new(field(name), rule));
-        plain("target_repo", &draft.target_repo, NAME_BYTES_MAX)?;
-        plain("idempotency_key", &draft.idempotency_key, NAME_BYTES_MAX)?;
+        let key = RefKey::parse(format_args!("produced_refs[{index}]"), draft.target_repo, draft.idempotency_key)?;
         let resolution = match draft.resolution {
             None => None,
             Some((number, url, created_at)) => {
@@ -306,7 +280,6 @@ impl ProducedRef {
                 Some(Resolution { number, url: url.into(), created_at: created_at.into() })
             }
         };
-        let key = RefKey { target_repo: draft.target_repo.into(), idempotency_key: draft.idempotency_key.into() };
         Ok(Self { key, resolution })
     }
 }

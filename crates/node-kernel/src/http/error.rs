@@ -180,6 +180,7 @@ impl From<Refusal> for ApiError {
             Refusal::Moved { .. } => Kind::ProjectionMoved,
             Refusal::UnknownPendingRef { .. } | Refusal::HiddenRef { .. } => Kind::UnknownPendingRef,
             Refusal::ResolvedRefConflict { .. } => Kind::ResolvedRefConflict,
+            Refusal::TooLarge(invalid) => return invalid.into(),
         };
         Self::new(kind, refusal.to_string())
     }

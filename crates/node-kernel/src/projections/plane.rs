@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use plimsoll_domain::id::{Author, TenantId};
-use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
+use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES, OLDEST};
 
 use super::artifact_index::ArtifactIndex;
 use super::feed::shared::SharedFeed;
@@ -20,6 +20,9 @@ use crate::tasks::supervisor::Supervisor;
 
 /// The tasks that no post and no cursor waits for.
 const HOUSEKEEPING: Product = "housekeeping";
+
+/// The versions of the peer protocol that have brought new kinds of facts, newest first.
+pub const FACT_PROTOCOLS: [u16; 3] = [HAS_ATTRIBUTES, HAS_TITLES, HAS_PLACES];
 
 pub struct ProjectionPlane {
     pub(super) app: App,
@@ -36,10 +39,8 @@ pub struct ProjectionSettings {
     pub ack_timeout: Duration,
     /// How long retired artifacts are kept.
     pub retention: Duration,
-    /// For a member without its peer port: whether a member had a release without times, when it last heard of them.
-    pub had_member_without_places: bool,
-    /// The same for titles.
-    pub had_member_without_titles: bool,
+    /// For a member without its peer port: those of [`FACT_PROTOCOLS`] that another member lacked, when it last heard of them.
+    pub lacked_protocols: Vec<u16>,
 }
 
 impl ProjectionPlane {
@@ -94,18 +95,18 @@ impl ProjectionPlane {
 
     /// The author to store with a write: none while a member has an earlier release, which could not read it.
     pub(super) fn storable(&self, author: &Author) -> Option<Author> {
-        let is_unknown_to_a_member = match &self.app.cluster {
-            Some(cluster) => cluster.has_member_before(HAS_PLACES),
-            None => self.settings.had_member_without_places,
-        };
-        (!is_unknown_to_a_member).then(|| author.clone())
+        self.all_members_speak(HAS_PLACES).then(|| author.clone())
     }
 
-    /// Whether all members can read a transition with a title or a URL.
-    pub(super) fn members_know_titles(&self) -> bool {
+    /// The newest version whose facts all members can read.
+    pub(super) fn common_protocol(&self) -> u16 {
+        FACT_PROTOCOLS.into_iter().find(|version| self.all_members_speak(*version)).unwrap_or(OLDEST)
+    }
+
+    fn all_members_speak(&self, version: u16) -> bool {
         match &self.app.cluster {
-            Some(cluster) => !cluster.has_member_before(HAS_TITLES),
-            None => !self.settings.had_member_without_titles,
+            Some(cluster) => !cluster.has_member_before(version),
+            None => !self.settings.lacked_protocols.contains(&version),
         }
     }
 }

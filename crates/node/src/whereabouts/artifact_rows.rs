@@ -74,7 +74,7 @@ pub(super) async fn add(
         artifact_id: id.to_string(),
         title: artifact.metadata.title.as_ref().map(ToString::to_string),
         status: artifact.winner.status.to_string(),
-        since: artifact.winner.place.time().to_text(),
+        since: artifact.winner.since().to_text(),
         truncated: unlisted > 0,
         waiting_for,
     });

@@ -64,7 +64,7 @@ pub(super) fn add_artifact(id: &ArtifactId, Whole { winner, metadata, .. }: &Who
         Some(title) => format!("{id} ({title}): {}", winner.status),
         None => format!("{id}: {}", winner.status),
     };
-    let step = answer.add(StepKind::Tracked, StepState::Other, Some(winner.place.time()), message);
+    let step = answer.add(StepKind::Tracked, StepState::Other, Some(winner.since()), message);
     step.state = winner.status.to_string();
     step.title = metadata.title.as_ref().map(ToString::to_string);
     step.document_url = metadata.url.as_ref().map(ToString::to_string);

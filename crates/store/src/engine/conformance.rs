@@ -301,7 +301,9 @@ fn ranges_that_have_crossed_are_empty(place: &EngineFolder) {
 
 fn long_values_survive(place: &EngineFolder) {
     let engine = place.open();
-    let value = |seed: u8| -> Vec<u8> { (0..Sled::VALUE_BYTES_MAX).map(|at| (at % 251) as u8 ^ seed).collect() };
+    // The first is as long as a head into which many nodes have merged attributes, and longer than a segment of sled.
+    let length = |seed: u8| if seed == 0 { 5_usize << 20 } else { 192 << 10 };
+    let value = |seed: u8| -> Vec<u8> { (0..length(seed)).map(|at| (at % 251) as u8 ^ seed).collect() };
     let mut batch = Batch::default();
     for seed in 0..20 {
         batch.put(Table::Head, vec![seed], value(seed));
@@ -397,18 +399,6 @@ fn copy_tree(from: &Path, to: &Path) {
             fs::copy(entry.path(), target).unwrap();
         }
     }
-}
-
-#[test]
-fn sled_refuses_a_value_it_cannot_keep_and_goes_on() {
-    let place = EngineFolder::new(SLED);
-    let engine = place.open();
-    let mut batch = Batch::default();
-    batch.put(Table::Head, b"small".to_vec(), b"1".to_vec());
-    batch.put(Table::Head, b"too long".to_vec(), vec![0; Sled::VALUE_BYTES_MAX + 1]);
-    assert!(matches!(engine.commit(batch), Err(EngineError::Io(_))));
-    assert_eq!(get(engine.as_ref(), Table::Head, b"small"), None);
-    put(engine.as_ref(), Table::Head, b"small", b"2");
 }
 
 #[test]

@@ -12,7 +12,7 @@
 //!   `blobs`, which sled never syncs, and a page holds up to 17 rows: rows of 8 KiB suffice. Recovery steps over a
 //!   missing blob as if its write had never been, which would tear a batch. So each commit syncs new blobs before it
 //!   returns, while the end of its batch is not written yet, and each sync does before the log, since readers split pages
-//!   too. Rows longer than [`Sled::VALUE_BYTES_MAX`] are refused.
+//!   too.
 //! - `conf` is written once, without a sync; `snap.*` only while opening, with one, but its rename has none. Opening
 //!   ends with a sync of all of them and of both directories.
 //! - A snapshot is written as `snap.*.generating`. If that fails, as on a full disk, the file stays, and the next opening takes it for
@@ -83,10 +83,6 @@ struct Files {
 }
 
 impl Sled {
-    /// Values up to this length are taken, well below the 256 KiB that are this project's limit for sled. A commit with
-    /// a longer one is refused before anything is written.
-    pub const VALUE_BYTES_MAX: usize = 192 * 1024;
-
     /// Opens the database in `directory`, which is created if its parent exists. Takes up to half a second to find that
     /// another process holds it.
     ///
@@ -212,7 +208,6 @@ impl Engine for Sled {
         for (table, key, value) in batch.into_writes() {
             let key = prefixed(table, &key);
             match value {
-                Some(value) if value.len() > Self::VALUE_BYTES_MAX => return Err(too_long(&value)),
                 Some(value) => writes.insert(key, value),
                 None => writes.remove(key),
             }
@@ -292,11 +287,6 @@ fn prefixed(table: Table, key: &[u8]) -> Vec<u8> {
     prefixed.push(table.number());
     prefixed.extend_from_slice(key);
     prefixed
-}
-
-fn too_long(value: &[u8]) -> EngineError {
-    let message = format!("a value of {} bytes is over the {} that sled takes", value.len(), Sled::VALUE_BYTES_MAX);
-    EngineError::Io(io::Error::new(io::ErrorKind::InvalidInput, message))
 }
 
 fn translate(error: ::sled::Error) -> EngineError {

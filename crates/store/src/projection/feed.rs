@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Metadata, Token, Transition};
+use plimsoll_domain::projection::{Metadata, Token, Transition, Winner};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 
@@ -16,6 +16,7 @@ use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::closed_time::ClosedTime;
 use crate::projection::cursor_cache::{CursorEntry, Presence};
+use crate::projection::pages::PAGE_ATTRIBUTE_BYTES_MAX;
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
 use crate::projection::{layout, packed_facts};
@@ -102,7 +103,7 @@ pub struct Change {
 struct Touched {
     /// The sequence of its latest fact.
     sequence: u64,
-    /// Whether its facts have only titles and URLs. They make no event for a retired artifact.
+    /// Whether its facts have only metadata. They make no event for a retired artifact.
     is_only_metadata: bool,
 }
 
@@ -149,9 +150,26 @@ impl Projections {
         if after == self.position() {
             return Ok(Changes { artifacts: Vec::new(), next: after, has_gap: false });
         }
+        // An event has all attributes of its artifact, so the size of a page is known only once its artifacts are read.
+        let mut facts_max = FEED_FACTS_MAX;
+        loop {
+            if let Some(changes) = self.changes_of_facts(&filter, after, facts_max).await? {
+                return Ok(changes);
+            }
+            facts_max = facts_max.div_ceil(6);
+        }
+    }
+
+    /// `None` if the changes of that many facts are too large for a page. Those of one fact never are.
+    async fn changes_of_facts(
+        &self,
+        filter: &impl ChangeFilter,
+        after: Position,
+        facts_max: usize,
+    ) -> Result<Option<Changes>, ReadError> {
         let mut latest: BTreeMap<(TenantId, ArtifactId), Touched> = BTreeMap::new();
         let mut reached = after.sequence;
-        let followed = self.follow(after.sequence, |sequence, fact| {
+        let followed = self.follow(after.sequence, facts_max, |sequence, fact| {
             reached = sequence;
             let (first, last) = v1::decode_fact_stamps(fact)?;
             let tenant = v1::decode_fact_tenant(fact)?;
@@ -175,21 +193,29 @@ impl Projections {
         if !followed.whole {
             self.synced().await?;
         }
-        let artifacts = self.present_states(latest).await?;
+        let bytes_max = if facts_max == 1 { usize::MAX } else { PAGE_ATTRIBUTE_BYTES_MAX };
+        let Some(artifacts) = self.present_states(latest, bytes_max).await? else { return Ok(None) };
         let next = self.position_at(followed.ended_at.unwrap_or(reached));
-        Ok(Changes { artifacts, next, has_gap: !followed.whole })
+        Ok(Some(Changes { artifacts, next, has_gap: !followed.whole }))
     }
 
-    /// Reads the artifacts of a page.
+    /// Reads the artifacts of a page. `None` if their attributes exceed `bytes_max`.
     async fn present_states(
         &self,
         changed: BTreeMap<(TenantId, ArtifactId), Touched>,
-    ) -> Result<Vec<Change>, ReadError> {
+        bytes_max: usize,
+    ) -> Result<Option<Vec<Change>>, ReadError> {
+        let mut bytes = 0;
         let mut changes = Vec::with_capacity(changed.len());
         let mut newest = 0;
         for ((tenant, artifact), Touched { sequence, is_only_metadata }) in changed {
             tokio::task::coop::consume_budget().await;
             let Some(head) = self.head(&tenant, &artifact)? else { continue };
+            // One large artifact alone does not fill a page, or each of its facts would become an event.
+            bytes += head.projection.registers.named_bytes().min(bytes_max / 2);
+            if bytes > bytes_max {
+                return Ok(None);
+            }
             newest = newest.max(head.sequence);
             let entry = head.projection.token(&artifact).map(|token| CursorEntry::of(token, &head));
             let Some(CursorEntry { token, .. }) = entry.filter(|entry| entry.presence != Presence::Incomplete) else {
@@ -200,7 +226,7 @@ impl Projections {
                 false if is_only_metadata => continue,
                 false => Metadata::default(),
             };
-            let since = head.projection.winner.as_ref().map(|winner| winner.place.time());
+            let since = head.projection.winner.as_ref().map(Winner::since);
             let status = head.projection.winner.map(|winner| winner.status);
             let position = self.position_at(sequence);
             changes.push(Change { tenant, artifact, sequence, position, token, status, since, metadata });
@@ -211,7 +237,7 @@ impl Projections {
         for of_one_fact in changes.chunk_by_mut(|one, next| one.sequence == next.sequence) {
             of_one_fact.iter_mut().rev().skip(1).for_each(|change| change.position.sequence -= 1);
         }
-        Ok(changes)
+        Ok(Some(changes))
     }
 
     /// The sequence up to which a read has every durable change of a tenant's artifacts. It grows only when those change.
@@ -243,7 +269,7 @@ impl Projections {
         }
         let mut page = FactPage { facts: Vec::new(), up_to: after.sequence, has_gap: false };
         let mut bytes = 0;
-        let followed = self.follow(after.sequence, |sequence, fact| {
+        let followed = self.follow(after.sequence, FEED_FACTS_MAX, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
             if wanted(Stamps { first, last, is_tombstone: v1::decode_is_tombstone(fact)? }) {
                 bytes += fact.len();
@@ -264,6 +290,7 @@ impl Projections {
     fn follow(
         &self,
         after: u64,
+        facts_max: usize,
         mut show: impl FnMut(u64, &[u8]) -> Result<ControlFlow<()>, ReadError>,
     ) -> Result<LogScan, ReadError> {
         let durable = self.shared.durable();
@@ -276,7 +303,7 @@ impl Projections {
                 if sequence <= after {
                     continue;
                 }
-                if shown == FEED_FACTS_MAX {
+                if shown == facts_max {
                     return Ok(LogScan { whole, ended_at: None });
                 }
                 whole &= next == sequence.min(durable + 1);

@@ -174,7 +174,7 @@ impl Life<'_> {
             let (sequence, fact) = transition?;
             newest = newest.max(sequence);
             if wanted(&fact) {
-                bytes += fact.transition().map_or(0, Transition::refs_text_bytes);
+                bytes += fact.transition().map_or(0, Transition::text_bytes);
                 facts.push(fact);
             }
         }

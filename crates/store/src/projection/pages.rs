@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Metadata, Projection, SearchTerm, Token, Winner, status_group};
+use plimsoll_domain::projection::{AttributeFilter, Metadata, Projection, SearchTerm, Token, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v2;
 
@@ -15,6 +15,9 @@ use crate::projection::projections::Projections;
 
 /// The most rows one page looks at: a filter that fits few of them ends the page early.
 pub const PAGE_ROWS_MAX: usize = 10_000;
+
+/// A page of a list or of the feed ends early when its artifacts have this many bytes of attributes.
+pub(super) const PAGE_ATTRIBUTE_BYTES_MAX: usize = 512 << 10;
 
 /// A scan yields to other tasks after this many rows.
 pub(crate) const YIELD_ROWS: usize = 256;
@@ -56,8 +59,10 @@ pub struct ListFilter<'a> {
     /// The group of their statuses.
     pub group: Option<&'a str>,
     pub except_group: Option<&'a str>,
-    /// What their ids or titles contain.
+    /// What their ids, titles or attributes contain.
     pub text: Option<&'a SearchTerm>,
+    /// All of these must match.
+    pub attributes: &'a [AttributeFilter],
 }
 
 /// Applies a filter to one artifact after another.
@@ -77,10 +82,13 @@ impl<'a> Selector<'a> {
     /// Whether the list has this artifact. The prefix is not checked.
     pub(super) fn selects(&mut self, id: &str, projection: &Projection) -> bool {
         let Some(winner) = &projection.winner else { return false };
-        let title = projection.title.as_ref().map_or("", |title| title.value.as_str());
+        let registers = &projection.registers;
+        let title = registers.title.as_ref().map_or("", |title| title.value.as_str());
+        let values = || registers.values().flat_map(|(_, value)| value.texts());
         self.filter.status.is_none_or(|status| *status == winner.status)
             && self.selects_group_of(&winner.status)
-            && self.filter.text.is_none_or(|text| text.matches(id, title))
+            && self.filter.attributes.iter().all(|filter| registers.matches(filter))
+            && self.filter.text.is_none_or(|text| text.matches([id, title].into_iter().chain(values())))
     }
 
     fn selects_group_of(&mut self, status: &Status) -> bool {
@@ -160,8 +168,9 @@ impl Projections {
         let mut page = Page { items: Vec::new(), next: None };
         let mut newest = 0;
         let mut last = None;
+        let mut bytes = 0;
         for (looked_at, row) in self.engine.scan(Table::Head, range, Direction::Forward).enumerate() {
-            if page.items.len() == limit || looked_at == PAGE_ROWS_MAX {
+            if page.items.len() == limit || looked_at == PAGE_ROWS_MAX || bytes >= PAGE_ATTRIBUTE_BYTES_MAX {
                 page.next = last;
                 break;
             }
@@ -178,7 +187,11 @@ impl Projections {
             let head = v2::decode_head(&value)?;
             // Also of what is left out: an item that is hidden by a change not yet durable must not be missing.
             newest = newest.max(head.sequence);
-            page.items.extend(item(artifact, head.projection));
+            let item_bytes = head.projection.registers.named_bytes();
+            if let Some(item) = item(artifact, head.projection) {
+                page.items.push(item);
+                bytes += item_bytes;
+            }
         }
         self.wait_durable(newest).await?;
         Ok(page)

@@ -6,14 +6,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Projection, status_group};
+use plimsoll_domain::projection::{Projection, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::{RecordError, v2};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::layout;
-use crate::projection::pages::{ListFilter, Page, Selector, Summary, YIELD_ROWS};
+use crate::projection::pages::{ListFilter, PAGE_ATTRIBUTE_BYTES_MAX, Page, Selector, Summary, YIELD_ROWS};
 use crate::projection::projections::Projections;
 
 /// The most artifacts that a scan looks at. Retired artifacts do not count.
@@ -87,21 +87,21 @@ impl Projections {
     ) -> Result<Option<Page<Summary, SinceKey>>, ReadError> {
         let after = after.map(|(since, artifact)| (order.rank(*since), artifact.as_str()));
         let mut first: BTreeMap<(u64, ArtifactId), Projection> = BTreeMap::new();
-        let mut has_more = false;
+        let mut bytes = 0;
+        // The rank of the first artifact that is left for the next page. Ids come in their order, so later ones of that rank follow it.
+        let mut end = None;
         let keep = |id: &str, since: UnixNanos, projection: Projection| {
             let rank = order.rank(since);
-            if Some((rank, id)) <= after || !matches(id) {
+            if Some((rank, id)) <= after || end.is_some_and(|end| end <= rank) || !matches(id) {
                 return Ok(());
             }
-            if first.len() == limit {
-                has_more = true;
-                // Ids come in their order, so this one follows the last of the same rank.
-                if first.last_key_value().is_none_or(|((last, _), _)| *last <= rank) {
-                    return Ok(());
-                }
-                first.pop_last();
-            }
+            bytes += projection.registers.named_bytes();
             first.insert((rank, ArtifactId::parse(id)?), projection);
+            while first.len() > limit || (bytes > PAGE_ATTRIBUTE_BYTES_MAX && first.len() > 1) {
+                let ((rank, _), dropped) = first.pop_last().expect("the page is not empty");
+                bytes -= dropped.registers.named_bytes();
+                end = Some(rank);
+            }
             Ok(())
         };
         if !self.scan(tenant, filter, keep).await? {
@@ -109,8 +109,8 @@ impl Projections {
         }
         let summaries = first.into_iter().filter_map(|((_, artifact), projection)| Summary::of(artifact, projection));
         let items: Vec<Summary> = summaries.collect();
-        let last = if has_more { items.last() } else { None };
-        let next = last.map(|last| (last.winner.place.time(), last.artifact.clone()));
+        let last = if end.is_some() { items.last() } else { None };
+        let next = last.map(|last| (last.winner.since(), last.artifact.clone()));
         Ok(Some(Page { items, next }))
     }
 
@@ -149,7 +149,7 @@ impl Projections {
             let (key, value) = row?;
             let head = v2::decode_head(&value)?;
             newest = newest.max(head.sequence);
-            let Some(since) = head.projection.winner.as_ref().map(|winner| winner.place.time()) else { continue };
+            let Some(since) = head.projection.winner.as_ref().map(Winner::since) else { continue };
             projected += 1;
             if projected > SCANNED_MAX {
                 break;

@@ -8,7 +8,7 @@ use super::*;
 use crate::projection::ClosedTime;
 
 /// Merges a transition as anti-entropy does, stamped by a node at a time.
-async fn absorb(store: &Fixture, draft: Draft, node: u64, time: u64) {
+pub(super) async fn absorb(store: &Fixture, draft: Draft, node: u64, time: u64) {
     let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(node) };
     let fact = Fact::new(Body::Transition(Submission::parse(draft).unwrap().transition), stamp);
     let outcomes = store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap();

@@ -74,7 +74,7 @@ async fn a_title_makes_no_event_and_no_artifact_until_a_status_comes() {
 async fn a_title_waits_for_the_upgrade_of_all_members() {
     let store = Fixture::memory();
     let submit =
-        async |draft| store.projections.submit(&store.tenant, Post { members_know_titles: false, ..post(draft) }).await;
+        async |draft| store.projections.submit(&store.tenant, Post { common_protocol: 18, ..post(draft) }).await;
     let refused = submit(Draft { url: Some("https://a.example".into()), ..draft("spec", "t-1", "draft") }).await;
     assert!(matches!(refused, Err(WriteError::UpgradeNeeded { protocol: 19, .. })), "{refused:?}");
     submit(at(5, draft("spec", "t-1", "draft"))).await.unwrap();

@@ -109,9 +109,10 @@ async fn an_expectation_that_does_not_hold_is_refused() {
     let first = store.accept(draft("spec", "t-1", "draft")).await;
     let expecting = |id: &str, expectation| {
         let submission = Submission::parse(draft("spec", id, "in_review")).unwrap();
-        store
-            .projections
-            .submit(&store.tenant, Post { submission, expectation, author: author(), members_know_titles: true })
+        store.projections.submit(
+            &store.tenant,
+            Post { submission, expectation, author: author(), common_protocol: plimsoll_wire::peer::NEWEST },
+        )
     };
     let second = expecting("t-2", Expectation::OneOf(vec![first.token])).await.unwrap();
     let stale = expecting("t-3", Expectation::OneOf(vec![first.token])).await;

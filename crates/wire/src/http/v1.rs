@@ -3,6 +3,7 @@
 //! Field rules (lengths, characters, ranges) belong to `domain` and are checked when a [`NewTransition`] becomes a
 //! [`Transition`](plimsoll_domain::projection::Transition); the types here fix names, shapes and what is unknown.
 
+mod attributes;
 mod backup;
 mod cluster;
 mod comparison;
@@ -30,6 +31,8 @@ use plimsoll_domain::projection::{RefDraft, RefKey, Resolution};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use attributes::AttributeValue;
+pub use attributes::{Attributes, RefName};
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 pub use cluster::{
     ClusterFormed, ClusterMember, ClusterStatus, IssuerStatus, MemberName, RefusedTokens, UnreachableSeed,
@@ -187,8 +190,15 @@ pub struct Projection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub url: Option<String>,
+    /// All current attributes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, AttributeValue>)]
+    pub attributes: Attributes,
     /// Its refs, in the form in which they were posted, sorted by `target_repo` and `idempotency_key`.
     pub produced_refs: Vec<ProducedRef>,
+    /// The refs that no longer count for `where`. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_refs: Vec<RefName>,
     /// The version of the artifact.
     pub committed_version: String,
     /// The time of the version.
@@ -269,6 +279,13 @@ pub struct Explanation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub url_by: Option<Said>,
+    /// All current attributes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, AttributeValue>)]
+    pub attributes: Attributes,
+    /// The transition that has set or removed each attribute.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub attributes_by: BTreeMap<String, Said>,
     /// Its refs, sorted by key.
     pub produced_refs: Vec<ExplainedRef>,
     /// The versions on the other members that respond; empty for a single node.
@@ -286,6 +303,10 @@ pub struct ExplainedRef {
     /// resolutions the one with the greater stamp counts.
     #[schema(value_type = RefReason)]
     pub why: String,
+    /// Present if the ref no longer counts for `where`: the transition that has removed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub removed_by: Option<Said>,
 }
 
 /// The version of an artifact on another member.
@@ -371,6 +392,10 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub url: Option<String>,
+    /// All current attributes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, AttributeValue>)]
+    pub attributes: Attributes,
     /// If it was retired, the version that it has since. It is ordered like any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

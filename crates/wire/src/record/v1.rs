@@ -1,7 +1,7 @@
 //! Version 1 of the stored records.
 //!
 //! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes. Those of facts
-//! also write and read the versions [3](super::v3) and [4](super::v4).
+//! also write and read the versions [3](super::v3), [4](super::v4) and [5](super::v5).
 
 mod horizon;
 
@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use plimsoll_domain::id::{ArtifactId, NodeId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{
     Body, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey, RefState,
-    RefsDigest, Resolution, Transition, Winner,
+    RefsDigest, Registers, Resolution, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use serde::de::DeserializeOwned;
@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 use super::stamp::StampV1;
 use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
-use super::{RecordError, decode, decode_first, encode, schema_of};
+use super::v5::{self, FactV5};
+use super::{RecordError, decode, decode_first, decode_with_tail, encode, schema_of};
 use crate::compact;
 
 pub use horizon::*;
@@ -156,6 +157,7 @@ impl TryFrom<WinnerV1<'_>> for Winner {
             place: Timestamp::from(winner.stamp).into(),
             transition: TransitionId::parse(winner.transition.into_owned())?,
             status: Status::parse(winner.status.into_owned())?,
+            posted_since: None,
         })
     }
 }
@@ -182,8 +184,7 @@ impl TryFrom<HeadV1<'_>> for StoredHead {
             tombstone: head.tombstone.map(Timestamp::from),
             winner: head.winner.map(Winner::try_from).transpose()?,
             refs: RefsDigest { sum: head.refs_sum, count: head.refs_count },
-            title: None,
-            url: None,
+            registers: Registers::default(),
         };
         Ok(Self { projection, sequence: head.sequence })
     }
@@ -263,6 +264,9 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     };
     let base =
         FactV1 { tenant: Cow::Borrowed(tenant.as_str()), first: fact.first.into(), last: fact.last.into(), body };
+    if let Some(named) = FactV5::of(fact) {
+        return encode(v5::SCHEMA, &(base, FactV3::of(fact), FactV4::of(fact).unwrap_or_default(), named));
+    }
     match FactV4::of(fact) {
         Some(metadata) => encode(v4::SCHEMA, &(base, FactV3::of(fact), metadata)),
         None if v3::is_needed_for(fact) => encode(v3::SCHEMA, &(base, FactV3::of(fact))),
@@ -271,7 +275,15 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
 }
 
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
+    let mut since = None;
     let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
+        Some(v5::SCHEMA) => {
+            let ((base, added, texts), named): ((_, FactV3<'_>, FactV4<'_>), FactV5<'_>) =
+                decode_with_tail(v5::SCHEMA, value)?;
+            let mut metadata = texts.into_metadata()?;
+            since = named.add_to(&mut metadata)?;
+            (base, Some(added), metadata)
+        }
         Some(v4::SCHEMA) => {
             let (base, added, metadata): (_, FactV3<'_>, FactV4<'_>) = decode(v4::SCHEMA, value)?;
             (base, Some(added), metadata.into_metadata()?)
@@ -284,9 +296,11 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
             let refs = refs.into_iter().map(RefDraft::from).collect();
             let status = (added.is_none() || !status.is_empty()).then(|| status.into_owned());
             let (artifact, id) = (artifact.into_owned(), id.into_owned());
-            Body::Transition(Transition::parse_with_metadata(artifact, id, status, refs, metadata)?)
+            Body::Transition(Transition::parse_with_metadata(artifact, id, status, refs, metadata)?.with_since(since)?)
         }
-        BodyV1::Tombstone { .. } if !metadata.is_empty() => return Err(RecordError::Name("tombstone")),
+        BodyV1::Tombstone { .. } if !metadata.is_empty() || since.is_some() => {
+            return Err(RecordError::Name("tombstone"));
+        }
         BodyV1::Tombstone { artifact } => Body::Tombstone(ArtifactId::parse(artifact.into_owned())?),
     };
     let mut fact = Fact { last: last.into(), ..Fact::new(body, first.into()) };
@@ -302,7 +316,7 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
 /// Reads the first fields of a fact, which are the same in all versions.
 fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields, RecordError> {
     match schema_of(value) {
-        Some(schema @ (v3::SCHEMA | v4::SCHEMA)) => decode_first(schema, value),
+        Some(schema @ (v3::SCHEMA | v4::SCHEMA | v5::SCHEMA)) => decode_first(schema, value),
         _ => decode_first(SCHEMA, value),
     }
 }

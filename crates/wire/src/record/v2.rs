@@ -16,7 +16,8 @@ use super::stamp::StampV1;
 use super::v1::{self, HeadV1, RefRowV1};
 use super::v3::{self, HeadV3};
 use super::v4::{self, HeadV4};
-use super::{FORMAT_FRAMES, RecordError, body_of, decode, encode, is_v1, schema_of};
+use super::v5::{self, HeadV5};
+use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_with_tail, encode, is_v1, schema_of};
 
 const SCHEMA: u8 = 2;
 
@@ -108,7 +109,7 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
-/// Writes a head; in [version 3](super::v3) if one of its places has a writer's time, and in [version 4](super::v4) if it has a title or a URL.
+/// Writes a head in the oldest version that can hold it: this one, [3](super::v3), [4](super::v4) or [5](super::v5).
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -123,6 +124,9 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
             .collect(),
         refs,
     };
+    if let Some(named) = HeadV5::of(&head.projection) {
+        return encode(v5::SCHEMA, &(base, HeadV3::of(head), HeadV4::of(&head.projection).unwrap_or_default(), named));
+    }
     match HeadV4::of(&head.projection) {
         Some(metadata) => encode(v4::SCHEMA, &(base, HeadV3::of(head), metadata)),
         None if HeadV3::is_needed_for(head) => encode(v3::SCHEMA, &(base, HeadV3::of(head))),
@@ -135,13 +139,18 @@ pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     if is_v1(value) {
         return Ok(v1::decode_head(value)?.into());
     }
-    let (HeadV2 { head, history_apart, recent, refs }, times, metadata) = match schema_of(value) {
+    let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
+        Some(v5::SCHEMA) => {
+            let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), HeadV5<'_>) =
+                decode_with_tail(v5::SCHEMA, value)?;
+            (base, Some(times), Some(metadata), Some(named))
+        }
         Some(v4::SCHEMA) => {
             let (base, times, metadata): (_, HeadV3, HeadV4<'_>) = decode(v4::SCHEMA, value)?;
-            (base, Some(times), Some(metadata))
+            (base, Some(times), Some(metadata), None)
         }
-        Some(v3::SCHEMA) => decode(v3::SCHEMA, value).map(|(base, times)| (base, Some(times), None))?,
-        _ => (decode(SCHEMA, value)?, None, None),
+        Some(v3::SCHEMA) => decode(v3::SCHEMA, value).map(|(base, times)| (base, Some(times), None, None))?,
+        _ => (decode(SCHEMA, value)?, None, None, None),
     };
     let v1::StoredHead { projection, sequence } = head.try_into()?;
     let place = |stamp: StampV1| projection::Place::from(Timestamp::from(stamp));
@@ -161,6 +170,9 @@ pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     }
     if let Some(metadata) = metadata {
         metadata.add_to(&mut head.projection)?;
+    }
+    if let Some(named) = named {
+        named.add_to(&mut head.projection)?;
     }
     let places = head.history.apart.into_iter().chain(head.history.recent.iter().map(|(place, _)| *place));
     if !places.is_sorted_by(|one, next| one < next) {

@@ -15,13 +15,13 @@ use super::stamp::{StampV1, place};
 
 pub(super) const SCHEMA: u8 = 4;
 
-/// Whether a fact is written in this version, which releases up to protocol 18 cannot read.
+/// Whether a fact is written in this version or a later one, which releases up to protocol 18 cannot read.
 pub fn is_needed_for(fact: &Fact) -> bool {
     fact.transition().is_some_and(|transition| !transition.metadata.is_empty())
 }
 
 /// Follows a fact of version 3.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct FactV4<'a> {
     title: Option<Cow<'a, str>>,
     url: Option<Cow<'a, str>>,
@@ -30,7 +30,7 @@ pub(super) struct FactV4<'a> {
 impl<'a> FactV4<'a> {
     /// `None` if the fact has neither.
     pub(super) fn of(fact: &'a Fact) -> Option<Self> {
-        let Metadata { title, url } = &fact.transition()?.metadata;
+        let Metadata { title, url, .. } = &fact.transition()?.metadata;
         let title = title.as_ref().map(|title| Cow::Borrowed(title.as_str()));
         let url = url.as_ref().map(|url| Cow::Borrowed(url.as_str()));
         is_needed_for(fact).then_some(Self { title, url })
@@ -42,7 +42,7 @@ impl<'a> FactV4<'a> {
 }
 
 /// Follows a head of version 3.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct HeadV4<'a> {
     title: Option<PlacedV4<'a>>,
     url: Option<PlacedV4<'a>>,
@@ -58,18 +58,19 @@ struct PlacedV4<'a> {
 impl<'a> HeadV4<'a> {
     /// `None` if the projection has neither.
     pub(super) fn of(projection: &'a Projection) -> Option<Self> {
-        let title = projection.title.as_ref().map(|title| PlacedV4::new(title.place, title.value.as_str()));
-        let url = projection.url.as_ref().map(|url| PlacedV4::new(url.place, url.value.as_str()));
+        let title = projection.registers.title.as_ref().map(|title| PlacedV4::new(title.place, title.value.as_str()));
+        let url = projection.registers.url.as_ref().map(|url| PlacedV4::new(url.place, url.value.as_str()));
         (title.is_some() || url.is_some()).then_some(Self { title, url })
     }
 
     pub(super) fn add_to(self, projection: &mut Projection) -> Result<(), RecordError> {
         if let Some(PlacedV4 { stamp, occurred_at, text }) = self.title {
-            projection.title = Some(Placed { place: place(occurred_at, stamp.into())?, value: Title::parse(text)? });
+            projection.registers.title =
+                Some(Placed { place: place(occurred_at, stamp.into())?, value: Title::parse(text)? });
         }
         if let Some(PlacedV4 { stamp, occurred_at, text }) = self.url {
             let value = DocumentUrl::parse(text)?;
-            projection.url = Some(Placed { place: place(occurred_at, stamp.into())?, value });
+            projection.registers.url = Some(Placed { place: place(occurred_at, stamp.into())?, value });
         }
         Ok(())
     }

@@ -92,7 +92,7 @@ impl Node {
         let Some(transition) = transition(time, form) else { return };
         let occurred_at = (form != Form::Callback).then_some(UnixNanos::new(time));
         let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.clone()), self.clock.stamp(now)) };
-        let submission = Submission { transition, occurred_at, after: None };
+        let submission = Submission { transition, occurred_at, after: None, limits: Limits::Usual };
         let replica = &self.replica;
         match judge(&submission, &Expectation::Any, &replica.projection, replica.known(&fact), &replica.rows(&fact)) {
             Ok(Verdict::Repeat) => {}

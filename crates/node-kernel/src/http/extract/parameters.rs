@@ -18,7 +18,8 @@ use crate::http::error::{ApiError, invalid};
 /// Limits how much of an unknown name an error repeats.
 const NAME_CHARACTERS_MAX: usize = 64;
 
-/// Declares parameters of the `Path` or the `Query`, each as `name: Type = parser`. One whose type is an `Option` may be missing.
+/// Declares parameters of the `Path` or the `Query`, each as `name: Type = parser`. One whose type is an `Option` may be missing, and
+/// one whose type is a `Vec` may also be repeated.
 ///
 /// A parser takes the decoded text. Its error is the rule that the text breaks, or an [`ApiError`]. Comments and `#[param]` become the
 /// description. A struct of the path is an extractor, and those of a query are extracted together by [`Query`].
@@ -95,7 +96,7 @@ impl<First: Parameters, Second: Parameters> Parameters for (First, Second) {
     }
 }
 
-/// The whole query of a request. A parameter that is unknown, or given twice, is refused.
+/// The whole query of a request. A parameter that is unknown, or given twice although it takes one value, is refused.
 pub struct Query<Known>(pub Known);
 
 /// Refuses every parameter.
@@ -121,9 +122,6 @@ fn query_texts<'a>(uri: &'a Uri, known: &[&'static str], prefix: Option<&str>) -
             continue;
         }
         let name = known.iter().find(|known| **known == name).ok_or_else(|| unknown(&name, known))?;
-        if texts.get(name).is_some() {
-            return Err(ApiError::bad_request(name, "stands in the query more than once"));
-        }
         texts.named.push((name, value?));
     }
     Ok(texts)
@@ -164,17 +162,13 @@ pub struct Texts<'a> {
 }
 
 impl Texts<'_> {
-    fn get(&self, name: &str) -> Option<&str> {
-        self.named.iter().find(|(known, _)| *known == name).map(|(_, text)| &**text)
-    }
-
     pub fn parse<'a, Value, Declared: Presence<Value>, Error: ParseError>(
         &'a self,
         name: &str,
-        parser: impl FnOnce(&'a str) -> Result<Value, Error>,
+        parser: impl Fn(&'a str) -> Result<Value, Error>,
     ) -> Result<Declared, ApiError> {
-        let value = self.get(name).map(parser).transpose().map_err(|error| error.about(name, self.place))?;
-        Declared::of(value).ok_or_else(|| ApiError::bad_request(name, "must be given in the query"))
+        let texts = self.named.iter().filter(|(known, _)| *known == name);
+        Declared::of(name, texts.map(|(_, text)| parser(text).map_err(|error| error.about(name, self.place))))
     }
 }
 
@@ -184,20 +178,31 @@ pub enum Place {
     Query,
 }
 
-/// The declared type of a parameter: `Value` if it is required, `Option<Value>` if it may be missing.
+/// The declared type of a parameter: `Value` if it is required, `Option<Value>` if it may be missing, and `Vec<Value>` for any number.
 pub trait Presence<Value>: Sized {
-    fn of(value: Option<Value>) -> Option<Self>;
+    fn of(name: &str, values: impl Iterator<Item = Result<Value, ApiError>>) -> Result<Self, ApiError>;
 }
 
 impl<Value> Presence<Value> for Value {
-    fn of(value: Option<Value>) -> Option<Self> {
-        value
+    fn of(name: &str, values: impl Iterator<Item = Result<Value, ApiError>>) -> Result<Self, ApiError> {
+        <Option<Value> as Presence<Value>>::of(name, values)?
+            .ok_or_else(|| ApiError::bad_request(name, "must be given in the query"))
     }
 }
 
 impl<Value> Presence<Value> for Option<Value> {
-    fn of(value: Option<Value>) -> Option<Self> {
-        Some(value)
+    fn of(name: &str, mut values: impl Iterator<Item = Result<Value, ApiError>>) -> Result<Self, ApiError> {
+        let first = values.next();
+        if values.next().is_some() {
+            return Err(ApiError::bad_request(name, "stands in the query more than once"));
+        }
+        first.transpose()
+    }
+}
+
+impl<Value> Presence<Value> for Vec<Value> {
+    fn of(_: &str, values: impl Iterator<Item = Result<Value, ApiError>>) -> Result<Self, ApiError> {
+        values.collect()
     }
 }
 

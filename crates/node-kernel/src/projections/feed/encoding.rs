@@ -28,6 +28,7 @@ impl EncodedChange {
             since: change.since.map(UnixNanos::to_text),
             title: change.metadata.title.as_ref().map(ToString::to_string),
             url: change.metadata.url.as_ref().map(ToString::to_string),
+            attributes: change.metadata.attributes_json(),
             retired_version: is_retired.then_some(version),
         };
         let data = serde_json::to_string(&data).expect("texts are JSON");

@@ -127,7 +127,12 @@ impl World {
         let body =
             json!({"artifact_id": artifact, "transition_id": id, "status": id, "title": title, "produced_refs": []});
         let submission = extract::submission(body.to_string().as_bytes()).unwrap();
-        let post = Post { submission, expectation: Expectation::Any, author: None, members_know_titles: true };
+        let post = Post {
+            submission,
+            expectation: Expectation::Any,
+            author: None,
+            common_protocol: plimsoll_wire::peer::NEWEST,
+        };
         self.app.projections.submit(&tenant(name), post).await.unwrap();
     }
 

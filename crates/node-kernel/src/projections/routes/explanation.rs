@@ -3,7 +3,7 @@
 use axum::response::Response;
 use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, explain};
+use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, RefMark, Token, Why, explain};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
@@ -49,6 +49,11 @@ pub(super) async fn get_explanation(
     let explained = app.requests.turns.run(&caller, || explanation(&app, tenant, &artifact)).await??;
     let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
     let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
+    let attributes = explanation.attributes.iter();
+    let explained = |decided: &DecidedRef| {
+        let removal = explanation.ref_marks.get(&decided.key).filter(|(mark, _)| *mark == RefMark::Removed);
+        explained_ref(decided, removal.map(|(_, by)| by), &caller)
+    };
     Ok(cacheable_json(&Explained {
         artifact_id: artifact.to_string(),
         committed_version: token.to_text(),
@@ -58,7 +63,12 @@ pub(super) async fn get_explanation(
         title_by: explanation.title.as_ref().map(|(_, by)| said(by, &caller)),
         url: explanation.url.as_ref().map(|(url, _)| url.to_string()),
         url_by: explanation.url.as_ref().map(|(_, by)| said(by, &caller)),
-        produced_refs: explanation.refs.iter().map(|decided| explained_ref(decided, &caller)).collect(),
+        attributes: attributes
+            .clone()
+            .filter_map(|(name, (value, _))| Some((name.to_string(), value.as_ref()?.to_json())))
+            .collect(),
+        attributes_by: attributes.map(|(name, (_, by))| (name.to_string(), said(by, &caller))).collect(),
+        produced_refs: explanation.refs.iter().map(explained).collect(),
         members: members.iter().map(|there| member(there, token)).collect(),
     }))
 }
@@ -85,13 +95,18 @@ pub(super) fn said(by: &Decider, caller: &Caller) -> Said {
     }
 }
 
-fn explained_ref(decided: &DecidedRef, caller: &Caller) -> ExplainedRef {
+fn explained_ref(decided: &DecidedRef, removed_by: Option<&Decider>, caller: &Caller) -> ExplainedRef {
     let why = match decided.why {
         Why::Alone => RefReason::Alone,
         Why::Resolved => RefReason::Resolved,
         Why::Later => RefReason::Later,
     };
-    ExplainedRef { stands: stands(decided), by: said(&decided.by, caller), why: why.to_string() }
+    ExplainedRef {
+        stands: stands(decided),
+        by: said(&decided.by, caller),
+        why: why.to_string(),
+        removed_by: removed_by.map(|by| said(by, caller)),
+    }
 }
 
 pub(super) fn stands(decided: &DecidedRef) -> ProducedRef {

@@ -3,9 +3,10 @@
 use axum::response::Response;
 use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{Decider, Metadata, Place};
+use plimsoll_domain::projection::{Decider, Place, RefMark, Transition};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
-use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, Said};
+use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, RefName, Said};
 
 use super::artifact_path::ArtifactPath;
 use super::cursor::not_found;
@@ -97,12 +98,16 @@ fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> 
     let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
     let produced_refs = projection::produced_refs(fact.refs());
     let callback = fact.transition()?.status.is_none();
-    let Metadata { title, url } = fact.transition()?.metadata.clone();
+    let Transition { metadata, since, .. } = fact.transition()?;
     Some(HistoryEntry {
         transition_id,
         status: status.to_string(),
-        title: title.map(String::from),
-        url: url.map(String::from),
+        title: metadata.title.as_ref().map(ToString::to_string),
+        url: metadata.url.as_ref().map(ToString::to_string),
+        attributes: metadata.attributes_json(),
+        removed_refs: RefName::marked(metadata, RefMark::Removed),
+        restored_refs: RefName::marked(metadata, RefMark::Restored),
+        since: since.map(UnixNanos::to_text),
         produced_refs,
         stamp,
         occurred_at,

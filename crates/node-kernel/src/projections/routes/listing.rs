@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::{HeaderMap, Uri};
 use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_domain::projection::{SearchTerm, status_group};
+use plimsoll_domain::projection::{AttributeFilter, SearchTerm, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::{GroupCount, ListFilter, SinceOrder, Summary};
 use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups};
@@ -59,10 +59,14 @@ parameters! {
 }
 
 parameters! {
-    pub(super) struct Text in Query {
-        /// Only artifacts whose id or title contains each word of this text, in any letter case and Unicode form.
+    pub(super) struct Content in Query {
+        /// Only artifacts whose id, title or values of attributes contain each word of this text, in any letter case and Unicode form.
         #[param(value_type = Option<String>)]
         text: Option<SearchTerm> = search_term,
+        /// `NAME=VALUE`: only artifacts whose attribute has this value, or is a list with it. Numbers and booleans match their JSON. Repeat
+        /// the parameter for several conditions, which must all hold.
+        #[param(value_type = Option<Vec<String>>)]
+        attribute: Vec<AttributeFilter> = AttributeFilter::parse,
     }
 }
 
@@ -115,7 +119,7 @@ problems! {
     tag = "projections",
     params(
         Filters,
-        Text,
+        Content,
         Prefix,
         Paging,
         AtLeast,
@@ -142,16 +146,17 @@ fn question(uri: &Uri) -> String {
     format!("{}?{}", uri.path(), Vec::from_iter(parameters).join("&"))
 }
 
-type Selection = ((Filters, (Text, Prefix)), Paging);
+type Selection = ((Filters, (Content, Prefix)), Paging);
 
 async fn list(app: App, caller: Caller, selection: Selection) -> Result<ProjectionPage, ApiError> {
-    let ((filters, (Text { text }, Prefix { prefix })), paging) = selection;
+    let ((filters, (Content { text, attribute }, Prefix { prefix })), paging) = selection;
     let filter = ListFilter {
         prefix: prefix.as_deref().unwrap_or_default(),
         status: filters.status.as_ref(),
         group: filters.group.as_deref(),
         except_group: filters.except_group.as_deref(),
         text: text.as_ref(),
+        attributes: &attribute,
     };
     let listing =
         Listing { app: &app, caller: &caller, filter, search: SearchText::new(filters.search.as_deref()), paging };
@@ -212,22 +217,27 @@ impl Listing<'_> {
     get,
     path = "/status-groups",
     tag = "projections",
-    params(Text, Prefix),
+    params(Content, Prefix),
     responses((status = 200, description = "The groups and the folders.", body = StatusGroups), OfListing),
 )]
 pub(super) async fn list_status_groups(
     app: App,
     ProjectionReader(caller): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
-    Query((Text { text }, Prefix { prefix })): Query<(Text, Prefix)>,
+    Query((content, Prefix { prefix })): Query<(Content, Prefix)>,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let asked = (caller.tenant.clone(), question(&uri));
-    plane.scans.respond(&app.projections, asked, count(app.clone(), caller, prefix.unwrap_or_default(), text)).await
+    plane.scans.respond(&app.projections, asked, count(app.clone(), caller, prefix.unwrap_or_default(), content)).await
 }
 
-async fn count(app: App, caller: Caller, prefix: String, text: Option<SearchTerm>) -> Result<StatusGroups, ApiError> {
-    let filter = ListFilter { prefix: &prefix, text: text.as_ref(), ..ListFilter::default() };
+async fn count(app: App, caller: Caller, prefix: String, content: Content) -> Result<StatusGroups, ApiError> {
+    let filter = ListFilter {
+        prefix: &prefix,
+        text: content.text.as_ref(),
+        attributes: &content.attribute,
+        ..ListFilter::default()
+    };
     let read = || app.projections.census(&caller.tenant, filter);
     let census = app.requests.turns.run(&caller, read).await??;
     let (folders, deepest_folders) = census.folders.into_iter().map(|folder| (folder.path, folder.deepest)).unzip();
@@ -266,8 +276,9 @@ fn summary(summary: Summary) -> ProjectionSummary {
     ProjectionSummary {
         artifact_id: summary.artifact.into(),
         group: Some(status_group(summary.winner.status.as_str())),
+        since: Some(summary.winner.since().to_text()),
         status: summary.winner.status.into(),
-        since: Some(summary.winner.place.time().to_text()),
+        attributes: summary.metadata.attributes_json(),
         title: summary.metadata.title.map(String::from),
         url: summary.metadata.url.map(String::from),
         transition_id: summary.winner.transition.into(),

@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::ProducedRef;
+use plimsoll_domain::projection::{ProducedRef, RefMark};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
@@ -20,7 +20,7 @@ use crate::projections::routes::cursor::OfCursor;
 
 /// Read the status of an artifact
 ///
-/// Returns the status, the transition that set it, title, URL and all refs, as of one version.
+/// Returns the status, the transition that set it, title, URL, attributes and all refs, as of one version.
 ///
 /// If the id of an artifact is also a route, such as `changes`, percent-encode one of its letters.
 #[utoipa::path(
@@ -68,10 +68,12 @@ async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &Header
     let entity_tag = entity_tag(&token);
     let body = v1::Projection {
         artifact_id: artifact.into(),
+        since: Some(whole.winner.since().to_text()),
         status: whole.winner.status.into(),
         transition_id: whole.winner.transition.into(),
         occurred_at: whole.winner.place.occurred_at().map(UnixNanos::to_text),
-        since: Some(whole.winner.place.time().to_text()),
+        attributes: whole.metadata.attributes_json(),
+        removed_refs: v1::RefName::marked(&whole.metadata, RefMark::Removed),
         title: whole.metadata.title.map(String::from),
         url: whole.metadata.url.map(String::from),
         produced_refs: produced_refs(&whole.refs),

@@ -1,5 +1,6 @@
 //! The contract of the routes, over a store in memory.
 
+mod attributes;
 mod batches;
 mod events;
 mod many_readers;

@@ -97,6 +97,6 @@ async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiEr
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
     let author = plane.storable(&author);
-    let members_know_titles = plane.members_know_titles();
-    Ok(Intent { tenant, ack, post: Post { submission, expectation, author, members_know_titles } })
+    let common_protocol = plane.common_protocol();
+    Ok(Intent { tenant, ack, post: Post { submission, expectation, author, common_protocol } })
 }

@@ -30,7 +30,12 @@ impl Node {
         let id = self.app.projections.position().sequence.to_string();
         let body = json!({"artifact_id": "a", "transition_id": id, "status": "s", "produced_refs": []});
         let submission = extract::submission(body.to_string().as_bytes()).unwrap();
-        let post = Post { submission, expectation: Expectation::Any, author: None, members_know_titles: true };
+        let post = Post {
+            submission,
+            expectation: Expectation::Any,
+            author: None,
+            common_protocol: plimsoll_wire::peer::NEWEST,
+        };
         self.app.projections.submit(&tenant(name), post).await.unwrap();
     }
 

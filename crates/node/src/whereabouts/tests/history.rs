@@ -264,7 +264,7 @@ impl History {
             submission: Submission::parse(draft).unwrap(),
             expectation: Expectation::Any,
             author: None,
-            members_know_titles: true,
+            common_protocol: plimsoll_wire::peer::NEWEST,
         };
         drop(self.projections.submit(&self.tenant, post).await);
     }

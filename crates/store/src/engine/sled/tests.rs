@@ -81,7 +81,7 @@ fn reopening_and_closing_end_after_a_blob_could_not_be_written() {
     let engine = Sled::open(folder.path(), OPTIONS).unwrap();
     fs::remove_dir(folder.path().join("blobs")).unwrap();
     let mut batch = Batch::default();
-    batch.put(Table::Head, b"blob".to_vec(), vec![0; Sled::VALUE_BYTES_MAX]);
+    batch.put(Table::Head, b"blob".to_vec(), vec![0; 192 << 10]);
     assert!(matches!(engine.commit(batch), Err(EngineError::Io(_))));
 
     let (tell, ended) = mpsc::channel();

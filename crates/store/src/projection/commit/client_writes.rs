@@ -5,7 +5,8 @@ use plimsoll_domain::projection::{
     Body, Expectation, Fact, Projection, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
+use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES};
+use plimsoll_wire::record::v5;
 
 use crate::error::{Fence, WriteError};
 use crate::projection::commit::committer::Group;
@@ -17,7 +18,7 @@ pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 impl Group<'_> {
     /// Decides on a transition a client posted.
     pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
-        let Post { submission, expectation, author, members_know_titles } = post;
+        let Post { submission, expectation, author, common_protocol } = post;
         let known = self.staging.known_transition(tenant, &submission.transition.id)?;
         let head = self.head(tenant, &submission.transition.artifact)?;
         let rows = self.rows(tenant, &head, [&submission.transition])?;
@@ -28,7 +29,12 @@ impl Group<'_> {
         {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
         }
-        if !members_know_titles && !submission.transition.metadata.is_empty() {
+        if common_protocol < HAS_ATTRIBUTES
+            && let Some(feature) = v5::new_field_of(&submission.transition)
+        {
+            return Err(WriteError::UpgradeNeeded { feature, protocol: HAS_ATTRIBUTES });
+        }
+        if common_protocol < HAS_TITLES && !submission.transition.metadata.is_empty() {
             return Err(WriteError::UpgradeNeeded { feature: "a title or a url", protocol: HAS_TITLES });
         }
         if author.is_none() {

@@ -43,8 +43,8 @@ pub struct Post {
     pub expectation: Expectation,
     /// `None` while a member has an earlier release. Only a fact that such a member merges in the same way is accepted then.
     pub author: Option<Author>,
-    /// `false` while a member has a release without titles and URLs.
-    pub members_know_titles: bool,
+    /// A version of the peer protocol that all members speak. A fact that needs a later one is refused.
+    pub common_protocol: u16,
 }
 
 /// A part of a peer's feed.
@@ -145,12 +145,8 @@ impl Work {
 
     /// Its approximate size in the queue.
     pub(crate) fn bytes(&self) -> usize {
-        let of_transition = |transition: &Transition| {
-            REQUEST_BYTES
-                + 64 * transition.refs().len()
-                + transition.refs_text_bytes()
-                + transition.metadata.text_bytes()
-        };
+        let of_transition =
+            |transition: &Transition| REQUEST_BYTES + 64 * transition.refs().len() + transition.text_bytes();
         match self {
             Self::Submit(_, posts, _) => posts.iter().map(|post| of_transition(&post.submission.transition)).sum(),
             Self::Retire(..) => REQUEST_BYTES,

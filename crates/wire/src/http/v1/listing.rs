@@ -1,7 +1,11 @@
 //! The JSON of the list of artifacts, and of its counts.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use super::attributes::{AttributeValue, Attributes};
 
 /// An artifact in a list, without its refs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -26,6 +30,10 @@ pub struct ProjectionSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub url: Option<String>,
+    /// All current attributes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, AttributeValue>)]
+    pub attributes: Attributes,
     /// The transition that set the status.
     pub transition_id: String,
     /// The version of the artifact.

@@ -1,14 +1,18 @@
 //! The JSON of a post, and of the history and the retirement of an artifact.
 
+use std::collections::BTreeMap;
+
 use plimsoll_domain::changelog::{Change, ChangedRef};
-use plimsoll_domain::projection::{Draft, RefDraft};
+use plimsoll_domain::projection::{Draft, Limits, RefDraft};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use utoipa::ToSchema;
 
+use super::attributes::{AttributeValue, Attributes, RefName, read_posted};
 use super::{PostTransition, ProducedRef};
 
-/// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title or a URL.
+/// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title, a URL or attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -21,7 +25,7 @@ pub struct NewTransition {
     #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
     pub transition_id: String,
     /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses. Without a status, the
-    /// transition needs a `title`, a `url` or refs, and all its refs must be `resolved`.
+    /// transition needs a `title`, a `url`, `attributes` or refs, and all its refs must be `resolved`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 64, example = "in_review")]
     pub status: Option<String>,
@@ -33,18 +37,38 @@ pub struct NewTransition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 8, max_length = 2048, example = "https://forge.example/acme/web/blob/main/specs/login.md")]
     pub url: Option<String>,
+    /// Named values, each of which is merged by itself: at most 64 names and 16 KiB. A name has 1 to 64 bytes, without control characters or `=`.
+    /// `null` removes an attribute, and the artifact keeps those that are not named.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "read_posted")]
+    #[schema(value_type = BTreeMap<String, Option<AttributeValue>>)]
+    pub attributes: Attributes,
     /// The pull requests and issues that this transition opens or resolves: at most 256.
     #[schema(max_items = 256)]
     pub produced_refs: Vec<ProducedRef>,
+    /// Refs of the artifact that no longer count for `where`, such as a reverted pull request. They stay in its `produced_refs`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_refs: Vec<RefName>,
+    /// Removed refs that count again. A transition can remove and restore 64 refs in all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restored_refs: Vec<RefName>,
     /// When the transition happened, such as the time of its commit: RFC 3339, from 1970 on, and not in the future. The transition that
     /// happened last gives the status. The default is the time at which a node first accepts it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, min_length = 20, max_length = 35, example = "2026-04-22T18:04:11Z")]
     pub occurred_at: Option<String>,
+    /// Since when the artifact has had this `status`, if that is earlier than the transition. Unlike `occurred_at`, it does not decide
+    /// which transition wins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, min_length = 20, max_length = 35)]
+    pub since: Option<String>,
     /// The last version that the client has seen, if any. The new version will be later than this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 69, max_length = 69)]
     pub committed_version: Option<String>,
+    /// Lets the artifact exceed its limits on attributes and removed refs, as it can after a merge. It is for copies of such a state, as in an
+    /// export, and is not stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exceed_limits: bool,
 }
 
 impl NewTransition {
@@ -68,10 +92,15 @@ impl NewTransition {
             produced_refs: resolved,
             occurred_at: None,
             committed_version: None,
+            attributes: Attributes::new(),
+            removed_refs: Vec::new(),
+            restored_refs: Vec::new(),
+            since: None,
+            exceed_limits: false,
         }
     }
 
-    /// A transition that leaves the status as it is. Give it a title or a URL.
+    /// A transition that leaves the status as it is. Give it a title, a URL or attributes.
     pub fn without_status(artifact_id: impl Into<String>, transition_id: impl Into<String>) -> Self {
         Self::callback(artifact_id, transition_id, Vec::new())
     }
@@ -86,6 +115,25 @@ impl NewTransition {
     #[must_use]
     pub fn with_url(self, url: impl Into<String>) -> Self {
         Self { url: Some(url.into()), ..self }
+    }
+
+    /// Sets an attribute to a string, a number, a boolean, or a list of strings.
+    #[must_use]
+    pub fn with_attribute(mut self, name: impl Into<String>, value: impl Into<Value>) -> Self {
+        self.attributes.insert(name.into(), value.into());
+        self
+    }
+
+    /// Removes an attribute from the artifact.
+    #[must_use]
+    pub fn removing_attribute(self, name: impl Into<String>) -> Self {
+        self.with_attribute(name, Value::Null)
+    }
+
+    /// Sets since when the artifact has had the status: RFC 3339.
+    #[must_use]
+    pub fn since(self, time: impl Into<String>) -> Self {
+        Self { since: Some(time.into()), ..self }
     }
 
     /// Sets the refs.
@@ -119,6 +167,11 @@ impl From<NewTransition> for Draft {
             produced_refs: post.produced_refs.into_iter().map(RefDraft::from).collect(),
             occurred_at: post.occurred_at,
             committed_version: post.committed_version,
+            since: post.since,
+            attributes: post.attributes,
+            removed_refs: post.removed_refs.into_iter().map(RefName::into_parts).collect(),
+            restored_refs: post.restored_refs.into_iter().map(RefName::into_parts).collect(),
+            limits: if post.exceed_limits { Limits::OfMergedState } else { Limits::Usual },
         }
     }
 }
@@ -144,14 +197,28 @@ pub struct HistoryEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub url: Option<String>,
+    /// The attributes that it set, if any. `null` is a removal.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, Option<AttributeValue>>)]
+    pub attributes: Attributes,
     /// Its refs, sorted by `target_repo` and `idempotency_key`.
     pub produced_refs: Vec<ProducedRef>,
+    /// The refs that it took out of `where`, if any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_refs: Vec<RefName>,
+    /// The removed refs that it made count again, if any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restored_refs: Vec<RefName>,
     /// The time and the node of its first acceptance.
     pub stamp: String,
     /// When it happened, if a writer gave a time before its first acceptance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub occurred_at: Option<String>,
+    /// The `since` that it was posted with, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub since: Option<String>,
     /// The name of the API token that first posted it. Absent for posts to earlier releases, and for readers without an API token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,

@@ -109,14 +109,13 @@ impl GroupSender {
     async fn enqueue(&self, lines: Vec<Line>) -> Waiting {
         let mut posts = Vec::with_capacity(lines.len());
         let author = self.plane.storable(&self.author);
-        let members_know_titles = self.plane.members_know_titles();
+        let common_protocol = self.plane.common_protocol();
         let lines = lines
             .into_iter()
             .map(|line| {
                 let submission = line?;
                 let mut remembered = Remembered::of(&submission.transition);
-                let post =
-                    Post { submission, expectation: Expectation::Any, author: author.clone(), members_know_titles };
+                let post = Post { submission, expectation: Expectation::Any, author: author.clone(), common_protocol };
                 if submitting::may_need_members(&self.plane, &post.submission.transition) {
                     remembered.whole = Some(post.submission.transition.clone());
                 }

@@ -1,0 +1,125 @@
+//! The merged metadata of an artifact.
+//!
+//! The title, the URL, each attribute and the mark of each ref is a last-writer-wins register: it has the value of the transition with the
+//! greatest place that names it. A removal is a value too, so a late post cannot bring back what it has removed.
+
+use std::collections::BTreeMap;
+
+use super::attribute::{AttributeFilter, AttributeName, AttributeValue};
+use super::metadata::{Metadata, RefMark, digest_attribute, digest_mark, digest_texts};
+use super::place::Place;
+use super::produced_refs::RefKey;
+use crate::digester::Digester;
+use crate::id::{DocumentUrl, Title};
+use crate::planted::{self, Bug};
+
+/// A value, with the place of the transition that gives it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Placed<Value> {
+    pub place: Place,
+    pub value: Value,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Registers {
+    pub title: Option<Placed<Title>>,
+    pub url: Option<Placed<DocumentUrl>>,
+    pub attributes: BTreeMap<AttributeName, Placed<Option<AttributeValue>>>,
+    pub ref_marks: BTreeMap<RefKey, Placed<RefMark>>,
+}
+
+impl Registers {
+    /// What readers see.
+    pub fn visible(&self) -> Metadata {
+        Metadata {
+            title: value_of(self.title.as_ref()).cloned(),
+            url: value_of(self.url.as_ref()).cloned(),
+            attributes: self.values().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
+            ref_marks: self.removed_refs().map(|key| (key.clone(), RefMark::Removed)).collect(),
+        }
+    }
+
+    /// The attributes that are not removed.
+    pub fn values(&self) -> impl Iterator<Item = (&AttributeName, &AttributeValue)> {
+        self.attributes.iter().filter_map(|(name, placed)| Some((name, placed.value.as_ref()?)))
+    }
+
+    pub fn matches(&self, filter: &AttributeFilter) -> bool {
+        let value = self.attributes.get(&filter.name).and_then(|placed| placed.value.as_ref());
+        value.is_some_and(|value| filter.matches(value))
+    }
+
+    /// The size of the attributes and marks, which can be much larger than the rest of a projection.
+    pub fn named_bytes(&self) -> usize {
+        let of_attributes = self.attributes.iter().map(|(name, placed)| name.bytes_with(placed.value.as_ref()));
+        of_attributes.chain(self.ref_marks.keys().map(RefKey::text_bytes)).sum()
+    }
+
+    /// Merges the metadata of the transition with this place.
+    pub(super) fn merge(&mut self, place: Place, posted: &Metadata) {
+        if planted::has(Bug::AttributesAsWhole) && !posted.attributes.is_empty() {
+            self.attributes.retain(|_, placed| placed.place > place);
+        }
+        write(&mut self.title, place, posted.title.as_ref());
+        write(&mut self.url, place, posted.url.as_ref());
+        write_each(&mut self.attributes, place, &posted.attributes);
+        write_each(&mut self.ref_marks, place, &posted.ref_marks);
+    }
+
+    /// Empties the registers that have their values from the transition with this place.
+    pub(super) fn withdraw(&mut self, place: Place) {
+        self.title.take_if(|placed| placed.place == place);
+        self.url.take_if(|placed| placed.place == place);
+        self.attributes.retain(|_, placed| placed.place != place);
+        self.ref_marks.retain(|_, placed| placed.place != place);
+    }
+
+    /// How many registers have been written.
+    pub(super) fn count(&self) -> usize {
+        self.title.iter().len() + self.url.iter().len() + self.attributes.len() + self.ref_marks.len()
+    }
+
+    /// Adds what readers see, without copying it.
+    pub(super) fn add_to(&self, digester: &mut Digester) {
+        digest_texts(digester, value_of(self.title.as_ref()), value_of(self.url.as_ref()));
+        self.values().for_each(|(name, value)| digest_attribute(digester, name, Some(value)));
+        self.removed_refs().for_each(|key| digest_mark(digester, key, RefMark::Removed));
+    }
+
+    fn removed_refs(&self) -> impl Iterator<Item = &RefKey> {
+        self.ref_marks.iter().filter(|(_, placed)| placed.value == RefMark::Removed).map(|(key, _)| key)
+    }
+}
+
+impl<Value: Clone> Placed<Value> {
+    /// The rule of all registers.
+    fn keep_later(&mut self, place: Place, value: &Value) {
+        if self.place < place {
+            self.place = place;
+            self.value.clone_from(value);
+        }
+    }
+}
+
+fn value_of<Value>(register: Option<&Placed<Value>>) -> Option<&Value> {
+    register.map(|placed| &placed.value)
+}
+
+fn write<Value: Clone>(register: &mut Option<Placed<Value>>, place: Place, posted: Option<&Value>) {
+    if let Some(value) = posted {
+        register.get_or_insert_with(|| Placed { place, value: value.clone() }).keep_later(place, value);
+    }
+}
+
+fn write_each<Name: Ord + Clone, Value: Clone>(
+    registers: &mut BTreeMap<Name, Placed<Value>>,
+    place: Place,
+    posted: &BTreeMap<Name, Value>,
+) {
+    for (name, value) in posted {
+        registers
+            .entry(name.clone())
+            .or_insert_with(|| Placed { place, value: value.clone() })
+            .keep_later(place, value);
+    }
+}

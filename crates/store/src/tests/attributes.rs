@@ -1,0 +1,104 @@
+//! Attributes: their format, and states and pages that they make large.
+
+use plimsoll_wire::peer::HAS_ATTRIBUTES;
+
+use super::feed::absorb;
+use super::order::at;
+use super::*;
+use crate::directory::{Directory, EngineKind};
+use crate::projection::SinceOrder;
+
+/// Nearly the most that one transition may have. The names begin with the id of the transition.
+fn heavy(artifact: &str, id: &str) -> Draft {
+    let attributes = (0..4).map(|number| (format!("{id}-{number}"), "v".repeat(4_000).into())).collect();
+    Draft { attributes, ..draft(artifact, id, "s") }
+}
+
+#[tokio::test]
+async fn each_new_field_waits_for_the_upgrade_of_all_members_and_then_raises_the_format() {
+    let with_since = Draft { since: Some("2001-01-01T00:00:00Z".into()), ..draft("spec", "t", "s") };
+    let with_mark = Draft { removed_refs: vec![("acme/web".into(), "k".into())], ..draft("spec", "t", "s") };
+    for new in [heavy("spec", "t"), with_since, with_mark] {
+        let store = Fixture::memory();
+        let early = Post { common_protocol: HAS_ATTRIBUTES - 1, ..post(new.clone()) };
+        let refused = store.projections.submit(&store.tenant, early).await;
+        assert!(matches!(refused, Err(WriteError::UpgradeNeeded { protocol: HAS_ATTRIBUTES, .. })), "{refused:?}");
+        assert_eq!(store.stored_format(), 4);
+        store.accept(new).await;
+        assert_eq!(store.stored_format(), 7);
+    }
+}
+
+#[tokio::test]
+async fn each_engine_keeps_the_merge_of_seventy_nodes_that_have_each_filled_one_artifact() {
+    for kind in [EngineKind::Fjall, EngineKind::Redb, EngineKind::Sled] {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Directory::open(folder.path(), Some(kind), EngineOptions { cache_bytes: 4 << 20 }).unwrap();
+        let (directory, engine) = open();
+        let store = Fixture::on(engine);
+        let start = store.projections.position();
+        for node in 100..170 {
+            absorb(&store, heavy("spec", &node.to_string()), node, node).await;
+        }
+        store.close();
+        drop(directory);
+
+        let (_directory, engine) = open();
+        let store = Fixture::on(engine);
+        store.accept(draft("spec", "later", "final")).await;
+        assert_eq!(store.changes(start).await.artifacts[0].metadata.attributes.len(), 280);
+        store.close();
+    }
+}
+
+#[tokio::test]
+async fn pages_of_large_artifacts_end_early_and_leave_none_out() {
+    let store = Fixture::memory();
+    let mut position = store.projections.position();
+    let time_of = |number: u64| 1 + number * 7 % 10;
+    let mut numbers = Vec::from_iter(100..220);
+    for &number in &numbers {
+        let id = number.to_string();
+        store.accept(at(time_of(number), if number % 3 == 0 { draft(&id, &id, "s") } else { heavy(&id, &id) })).await;
+    }
+    let number_of = |id: &ArtifactId| id.as_str().parse::<u64>().unwrap();
+    let check = |pages: Vec<Vec<u64>>, expected: &[u64]| {
+        assert!(pages.len() >= 3, "{pages:?}");
+        assert_eq!(pages.concat(), expected);
+    };
+
+    let mut pages = Vec::new();
+    while position != store.projections.position() {
+        let page = store.changes(position).await;
+        pages.push(page.artifacts.iter().map(|change| number_of(&change.artifact)).collect());
+        position = page.next;
+    }
+    check(pages, &numbers);
+
+    let (mut pages, mut after) = (Vec::new(), None);
+    while pages.is_empty() || after.is_some() {
+        let page = store
+            .projections
+            .list(&store.tenant, ListFilter::default(), |_| true, after.as_ref(), 1_000)
+            .await
+            .unwrap();
+        pages.push(page.items.iter().map(|item| number_of(&item.artifact)).collect());
+        after = page.next;
+    }
+    check(pages, &numbers);
+
+    let (mut pages, mut after) = (Vec::new(), None);
+    while pages.is_empty() || after.is_some() {
+        let start = (SinceOrder::OldestFirst, after.as_ref());
+        let page = store
+            .projections
+            .list_by_since(&store.tenant, ListFilter::default(), |_| true, start, 1_000)
+            .await
+            .unwrap()
+            .unwrap();
+        pages.push(page.items.iter().map(|item| number_of(&item.artifact)).collect());
+        after = page.next;
+    }
+    numbers.sort_by_key(|number| time_of(*number));
+    check(pages, &numbers);
+}

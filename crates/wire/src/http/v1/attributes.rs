@@ -1,0 +1,111 @@
+//! The JSON of attributes, and of refs that no longer count.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use plimsoll_domain::projection::{Metadata, Number, RefKey, RefMark};
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, Visitor};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+/// Named values: each is a string, a number, a boolean, or a list of strings. In a transition, `null` removes one.
+pub type Attributes = BTreeMap<String, Value>;
+
+/// The value of an attribute: at most 4 KiB as JSON. A list is merged as one value.
+#[derive(Serialize, ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "it only describes the JSON")]
+pub(super) enum AttributeValue {
+    Text(String),
+    Number(f64),
+    Boolean(bool),
+    List(Vec<String>),
+}
+
+/// Names one of the `produced_refs` of an artifact.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct RefName {
+    /// The `target_repo` of the ref.
+    #[schema(min_length = 1, max_length = 256)]
+    pub target_repo: String,
+    /// The `idempotency_key` of the ref.
+    #[schema(min_length = 1, max_length = 256)]
+    pub idempotency_key: String,
+}
+
+impl RefName {
+    /// The name of the ref with this repository and key.
+    pub fn new(target_repo: impl Into<String>, idempotency_key: impl Into<String>) -> Self {
+        Self { target_repo: target_repo.into(), idempotency_key: idempotency_key.into() }
+    }
+
+    /// The refs that have one mark.
+    #[doc(hidden)]
+    pub fn marked(metadata: &Metadata, mark: RefMark) -> Vec<Self> {
+        metadata.refs_marked(mark).map(Self::from).collect()
+    }
+
+    pub(super) fn into_parts(self) -> (String, String) {
+        (self.target_repo, self.idempotency_key)
+    }
+}
+
+impl From<&RefKey> for RefName {
+    fn from(key: &RefKey) -> Self {
+        Self::new(&*key.target_repo, &*key.idempotency_key)
+    }
+}
+
+/// Reads the attributes of a post. It refuses what a plain map would lose in silence: a repeated name, and the digits of a long integer.
+pub(super) fn read_posted<'de, Source: Deserializer<'de>>(source: Source) -> Result<Attributes, Source::Error> {
+    source.deserialize_any(Posted)
+}
+
+struct Posted;
+
+impl<'de> Visitor<'de> for Posted {
+    type Value = Attributes;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object with names and their values")
+    }
+
+    /// As for the other optional fields, `null` is the same as leaving it out.
+    fn visit_unit<Error: de::Error>(self) -> Result<Attributes, Error> {
+        Ok(Attributes::new())
+    }
+
+    fn visit_map<Entries: MapAccess<'de>>(self, mut entries: Entries) -> Result<Attributes, Entries::Error> {
+        let mut attributes = Attributes::new();
+        while let Some(name) = entries.next_key::<String>()? {
+            let value = entries.next_value_seed(PostedValue { is_repeated: attributes.contains_key(&name) })?;
+            attributes.insert(name, value);
+        }
+        Ok(attributes)
+    }
+}
+
+/// Errors are raised while the value is read, so that their path has its name.
+struct PostedValue {
+    is_repeated: bool,
+}
+
+impl<'de> DeserializeSeed<'de> for PostedValue {
+    type Value = Value;
+
+    fn deserialize<Source: Deserializer<'de>>(self, source: Source) -> Result<Value, Source::Error> {
+        let json = Box::<RawValue>::deserialize(source)?;
+        let json = json.get();
+        if self.is_repeated {
+            return Err(de::Error::custom("the name occurs twice. For several values, send a list"));
+        }
+        if json.starts_with(|first: char| first == '-' || first.is_ascii_digit()) {
+            Number::parse(json).map_err(de::Error::custom)?;
+        }
+        serde_json::from_str(json).map_err(de::Error::custom)
+    }
+}

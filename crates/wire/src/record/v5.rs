@@ -1,0 +1,200 @@
+//! Version 5 of facts and heads: with attributes, marks of refs, or a `since`.
+//!
+//! Each is the record of version 4, followed by the fields below. It is written only if it has one of them, so all other records keep their
+//! bytes. A merge never refuses attributes, so this part of a head has no limit. Its texts are borrowed when it is read, and a damaged
+//! length allocates nothing.
+
+use std::collections::BTreeMap;
+
+use plimsoll_domain::projection::{
+    AttributeName, AttributeValue, Fact, Metadata, Number, Place, Placed, Projection, RefKey, RefMark, Transition,
+};
+use plimsoll_domain::timestamp::UnixNanos;
+use serde::{Deserialize, Serialize};
+
+use super::RecordError;
+use super::stamp::{StampV1, place};
+
+pub(crate) const SCHEMA: u8 = 5;
+
+/// Whether a fact is written in this version, which releases up to protocol 21 cannot read.
+pub fn is_needed_for(fact: &Fact) -> bool {
+    fact.transition().and_then(new_field_of).is_some()
+}
+
+/// Names a field of a transition that needs this version, if it has one.
+pub fn new_field_of(transition: &Transition) -> Option<&'static str> {
+    if !transition.metadata.attributes.is_empty() {
+        Some("an attribute")
+    } else if !transition.metadata.ref_marks.is_empty() {
+        Some("a removed or restored ref")
+    } else {
+        transition.since.map(|_| "since")
+    }
+}
+
+/// Follows a fact of version 4.
+#[derive(Serialize, Deserialize)]
+pub(super) struct FactV5<'a> {
+    since: Option<u64>,
+    #[serde(borrow)]
+    attributes: Vec<AttributeV5<'a>>,
+    #[serde(borrow)]
+    ref_marks: Vec<MarkV5<'a>>,
+}
+
+impl<'a> FactV5<'a> {
+    /// `None` if the fact needs no version 5.
+    pub(super) fn of(fact: &'a Fact) -> Option<Self> {
+        let Transition { metadata, since, .. } = fact.transition().filter(|_| is_needed_for(fact))?;
+        Some(Self {
+            since: since.map(UnixNanos::get),
+            attributes: metadata.attributes.iter().map(|(name, value)| AttributeV5::of(name, value.as_ref())).collect(),
+            ref_marks: metadata.ref_marks.iter().map(|(key, mark)| MarkV5::of(key, *mark)).collect(),
+        })
+    }
+
+    /// Returns its `since`.
+    pub(super) fn add_to(self, metadata: &mut Metadata) -> Result<Option<UnixNanos>, RecordError> {
+        metadata.attributes = sorted(self.attributes.into_iter().map(AttributeV5::read))?;
+        metadata.ref_marks = sorted(self.ref_marks.into_iter().map(MarkV5::read))?;
+        Ok(self.since.map(UnixNanos::new))
+    }
+}
+
+/// Follows a head of version 4.
+#[derive(Serialize, Deserialize)]
+pub(super) struct HeadV5<'a> {
+    since: Option<u64>,
+    #[serde(borrow)]
+    attributes: Vec<(PlaceV5, AttributeV5<'a>)>,
+    #[serde(borrow)]
+    ref_marks: Vec<(PlaceV5, MarkV5<'a>)>,
+}
+
+impl<'a> HeadV5<'a> {
+    /// `None` if the projection needs no version 5.
+    pub(super) fn of(projection: &'a Projection) -> Option<Self> {
+        let since = projection.winner.as_ref().and_then(|winner| winner.posted_since).map(UnixNanos::get);
+        let attributes = projection.registers.attributes.iter();
+        let ref_marks = projection.registers.ref_marks.iter();
+        let is_needed = since.is_some() || attributes.len() + ref_marks.len() > 0;
+        is_needed.then(|| Self {
+            since,
+            attributes: attributes
+                .map(|(name, placed)| (placed.place.into(), AttributeV5::of(name, placed.value.as_ref())))
+                .collect(),
+            ref_marks: ref_marks.map(|(key, placed)| (placed.place.into(), MarkV5::of(key, placed.value))).collect(),
+        })
+    }
+
+    pub(super) fn add_to(self, projection: &mut Projection) -> Result<(), RecordError> {
+        if let Some(since) = self.since {
+            projection.winner.as_mut().ok_or(RecordError::Name("since"))?.posted_since = Some(UnixNanos::new(since));
+        }
+        let registers = &mut projection.registers;
+        registers.attributes =
+            sorted(self.attributes.into_iter().map(|(place, attribute)| place.with(attribute.read()?)))?;
+        registers.ref_marks = sorted(self.ref_marks.into_iter().map(|(place, mark)| place.with(mark.read()?)))?;
+        Ok(())
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct PlaceV5 {
+    stamp: StampV1,
+    occurred_at: Option<u64>,
+}
+
+impl From<Place> for PlaceV5 {
+    fn from(place: Place) -> Self {
+        Self { stamp: place.stamp().into(), occurred_at: place.occurred_at().map(UnixNanos::get) }
+    }
+}
+
+impl PlaceV5 {
+    fn with<Name, Value>(self, (name, value): (Name, Value)) -> Result<(Name, Placed<Value>), RecordError> {
+        Ok((name, Placed { place: place(self.occurred_at, self.stamp.into())?, value }))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct AttributeV5<'a> {
+    name: &'a str,
+    #[serde(borrow)]
+    value: ValueV5<'a>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum ValueV5<'a> {
+    Removed,
+    Text(&'a str),
+    /// Its canonical JSON.
+    Number(&'a str),
+    Boolean(bool),
+    List(#[serde(borrow)] Vec<&'a str>),
+}
+
+impl<'a> AttributeV5<'a> {
+    fn of(name: &'a AttributeName, value: Option<&'a AttributeValue>) -> Self {
+        let value = match value {
+            None => ValueV5::Removed,
+            Some(AttributeValue::Text(text)) => ValueV5::Text(text),
+            Some(AttributeValue::Number(number)) => ValueV5::Number(number.as_str()),
+            Some(AttributeValue::Boolean(truth)) => ValueV5::Boolean(*truth),
+            Some(list @ AttributeValue::List(_)) => ValueV5::List(list.texts().collect()),
+        };
+        Self { name: name.as_str(), value }
+    }
+
+    fn read(self) -> Result<(AttributeName, Option<AttributeValue>), RecordError> {
+        let name = AttributeName::parse(self.name).map_err(|_| RecordError::Name("name of an attribute"))?;
+        let value = match self.value {
+            ValueV5::Removed => None,
+            ValueV5::Text(text) => Some(AttributeValue::Text(text.into())),
+            ValueV5::Number(text) => {
+                Some(AttributeValue::Number(Number::from_stored(text).ok_or(RecordError::Name("number"))?))
+            }
+            ValueV5::Boolean(truth) => Some(AttributeValue::Boolean(truth)),
+            ValueV5::List(items) => Some(AttributeValue::List(items.into_iter().map(Box::from).collect())),
+        };
+        Ok((name, value))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct MarkV5<'a> {
+    target_repo: &'a str,
+    idempotency_key: &'a str,
+    is_removed: bool,
+}
+
+impl<'a> MarkV5<'a> {
+    fn of(key: &'a RefKey, mark: RefMark) -> Self {
+        Self {
+            target_repo: &key.target_repo,
+            idempotency_key: &key.idempotency_key,
+            is_removed: mark == RefMark::Removed,
+        }
+    }
+
+    fn read(self) -> Result<(RefKey, RefMark), RecordError> {
+        let key = RefKey::parse("mark", self.target_repo.to_owned(), self.idempotency_key.to_owned())?;
+        Ok((key, if self.is_removed { RefMark::Removed } else { RefMark::Restored }))
+    }
+}
+
+/// Collects entries that must be in the order of their names.
+fn sorted<Name: Ord, Value>(
+    entries: impl Iterator<Item = Result<(Name, Value), RecordError>>,
+) -> Result<BTreeMap<Name, Value>, RecordError> {
+    let mut map = BTreeMap::new();
+    for entry in entries {
+        let (name, value) = entry?;
+        if map.last_key_value().is_some_and(|(last, _)| *last >= name) {
+            return Err(RecordError::Order);
+        }
+        map.insert(name, value);
+    }
+    Ok(map)
+}
