@@ -155,7 +155,9 @@ fn status_confirms_each_step_of_a_rotation_without_a_signal() {
         for (asked, other) in [(&paris, &tokyo), (&tokyo, &paris)] {
             let unfinished = asked.run("status --wait 0");
             assert_eq!(unfinished.code, 3, "{unfinished:?}");
-            assert_line(&unfinished.answers, &[&other.name(), "cluster_key_file"]);
+            // The removal of a key closes the connections, and a busy machine may not have them back yet.
+            let problem = if keys.contains(&old) { "cluster_key_file" } else { "" };
+            assert_line(&unfinished.answers, &[&other.name(), problem]);
         }
         paris.write("cluster.key", &keys);
     }

@@ -84,12 +84,19 @@ pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) ->
 /// Asks all connected members now. One that does not answer in time keeps its last report.
 pub(crate) async fn refresh_all(context: &Context) {
     context.settings.reload_files().await;
-    let links = context.roster.links();
-    let _timed_out = timeout(
-        SILENT_AFTER,
-        join_all(links.iter().map(|(node, link)| refresh(context, link, *node, MATCHES_NO_SETTINGS))),
-    )
-    .await;
+    // A member closes its connections when it finds that a key was removed, so the first question can fail.
+    let ask_until_answered = |(node, _)| async move {
+        loop {
+            if let Some(link) = context.roster.link(node)
+                && refresh(context, &link, node, MATCHES_NO_SETTINGS).await.is_ok()
+            {
+                return;
+            }
+            sleep(FIRST_INTERVAL).await;
+        }
+    };
+    let asking = Vec::from_iter(context.roster.links().into_iter().map(ask_until_answered));
+    let _timed_out = timeout(SILENT_AFTER, join_all(asking)).await;
 }
 
 async fn refresh(context: &Context, link: &Link, node: NodeId, settings: u64) -> Result<(), LinkError> {
