@@ -5,6 +5,7 @@
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
 
+mod attributes;
 mod backups;
 mod bytes;
 mod calibration;
@@ -46,12 +47,13 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 24] = [
+const MEASURES: [Measure; 25] = [
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
     ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),
     ("pages", "ten thousand open change feeds, beside Redis publishing to as many subscribers", pages::measure),
+    ("attributes", "posts and filters with attributes, beside posts and counts without them", attributes::measure),
     ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),

@@ -1,0 +1,147 @@
+//! What attributes cost. The baseline is the program in `PLIMSOLL_TEST_OLD_BINARY`, or else this one without attributes.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use plimsoll_tests::cli;
+use plimsoll_tests::node::{Node, Start, TOKEN, binary, old_binary};
+
+use crate::median;
+use crate::table::{Table, digits};
+
+const ROUNDS: usize = 15;
+const CONNECTIONS: u32 = 64;
+const POSTING_TIME: Duration = Duration::from_secs(1);
+const POSTED_ARTIFACTS: u32 = 1_000;
+const SCANNED_ARTIFACTS: u32 = 100_000;
+
+#[derive(Clone, Copy)]
+enum Attributes {
+    None,
+    Five,
+}
+
+impl Attributes {
+    /// Four of the five values change from one transition to the next.
+    fn transition(self, artifact: u32, number: u32) -> String {
+        let attributes = match self {
+            Self::None => String::new(),
+            Self::Five => format!(
+                r#","attributes":{{"owner":"user-{}","priority":{},"labels":["api","l-{}"],"team":"search","urgent":{}}}"#,
+                number % 997,
+                number % 7,
+                number % 11,
+                number.is_multiple_of(3)
+            ),
+        };
+        format!(
+            r#"{{"artifact_id":"specs/{artifact}","transition_id":"t-{number}","status":"in_review","produced_refs":[]{attributes}}}"#
+        )
+    }
+}
+
+pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
+    let old = old_binary().unwrap_or_else(|| binary().to_owned());
+    posts(table, &old)?;
+    filters(table, &old)
+}
+
+fn posts(table: &mut Table, old: &Path) -> Result<(), String> {
+    let runs =
+        [(old, Attributes::None), (old, Attributes::None), (binary(), Attributes::None), (binary(), Attributes::Five)];
+    let mut rounds = [[0.0; 4]; ROUNDS];
+    for (round, rates) in rounds.iter_mut().enumerate() {
+        // Each round begins with another run, so that none always follows the same one.
+        for column in (round..round + runs.len()).map(|turn| turn % runs.len()) {
+            let (program, attributes) = runs[column];
+            rates[column] = posts_per_second(program, attributes)?;
+        }
+    }
+    let ratio = |column: usize| median(rounds.iter().map(|rates| rates[column] / rates[0]).collect());
+    table.row("posts a second of the baseline", digits(median(rounds.iter().map(|rates| rates[0]).collect())));
+    table.row("control: the same again, against that", digits(ratio(1)));
+    table.at_least("without attributes, against that", 0.97, ratio(2), "");
+    table.at_least("with five attributes, against that", 0.8, ratio(3), "");
+    Ok(())
+}
+
+fn posts_per_second(program: &Path, attributes: Attributes) -> Result<f64, String> {
+    let data = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let node = Start::of_program(program, data.path()).start()?;
+    let address = node.url.trim_start_matches("http://");
+    let began = Instant::now();
+    let count: u32 = thread::scope(|scope| {
+        let clients = Vec::from_iter(
+            (0..CONNECTIONS)
+                .map(|client| scope.spawn(move || post_until(address, client, attributes, began + POSTING_TIME))),
+        );
+        clients.into_iter().map(|client| client.join().expect("all posts are accepted")).sum()
+    });
+    Ok(f64::from(count) / began.elapsed().as_secs_f64())
+}
+
+/// Returns the number of posts. It speaks HTTP by itself, because a costly client on the same cores would hide the node's share.
+fn post_until(address: &str, client: u32, attributes: Attributes, end: Instant) -> u32 {
+    let mut stream = BufReader::new(TcpStream::connect(address).expect("the node listens"));
+    let mut count = 0;
+    while Instant::now() < end {
+        let number = count * CONNECTIONS + client;
+        let body = attributes.transition(number % POSTED_ARTIFACTS, number);
+        let request = format!(
+            "POST /projections/transitions HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {TOKEN}\r\n\
+             content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        stream.get_mut().write_all(request.as_bytes()).expect("the node reads");
+        let mut head = String::new();
+        while stream.read_line(&mut head).expect("the node answers") > "\r\n".len() {}
+        assert!(head.starts_with("HTTP/1.1 201"), "{head}");
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        stream.read_exact(&mut vec![0; length.expect("the answer has a length")]).expect("the answer is whole");
+        count += 1;
+    }
+    count
+}
+
+fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let plain = filled(old, &folder.path().join("plain"), Attributes::None)?;
+    let rich = filled(binary(), &folder.path().join("rich"), Attributes::Five)?;
+    let reads = [
+        (&plain, "/status-groups"),
+        (&plain, "/status-groups"),
+        (&rich, "/status-groups?attribute=owner=user-7"),
+        (&rich, "/projections?order=since&attribute=labels=api&attribute=team=search"),
+    ];
+    let mut number = SCANNED_ARTIFACTS;
+    let mut time = |(node, path): (&Node, &str)| {
+        // A write keeps the node from sharing its last scan.
+        number += 1;
+        assert_eq!(node.post_batch(&Attributes::None.transition(0, number)).status, 200);
+        let began = Instant::now();
+        let answer = node.get(path);
+        let took = began.elapsed();
+        assert!(answer.json()["items"][0].is_object(), "{answer:?}");
+        took.as_secs_f64()
+    };
+    let rounds = Vec::from_iter((0..ROUNDS).map(|_| reads.map(&mut time)));
+    let ratio = |column: usize| median(rounds.iter().map(|times| times[column] / times[0]).collect());
+    table.row(
+        "the baseline counts 100,000 artifacts, ms",
+        digits(1e3 * median(rounds.iter().map(|times| times[0]).collect())),
+    );
+    table.row("control: the same again, against that", digits(ratio(1)));
+    table.at_most("with five attributes each: the counts of one owner, against that", 2.0, ratio(2), "");
+    table.at_most("a list by age with two filters that all match, against that", 2.0, ratio(3), "");
+    Ok(())
+}
+
+fn filled(program: &Path, data: &Path, attributes: Attributes) -> Result<Node, String> {
+    let node = Start::of_program(program, data).start()?;
+    let lines = Vec::from_iter((0..SCANNED_ARTIFACTS).map(|number| attributes.transition(number, number)));
+    let run = cli::run_with(&node.url, &["import", "-"], &lines.join("\n"));
+    if run.code == 0 { Ok(node) } else { Err(run.remarks) }
+}
