@@ -48,7 +48,14 @@ pub(super) async fn follow(clients: &Clients, mut rng: StdRng, pace: Pace) {
             events.truncate(rng.random_range(0..=events.len()));
         }
         let is_caught_up = follower.apply(&events);
-        if let Some(shown) = shown.filter(|_| is_caught_up && can_judge() && clients.store(node) == store) {
+        let shown = shown.filter(|_| is_caught_up && can_judge() && clients.store(node) == store);
+        tracing::debug!(
+            node,
+            events = events.len(),
+            is_judged = shown.is_some(),
+            "the follower's connection has ended"
+        );
+        if let Some(shown) = shown {
             clients.history.followed().check_not_behind(node, &shown);
         }
         if let Some(event) = events.iter().rfind(|event| event.change.is_some()) {
