@@ -22,7 +22,7 @@ pub(crate) struct Followed {
     pub(crate) versions: Versions,
     /// The time of the latest fact that its node had when it began, in nanoseconds. The list leaves out what was retired by then.
     pub(crate) listed_at: u64,
-    /// By artifact: the posts that have nothing but a title. They change the version of a retired artifact, and make no event for it.
+    /// By artifact: the posts that have a title and no status. They change the version of a retired artifact, and make no event for it.
     titles: BTreeMap<String, TitlePosts>,
     pub(crate) broken: Vec<String>,
 }
@@ -36,7 +36,7 @@ struct TitlePosts {
 }
 
 impl Followed {
-    /// A client is about to post nothing but a title.
+    /// A client is about to post a title without a status.
     pub(crate) fn title_sent(&mut self, artifact: &str) {
         self.titles.entry(artifact.to_owned()).or_default().unanswered += 1;
     }

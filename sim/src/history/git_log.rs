@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::timestamp::UnixNanos;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{Outcome, Try};
 
@@ -38,13 +38,15 @@ pub(crate) struct Commit {
     pub(crate) sets_title: bool,
     /// Whether it changes the URL, which is posted with the status.
     pub(crate) sets_url: bool,
+    /// The attributes that it changes; `null` removes one. They are posted with the title if it sets one, and else with the status.
+    pub(crate) attributes: Map<String, Value>,
 }
 
 /// A write. Commits are named by their ids.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
     Transition(String, Dating),
-    /// The title of a commit, with its time and without a status.
+    /// The title and the attributes of a commit, with its time and without a status.
     Title(String),
     /// Resolves the ref of a commit.
     Callback(String, CallbackForm),
@@ -105,12 +107,18 @@ impl Commit {
         format!("{}-title", self.id)
     }
 
+    /// The id of the transition that carries the attributes.
+    pub(crate) fn attributes_id(&self) -> String {
+        if self.sets_title { self.title_id() } else { self.id.clone() }
+    }
+
     /// `None` if the commit leaves the title as it is.
     pub(crate) fn title_transition(&self, artifact: &str) -> Option<Value> {
-        Some(json!({
+        let body = json!({
             "artifact_id": artifact, "transition_id": self.title_id(), "title": self.title()?, "produced_refs": [],
             "occurred_at": self.time.to_text(),
-        }))
+        });
+        Some(self.with_attributes(body))
     }
 
     pub(crate) fn transition(&self, artifact: &str, dating: Dating) -> Value {
@@ -123,6 +131,13 @@ impl Commit {
         }
         if dating == Dating::Timed {
             body["occurred_at"] = self.time.to_text().into();
+        }
+        self.with_attributes(body)
+    }
+
+    fn with_attributes(&self, mut body: Value) -> Value {
+        if !self.attributes.is_empty() && body["transition_id"] == self.attributes_id() {
+            body["attributes"] = self.attributes.clone().into();
         }
         body
     }
@@ -173,6 +188,7 @@ pub(crate) struct Shown {
     pub(crate) status: String,
     pub(crate) title: Option<String>,
     pub(crate) url: Option<String>,
+    pub(crate) attributes: Map<String, Value>,
     /// Transition ids with their `occurred_at`, the latest first.
     pub(crate) history: Vec<(String, Option<UnixNanos>)>,
     /// Keys of refs, and whether they are resolved.

@@ -1,10 +1,12 @@
 //! The status is git's: whatever the order, the node, the repetition and the time of the posts, the latest commit gives the status, no
-//! callback changes it, and no replay undoes a retirement (*Ordered*). The same holds for the title and the URL.
+//! callback changes it, and no replay undoes a retirement (*Ordered*). The same holds for the title, the URL and each attribute.
 //!
 //! The oracle is the log and the answers that the tracker got, and never a stamp. While commits are missing, the latest that a node has
 //! must win. Once the judge has replayed the log, its head must.
 
 use std::time::Duration;
+
+use serde_json::Value;
 
 use super::Run;
 use crate::history::Outcome;
@@ -50,7 +52,7 @@ fn wrong_in(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<Stri
     if shown.url != url {
         return Some(format!("with the URL {:?}, and git has {url:?}", shown.url));
     }
-    if let Some(wrong) = wrong_title(run, log, shown, stage) {
+    if let Some(wrong) = wrong_title(run, log, shown, stage).or_else(|| wrong_attribute(run, log, shown, stage)) {
         return Some(wrong);
     }
     let [listed, due] =
@@ -67,6 +69,22 @@ fn wrong_title(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<S
     let is_due = |commit: &&Commit| is_listed(commit) || (stage == Stage::Replayed && !may_be_hidden(run, log, commit));
     let title = log.commits.iter().rev().filter(is_due).find_map(Commit::title);
     (shown.title != title).then(|| format!("with the title {:?}, and git has {title:?}", shown.title))
+}
+
+/// Each attribute comes from the latest commit that names it, whatever other attributes later commits name.
+fn wrong_attribute(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<String> {
+    let is_due = |commit: &&Commit| {
+        shown.lists(&commit.attributes_id()) || (stage == Stage::Replayed && !may_be_hidden(run, log, commit))
+    };
+    let due: Vec<&Commit> = log.commits.iter().rev().filter(is_due).collect();
+    let text = |value: Option<&Value>| value.map_or_else(|| "none".to_owned(), Value::to_string);
+    let mut names = due.iter().flat_map(|commit| commit.attributes.keys()).chain(shown.attributes.keys());
+    names.find_map(|name| {
+        let in_git = due.iter().find_map(|commit| commit.attributes.get(name)).filter(|value| !value.is_null());
+        let at_node = shown.attributes.get(name);
+        (at_node != in_git)
+            .then(|| format!("with the attribute {name} as {}, and git has {}", text(at_node), text(in_git)))
+    })
 }
 
 /// Whether the commit has its own time wherever it is stored: it was never posted without, or a later post has repaired that.
@@ -105,6 +123,7 @@ pub(crate) mod tests {
     use std::collections::BTreeMap;
 
     use plimsoll_domain::timestamp::UnixNanos;
+    use serde_json::{Map, json};
 
     use super::super::tests::{lost, sound, tried};
     use super::*;
@@ -122,6 +141,7 @@ pub(crate) mod tests {
             opens_ref: id == "c-1",
             sets_title: false,
             sets_url: false,
+            attributes: Map::new(),
         });
         let post = |commit: &Commit| (Request::Transition(commit.id.clone(), Dating::Timed), tried(1, Outcome::Stands));
         let shown = Shown {
@@ -172,6 +192,47 @@ pub(crate) mod tests {
         assert_eq!(found("c-2", "c-2"), "");
         assert!(found("c-1", "c-2").contains("with the title"));
         assert!(found("c-2", "c-1").contains("with the URL"));
+    }
+
+    fn with_attributes(of_commits: [Value; 2]) -> GitLogs {
+        let mut logs = followed();
+        for (commit, attributes) in log(&mut logs).commits.iter_mut().zip(of_commits) {
+            commit.attributes = serde_json::from_value(attributes).unwrap();
+        }
+        logs
+    }
+
+    /// The violation if n1 shows these attributes.
+    fn found_with(logs: &mut GitLogs, attributes: Value) -> String {
+        shown(logs).attributes = serde_json::from_value(attributes).unwrap();
+        broken(&sound(), logs).concat().replace("n1 shows g with the attribute ", "")
+    }
+
+    #[test]
+    fn a_lost_outdated_or_foreign_attribute_is_found() {
+        let logs = &mut with_attributes([json!({"size": 8, "rank": 1}), json!({"rank": 2})]);
+        assert_eq!(found_with(logs, json!({"size": 8, "rank": 2})), "");
+        assert_eq!(found_with(logs, json!({"rank": 2})), "size as none, and git has 8");
+        assert_eq!(found_with(logs, json!({"size": 8, "rank": 1})), "rank as 1, and git has 2");
+        assert_eq!(found_with(logs, json!({"size": 8, "rank": 2, "age": 3})), "age as 3, and git has none");
+    }
+
+    #[test]
+    fn a_removed_attribute_that_comes_back_is_found() {
+        let logs = &mut with_attributes([json!({"rank": 1}), json!({"rank": null})]);
+        assert_eq!(found_with(logs, json!({})), "");
+        assert_eq!(found_with(logs, json!({"rank": 1})), "rank as 1, and git has none");
+        assert_eq!(found_with(logs, json!({"rank": null})), "rank as null, and git has none");
+    }
+
+    #[test]
+    fn attributes_that_are_posted_with_a_title_count_once_it_has_arrived() {
+        let logs = &mut with_attributes([json!({"rank": 1}), json!({"rank": 2})]);
+        log(logs).commits[1].sets_title = true;
+        assert_eq!(found_with(logs, json!({"rank": 1})), "");
+        shown(logs).history.push(("c-2-title".into(), None));
+        shown(logs).title = Some("Title of c-2".into());
+        assert_eq!(found_with(logs, json!({"rank": 1})), "rank as 1, and git has 2");
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! A tracker: an emitter that follows git logs, one artifact after another, and says when each commit was made.
 //!
 //! It delivers badly on purpose: to any node, late, out of order, twice or not at all, and for some old logs without times. Callbacks
-//! resolve refs after later commits, and some commits change the title or the URL. Then it may replay the log, and retire the artifact. Retired logs are replayed for the rest of the
-//! run, and so also after their purge.
+//! resolve refs after later commits, and some commits change the title, the URL or attributes. Then it may replay the log, and retire the
+//! artifact. Retired logs are replayed for the rest of the run, and so also after their purge.
 
 mod script;
 
@@ -13,6 +13,7 @@ use http::Method;
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
+use serde_json::{Map, Value, json};
 
 use self::script::{Action, Script};
 use super::{Clients, Pace, now, reader};
@@ -98,6 +99,8 @@ struct Tracker<'a> {
     /// The ids of the commits begin with it.
     name: String,
     artifact: String,
+    /// Some logs have none, because artifacts without attributes are stored in other records.
+    has_attributes: bool,
 }
 
 impl<'a> Tracker<'a> {
@@ -106,7 +109,7 @@ impl<'a> Tracker<'a> {
         let artifact = format!("g-{name}");
         let log = GitLog { artifact: artifact.clone(), age, commits: Vec::new(), tries: Vec::new() };
         clients.history.git_logs().logs.insert(artifact.clone(), log);
-        Self { clients, name, artifact }
+        Self { clients, name, artifact, has_attributes: !number.is_multiple_of(3) }
     }
 
     fn with_log<T>(&self, visit: impl FnOnce(&mut GitLog) -> T) -> T {
@@ -123,8 +126,10 @@ impl<'a> Tracker<'a> {
                 let id = self.id(number);
                 if !self.clients.plan.unposted.contains(&id) {
                     let (sets_title, sets_url) = (number % 2 == 1, number % 3 == 2);
+                    let attributes = if self.has_attributes { attributes_of(number, &id) } else { Map::new() };
                     self.with_log(|log| {
-                        log.commits.push(Commit { id, time: next_time(log, gap), opens_ref, sets_title, sets_url });
+                        let time = next_time(log, gap);
+                        log.commits.push(Commit { id, time, opens_ref, sets_title, sets_url, attributes });
                     });
                 }
             }
@@ -196,16 +201,18 @@ impl<'a> Tracker<'a> {
         let answer = answer.filter(|_| clients.store(node) == store);
         let disks = if answer.as_ref().is_some_and(|answer| answer.status < 300) { disks } else { 1 };
         let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
-        match &of_commit {
-            Some(transition) => tracing::info!(id = transition["transition_id"].as_str(), node, ?outcome, "was told"),
-            None => tracing::info!(artifact, node, ?outcome, "was told of the retirement"),
+        if let Some(transition) = &of_commit {
+            let has_attributes = transition.get("attributes").is_some();
+            tracing::info!(id = transition["transition_id"].as_str(), node, has_attributes, ?outcome, "was told");
+        } else {
+            tracing::info!(artifact, node, ?outcome, "was told of the retirement");
         }
         let one = Try { store, asked, told: now(), disks, outcome: outcome.clone(), stamp: None };
         self.with_log(|log| log.tries.push((request, one)));
         outcome
     }
 
-    /// Posts nothing but a title, and tells its stamp to the judge of the feed.
+    /// Posts a title without a status, and tells its stamp to the judge of the feed.
     async fn post_title(&self, asking: Asking<'_>) -> Option<Answer> {
         let history = &self.clients.history;
         history.followed().title_sent(&self.artifact);
@@ -234,6 +241,18 @@ impl<'a> Tracker<'a> {
         clients.history.saw(store, &self.artifact, token, turmoil::since_epoch().unwrap_or_default());
         clients.history.saw_state(node, &self.artifact, token, &reader::state_of(&answer.body));
     }
+}
+
+/// What a commit changes. In the course of a log, attributes are left alone, replaced, removed, and set again.
+fn attributes_of(number: u32, id: &str) -> Map<String, Value> {
+    let changes = match number {
+        1 => json!({"owner": id, "priority": 1, "labels": ["new", id], "blocked": true}),
+        2 => json!({"priority": 2.5, "blocked": null, "reviewer": id}),
+        3 => json!({"labels": [id], "blocked": false, "reviewer": null}),
+        4 => json!({}),
+        _ => json!({"owner": null, "priority": number}),
+    };
+    changes.as_object().cloned().unwrap_or_default()
 }
 
 /// The time of a new commit. In an old log it is `gap` after the one before.

@@ -19,7 +19,7 @@ const PANIC: &str = "its process died";
 const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks.
-const SEARCHES: [(&str, &str, usize, &str); 53] = [
+const SEARCHES: [(&str, &str, usize, &str); 54] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("conflict-without-asking", STANDARD, 40, "honest"),
@@ -60,6 +60,7 @@ const SEARCHES: [(&str, &str, usize, &str); 53] = [
     ("left-out-is-green", "validation", 40, "green"),
     ("arrival-wins", "flapping-link", 40, "ordered"),
     ("callback-sets-status", "flapping-link", 40, "ordered"),
+    ("attributes-as-whole", "flapping-link", 10, "ordered"),
     ("closed-too-early", "flapping-link", 40, "followed"),
     ("step-unchecked", "stepped-clocks", 40, "timely"),
     ("no-detour", "missing-link", 40, "available"),

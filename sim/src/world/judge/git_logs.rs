@@ -46,6 +46,7 @@ impl Judge {
                 status: text(&answer.body, "status"),
                 title: answer.body["title"].as_str().map(str::to_owned),
                 url: answer.body["url"].as_str().map(str::to_owned),
+                attributes: answer.body["attributes"].as_object().cloned().unwrap_or_default(),
                 history: history?.iter().map(entry).collect(),
                 refs: refs_of(&answer.body),
             }),
@@ -92,7 +93,7 @@ impl Judge {
         Ok(())
     }
 
-    /// Whether a node may have lost its disk before the others knew it as upgraded. Until an operator removes that member, they refuse times.
+    /// Whether a node may have lost its disk before the others knew it as upgraded. Until an operator removes that member, they refuse newer fields.
     fn may_miss_an_outdated_member(&self) -> bool {
         let faults = || self.plan.faults.iter().map(|event| &event.fault);
         let is_outdated = |lost| {
