@@ -5,7 +5,7 @@
 //! accepted: it would be stamped after that one and put an old status over a newer. Such a line keeps its transient
 //! answer, for its owner to look at. A node ends a batch at the first line that it may take later, so that this hardly
 //! happens: what follows has no answer, and goes with that line into the next attempt. A line with `occurred_at`, and a
-//! callback without a status, are safe in any order, and always sent again.
+//! callback that only resolves refs, are safe in any order, and always sent again.
 //!
 //! The next attempt may be at another node. What was accepted there or here is one transition, so nothing is lost or
 //! doubled. But the order has to hold over both nodes' clocks, and the other one may be behind: see
@@ -75,7 +75,7 @@ impl Client {
     /// Posts transitions, one JSON text a line, and returns one result a line. Lines without a result, or with a
     /// temporary failure, are retried.
     ///
-    /// A result is a temporary failure (such as 429 or 503) only if the line must not be retried, because it has a status and
+    /// A result is a temporary failure (such as 429 or 503) only if the line must not be retried, because it sets a value and has
     /// no `occurred_at`, and a later transition of its artifact was accepted. There can be up to [`BATCH_LINES_MAX`] lines. A line cannot be empty or
     /// have a line feed.
     ///
@@ -386,10 +386,12 @@ fn artifact_id(line: &[u8]) -> Option<String> {
     serde_json::from_slice::<Named>(line).ok().map(|named| named.artifact_id)
 }
 
-/// Whether a line cannot put an old status, title or URL over a newer one: it has a time, or none of them.
+/// Whether a line cannot put an old value over a newer one: it has a time, or only resolves refs.
 fn is_safe_in_any_order(line: &[u8]) -> bool {
     let Ok(line) = serde_json::from_slice::<NewTransition>(line) else { return false };
-    line.occurred_at.is_some() || (line.status.is_none() && line.title.is_none() && line.url.is_none())
+    let has_values = line.status.is_some() || line.title.is_some() || line.url.is_some() || !line.attributes.is_empty();
+    let has_marks = !line.removed_refs.is_empty() || !line.restored_refs.is_empty();
+    line.occurred_at.is_some() || !(has_values || has_marks)
 }
 
 fn check_lines(lines: &[Bytes]) -> Result<(), Cause> {

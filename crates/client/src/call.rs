@@ -82,7 +82,7 @@ pub(crate) struct Call {
     pub(crate) demand: Option<Box<Self>>,
 }
 
-/// Larger than any single projection: 256 refs of 2,816 bytes, with every byte escaped.
+/// For responses without a limit of their own, such as the versions of 1,000 artifacts.
 pub(crate) const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// A larger request can fill a slow link, and so delay the probe that would show its node to be alive.

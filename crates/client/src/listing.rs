@@ -4,7 +4,7 @@ use plimsoll_wire::http::v1::{ProjectionPage, StatusGroups};
 
 use crate::call::{Call, Client};
 use crate::endpoint::push_query;
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::projections::{PAGE_BYTES_MAX, PageQuery};
 
 /// Which artifacts to list, and in which order. The default is all, by id.
@@ -19,10 +19,34 @@ pub struct ListQuery {
     pub group: Option<String>,
     /// Only those whose status is not in this group, such as `removed`.
     pub except_group: Option<String>,
-    /// Only those whose id or title contains each word of this text, in any letter case.
+    /// Only those whose id, title or values of attributes contain each word of this text, in any letter case.
     pub text: Option<String>,
+    /// Only those that have all these attributes, each given as its name and a value. A list matches if it contains the value, and a number
+    /// or a boolean matches its JSON.
+    pub attributes: Vec<(String, String)>,
     /// The order.
     pub order: ListOrder,
+}
+
+impl ListQuery {
+    /// Adds a condition to [`Self::attributes`].
+    #[must_use]
+    pub fn with_attribute(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.attributes.push((name.into(), value.into()));
+        self
+    }
+
+    fn push_attributes_to(&self, path: &mut String) -> Result<(), Error> {
+        for (name, value) in &self.attributes {
+            // The node would take the rest of the name for a part of the value.
+            if name.contains('=') {
+                let cause = Cause::InvalidArgument { argument: "the name of an attribute", rule: "it contains `=`" };
+                return Err(Error::unsent(cause));
+            }
+            push_query(path, "attribute", &format!("{name}={value}"));
+        }
+        Ok(())
+    }
 }
 
 /// The order of a list of artifacts.
@@ -64,7 +88,7 @@ impl Client {
     /// A page of the artifacts that match.
     ///
     /// # Errors
-    /// The request was rejected, as groups, texts and orders are by releases before 0.1.6, or the retries are exhausted.
+    /// The request was rejected, as a filter or an order is by a release that lacks it, or the retries are exhausted.
     pub async fn list_matching(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
         let order = match query.order {
             ListOrder::Id => None,
@@ -80,17 +104,30 @@ impl Client {
             ("order", order),
         ];
         let mut path = with_parameters("/projections", &parameters);
+        query.push_attributes_to(&mut path)?;
         page.push_to(&mut path);
         let call = Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) };
         self.call_json(&self.positioned(call)).await
     }
 
-    /// Counts the artifacts by the groups of their statuses: those whose ids begin with `prefix`, and whose ids or titles contain `text`.
+    /// Counts the artifacts by the groups of their statuses: those whose ids begin with `prefix`, and that match [`text`](ListQuery::text).
     ///
     /// # Errors
     /// The request was rejected, as it is by releases before 0.1.6, or the retries are exhausted.
     pub async fn status_groups(&self, prefix: Option<&str>, text: Option<&str>) -> Result<StatusGroups, Error> {
-        let path = with_parameters("/status-groups", &[("prefix", prefix), ("text", text)]);
+        let query =
+            ListQuery { prefix: prefix.map(str::to_owned), text: text.map(str::to_owned), ..ListQuery::default() };
+        self.status_groups_matching(&query).await
+    }
+
+    /// Like [`Client::status_groups`], for the prefix, the text and the attributes of a query. All statuses are counted, whichever it selects.
+    ///
+    /// # Errors
+    /// The request was rejected, as attributes are by earlier releases, or the retries are exhausted.
+    pub async fn status_groups_matching(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
+        let parameters = [("prefix", query.prefix.as_deref()), ("text", query.text.as_deref())];
+        let mut path = with_parameters("/status-groups", &parameters);
+        query.push_attributes_to(&mut path)?;
         self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
 }

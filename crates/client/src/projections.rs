@@ -65,7 +65,7 @@ impl PageQuery {
     }
 }
 
-/// Larger than a page of histories in practice, where each entry may hold 256 refs.
+/// Larger than a page of histories in practice, where each entry may hold 256 refs, and than an artifact with all its refs and attributes.
 pub(crate) const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 impl Client {
@@ -98,9 +98,7 @@ impl Client {
     /// `not-projected` if the node does not have the artifact; `not-yet-replicated` if the client's own last write was
     /// to be included and did not arrive in time; or the retries are exhausted.
     pub async fn projection(&self, artifact_id: &str) -> Result<Projection, Error> {
-        let path = projection_path(artifact_id).map_err(Error::unsent)?;
-        let call = Call { demand: self.demand(artifact_id)?.map(Box::new), ..Call::get(path) };
-        self.call_json(&self.positioned(call)).await
+        self.call_json(&self.positioned(self.about(artifact_id, "")?)).await
     }
 
     /// A page of an artifact's transitions, the one that happened last first.

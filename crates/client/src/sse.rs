@@ -6,11 +6,11 @@
 
 use std::collections::VecDeque;
 
-/// The longest line. A change is below 2 KiB.
-pub const LINE_BYTES_MAX: usize = 64 * 1024;
+/// The longest line. A change has all attributes of its artifact, which can take over 4 MiB after a merge.
+pub const LINE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The most data one event may hold over all its lines.
-pub const DATA_BYTES_MAX: usize = 256 * 1024;
+pub const DATA_BYTES_MAX: usize = LINE_BYTES_MAX;
 
 /// One dispatched block of the stream.
 #[derive(Debug, Clone, PartialEq, Eq)]

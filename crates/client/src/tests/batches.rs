@@ -62,6 +62,19 @@ async fn a_line_with_a_time_is_retried_after_a_later_one_was_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_line_with_an_attribute_or_a_removed_ref_is_not_retried_after_a_later_one_was_accepted() {
+    let mut removal = NewTransition::without_status("a", "1");
+    removal.removed_refs.push(plimsoll_wire::http::v1::RefName::new("acme/web", "k"));
+    for overtaken in [removal, NewTransition::without_status("a", "1").with_attribute("owner", "ann")] {
+        let lines = [Bytes::from(serde_json::to_vec(&overtaken).unwrap()), line("a", "2")];
+        let answer = [refused(Kind::AheadOfClock), ok("a", "2")].concat();
+        let (result, bodies) = post(vec![Reply::stream(NDJSON, &[&answer])], &lines).await;
+        assert_eq!(statuses(&result.unwrap()), [503, 201]);
+        assert_eq!(bodies, [body(&lines)]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_broken_response_resumes_at_the_first_unanswered_line() {
     let lines = [line("a", "1"), line("b", "2"), line("c", "3")];
     let cut = [ok("a", "1"), ok("b", "2")[..20].to_owned()].concat();
