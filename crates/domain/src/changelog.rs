@@ -5,8 +5,10 @@
 //! they are stored; the console and `plimsoll history` show the result of [`changes`].
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use serde_json::Value;
 
 use crate::projection::{Fact, Place};
 use crate::timestamp::UnixNanos;
@@ -27,9 +29,16 @@ pub struct Change<'a> {
     pub happened_at: UnixNanos,
     pub posted_at: UnixNanos,
     pub status: Option<&'a str>,
+    /// Since when the artifact has had the status, if the transition gives a time before its own.
+    pub since: Option<UnixNanos>,
     pub title: Option<&'a str>,
     pub url: Option<&'a str>,
+    /// `null` is a removal.
+    pub attributes: Vec<(&'a str, &'a Value)>,
     pub refs: Vec<ChangedRef<'a>>,
+    /// These and the restored refs have a URL if one of the transitions given to [`changes`] resolves them.
+    pub removed_refs: Vec<ChangedRef<'a>>,
+    pub restored_refs: Vec<ChangedRef<'a>>,
 }
 
 /// A produced ref. A pending one has neither a URL nor a time.
@@ -41,7 +50,7 @@ pub struct ChangedRef<'a> {
     pub created_at: Option<&'a str>,
 }
 
-/// The changes in a part of a history. `older` has the transitions before that part, which tell whether a title or a URL is new.
+/// The changes in a part of a history. `older` has the transitions before that part, which tell whether a value is new.
 /// All lists have the latest first.
 pub fn changes<'a>(
     transitions: impl IntoIterator<Item = impl Into<Change<'a>>>,
@@ -51,7 +60,11 @@ pub fn changes<'a>(
     let wanted = changes.len();
     changes.extend(older.into_iter().map(Into::into));
     drop_repeated_statuses(&mut changes);
-    drop_unchanged_metadata(&mut changes);
+    drop_continued_statuses(&mut changes);
+    drop_unchanged_titles_and_urls(&mut changes);
+    drop_unchanged_attributes(&mut changes);
+    drop_unchanged_marks(&mut changes);
+    resolve_marked_refs(&mut changes);
     changes.truncate(wanted);
     changes.retain(|change| change.status.is_some() || change.has_metadata() || !change.refs.is_empty());
     changes.iter_mut().for_each(Change::drop_pending_forms);
@@ -91,6 +104,10 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
             change.status = None;
             change.title = None;
             change.url = None;
+            change.attributes.clear();
+            if !ids::is_of_moved_ref(change.id) {
+                change.removed_refs.clear();
+            }
             // The copy of a pending ref does not say when the ref was opened.
             change.refs.retain(|one| one.url.is_some() || !ids::is_of_moved_ref(change.id));
             change.happened_at = linked_at(change.refs.iter().filter_map(|one| one.created_at), change.posted_at);
@@ -103,10 +120,54 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
     }
 }
 
-fn drop_unchanged_metadata(changes: &mut [Change<'_>]) {
+/// A status that keeps the `since` of the same status before it is no change.
+fn drop_continued_statuses(changes: &mut [Change<'_>]) {
+    let mut current = None;
+    for change in changes.iter_mut().rev() {
+        let Some(status) = change.status else { continue };
+        let before = current.replace((status, change.since.unwrap_or(change.happened_at)));
+        if change.since.is_some() && before == current {
+            change.status = None;
+            change.since = None;
+        }
+    }
+}
+
+fn drop_unchanged_attributes(changes: &mut [Change<'_>]) {
+    let mut current = BTreeMap::new();
+    for change in changes.iter_mut().rev() {
+        change.attributes.retain(|&(name, value)| current.insert(name, value) != Some(value));
+        if change.is_undelete() {
+            change.attributes.clear();
+        }
+    }
+}
+
+fn drop_unchanged_marks(changes: &mut [Change<'_>]) {
+    let mut removed = BTreeSet::new();
+    for change in changes.iter_mut().rev() {
+        change.removed_refs.retain(|one| removed.insert((one.repository, one.key)));
+        change.restored_refs.retain(|one| removed.remove(&(one.repository, one.key)));
+    }
+}
+
+/// A transition names the refs that it removes or restores only by their keys. Several keys can stand for one pull request.
+fn resolve_marked_refs(changes: &mut [Change<'_>]) {
+    let resolved = changes.iter().rev().flat_map(|change| &change.refs).filter(|one| one.url.is_some());
+    let resolved: BTreeMap<_, _> = resolved.map(|one| ((one.repository, one.key), *one)).collect();
+    for marked in changes.iter_mut().flat_map(|change| [&mut change.removed_refs, &mut change.restored_refs]) {
+        for one in marked.iter_mut() {
+            *one = resolved.get(&(one.repository, one.key)).copied().unwrap_or(*one);
+        }
+        let mut urls = BTreeSet::new();
+        marked.retain(|one| one.url.is_none_or(|url| urls.insert(url)));
+    }
+}
+
+fn drop_unchanged_titles_and_urls(changes: &mut [Change<'_>]) {
     let (mut title, mut url) = (None, None);
     let mut previous_at = None;
-    for change in changes.iter_mut().rev().filter(|change| change.has_metadata()) {
+    for change in changes.iter_mut().rev().filter(|change| change.title.is_some() || change.url.is_some()) {
         change.title = changed_value(change.id, change.title, &mut title);
         change.url = changed_value(change.id, change.url, &mut url);
         let is_correction = previous_at == Some(change.happened_at.before(NANOSECOND));
@@ -135,8 +196,10 @@ impl Change<'_> {
         ids::is_of_undelete(self.id)
     }
 
+    /// Whether it has a title, a URL or attributes, or removes or restores a ref.
     pub const fn has_metadata(&self) -> bool {
-        self.title.is_some() || self.url.is_some()
+        let has_marks = !self.removed_refs.is_empty() || !self.restored_refs.is_empty();
+        self.title.is_some() || self.url.is_some() || !self.attributes.is_empty() || has_marks
     }
 
     /// A transition can have both forms of one ref.

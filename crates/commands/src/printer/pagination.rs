@@ -3,7 +3,7 @@
 use plimsoll_client::PageQuery;
 use serde::Serialize;
 
-use super::table::table;
+use super::table::table_of;
 use super::{Format, Lines, Printer};
 use crate::failure::Failure;
 use crate::options::PageArguments;
@@ -41,9 +41,24 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
     layout: Layout<Item, COLUMNS>,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
+    let (header, row) = match layout {
+        Layout::Table(header, row) => (Some(Vec::from(header.map(str::to_owned))), row),
+        Layout::Rows(row) => (None, row),
+    };
+    print_pages_with_columns(pages, fetch, split, header, |item| Vec::from(row(item)), printer).await
+}
+
+/// Like [`print_pages`], for columns that the user chooses.
+pub(crate) async fn print_pages_with_columns<Page: Serialize, Item: Serialize>(
+    pages: &PageArguments,
+    fetch: impl AsyncFn(&PageQuery) -> Result<Page, Failure>,
+    split: fn(Page) -> (Vec<Item>, Option<String>),
+    header: Option<Vec<String>>,
+    row: impl Fn(&Item) -> Vec<String>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
     let mut query = PageQuery { limit: pages.limit, page: pages.page.clone() };
-    let (Layout::Table(_, row) | Layout::Rows(row)) = layout;
-    let mut rows = Vec::new();
+    let mut rows = Vec::from_iter(header.filter(|_| printer.format() == Format::Text));
     loop {
         let page = fetch(&query).await?;
         if printer.format() == Format::Json && !pages.all {
@@ -61,11 +76,8 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
             break;
         }
     }
-    if let (Layout::Table(header, _), Format::Text) = (layout, printer.format()) {
-        rows.insert(0, header.map(str::to_owned));
-    }
     if !rows.is_empty() {
-        printer.answer(&(), || Lines::of(&table(rows)))?;
+        printer.answer(&(), || Lines::of(&table_of(rows)))?;
     }
     name_next_page(query.page.as_deref(), printer)
 }

@@ -10,8 +10,15 @@ const LAST_CELL_WIDTH_MAX: usize = 80;
 
 /// Rows as lines of text, with each column as wide as its widest cell. A cell stays in its line, whatever it holds.
 pub(crate) fn table<const COLUMNS: usize>(rows: impl IntoIterator<Item = [String; COLUMNS]>) -> String {
-    let rows: Vec<[String; COLUMNS]> = rows.into_iter().map(|row| row.map(|cell| one_line(&cell))).collect();
-    let mut widths = [0; COLUMNS];
+    table_of(rows.into_iter().map(Vec::from).collect())
+}
+
+/// Like [`table`], for columns that the user chooses.
+pub(super) fn table_of(mut rows: Vec<Vec<String>>) -> String {
+    for cell in rows.iter_mut().flatten() {
+        *cell = one_line(cell);
+    }
+    let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or_default()];
     for row in &rows {
         let last = row.iter().rposition(|cell| !cell.is_empty());
         for (column, width) in row.iter().map(|cell| cell.chars().count()).enumerate() {
@@ -20,11 +27,19 @@ pub(crate) fn table<const COLUMNS: usize>(rows: impl IntoIterator<Item = [String
             }
         }
     }
-    let line = |row: &[String; COLUMNS]| {
-        let cells: Vec<String> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
+    let line = |row: &Vec<String>| {
+        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, &width)| format!("{cell:<width$}")).collect();
         cells.join("  ").trim_end().to_owned()
     };
     rows.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// A text that ends with `…` if it is too long.
+pub(crate) fn shortened(text: &str, columns_max: usize) -> String {
+    if text.chars().count() <= columns_max {
+        return text.to_owned();
+    }
+    text.chars().take(columns_max - 1).chain(['…']).collect()
 }
 
 /// A time without the part of a second.

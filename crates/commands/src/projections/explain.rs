@@ -5,8 +5,9 @@ use plimsoll_client::wire::http::v1::{
     Conflict, Conflicts, ExplainedRef, Explanation, MemberToken, ProducedRef, RefReason, Retirement, Said,
 };
 use plimsoll_client::wire::problem::Kind;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::read::attribute_text;
 use super::retired::{Life, State, command_for, count_refs, when_and_who};
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -28,15 +29,25 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
         Err(error) => return Err(asked()(error)),
     };
     let conflicts = client.conflicts(artifact_id).await.map_err(asked())?;
-    let value = json!({"explanation": explanation, "conflicts": conflicts.items});
-    printer.answer(&value, || text(&explanation, &conflicts))
+    let projection = client.projection(artifact_id).await.map_err(asked())?;
+    let since = projection.since.filter(|_| projection.transition_id == explanation.status_by.transition_id);
+    let value = json!({"explanation": explanation, "since": since, "conflicts": conflicts.items});
+    printer.answer(&value, || text(&explanation, since.as_deref(), &conflicts))
 }
 
 /// `life` is `None` after the purge.
 fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Printer) -> Result<(), Failure> {
     let artifact_id = &retirement.artifact_id;
-    let last = life.map(|Life { status, status_by, title, url, refs, .. }| {
-        json!({"status": status, "status_by": status_by, "title": title, "url": url, "produced_refs": refs})
+    let last = life.map(|life| {
+        json!({
+            "status": life.status,
+            "status_by": life.status_by,
+            "title": life.title,
+            "url": life.url,
+            "attributes": life.attributes,
+            "produced_refs": life.refs,
+            "removed_refs": life.removed_refs,
+        })
     });
     printer.answer(&json!({"retirement": retirement, "last": last}), || {
         let mut lines = vec![format!("artifact  {artifact_id}"), format!("retired   {}", when_and_who(retirement))];
@@ -53,20 +64,28 @@ fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Pri
     })
 }
 
-fn text(explanation: &Explanation, conflicts: &Conflicts) -> Lines {
+fn text(explanation: &Explanation, since: Option<&str>, conflicts: &Conflicts) -> Lines {
     let mut lines = vec![
         format!("artifact  {}", explanation.artifact_id),
         format!("version   {}", explanation.committed_version),
         format!("status    {}", explanation.status),
         format!("          from {}, the transition that happened last", who(&explanation.status_by)),
     ];
+    lines.extend(since.map(|since| format!("since     {since}")));
     let Explanation { title, title_by, url, url_by, .. } = explanation;
     for (name, value, by) in [("title", title, title_by), ("link", url, url_by)] {
         if let (Some(value), Some(by)) = (value, by) {
             lines.extend([format!("{name:<8}  {value}"), format!("          from {}", who(by))]);
         }
     }
-    explanation.produced_refs.iter().for_each(|explained| lines.extend(ref_lines(explained)));
+    for (name, by) in &explanation.attributes_by {
+        let value = explanation.attributes.get(name).unwrap_or(&Value::Null);
+        lines.extend([format!("attribute {}", attribute_text(name, value)), format!("          from {}", who(by))]);
+    }
+    for explained in &explanation.produced_refs {
+        lines.extend(ref_lines(explained));
+        lines.extend(explained.removed_by.iter().map(|by| format!("          removed in {}", who(by))));
+    }
     if !conflicts.items.is_empty() {
         lines.push(String::new());
         lines.push("conflicts".to_owned());
@@ -170,7 +189,14 @@ mod tests {
             title_by: Some(said("t-3")),
             url: None,
             url_by: None,
-            produced_refs: vec![ExplainedRef { stands: resolved(7), by: said("t-2"), why: "later".to_owned() }],
+            attributes: [("owner".to_owned(), json!("ann"))].into(),
+            attributes_by: [("owner".to_owned(), said("t-4")), ("team".to_owned(), said("t-5"))].into(),
+            produced_refs: vec![ExplainedRef {
+                stands: resolved(7),
+                by: said("t-2"),
+                why: "later".to_owned(),
+                removed_by: Some(said("t-6")),
+            }],
             members: vec![
                 member("us", Some("v"), Some(true)),
                 member("ap", Some("w"), Some(false)),
@@ -183,12 +209,15 @@ mod tests {
             lost: resolved(6),
             lost_by: said("t-1"),
         };
-        let text = text(&explanation, &Conflicts { items: vec![lost] }).to_string();
+        let text = text(&explanation, None, &Conflicts { items: vec![lost] }).to_string();
         for part in [
             "status    approved\n          from t-2 at stamp-t-2",
             "title     Queues\n          from t-3",
             "the later of two resolutions counts",
             "discarded: acme/web k #6 u/6, from t-1",
+            "attribute owner=ann\n          from t-4",
+            "attribute team removed\n          from t-5",
+            "removed in t-6",
             "in us: the same version",
             "in ap: another version: w",
             "in eu: no response",

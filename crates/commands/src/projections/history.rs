@@ -8,18 +8,19 @@ use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
 use plimsoll_domain::whereabouts::PullRequestName;
 
 use super::arguments::HistoryArguments;
+use super::read::attribute_text;
 use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
 use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, name_next_page, print_pages};
-use crate::printer::table::to_the_second;
+use crate::printer::table::{shortened, to_the_second};
 use crate::printer::{Format, Printer, one_line};
 
 const COLUMNS_MAX: usize = 100;
 
-/// A title leaves room for the author.
-const TITLE_COLUMNS_MAX: usize = 50;
+/// A title or a list of attributes leaves room for the author.
+const VALUE_COLUMNS_MAX: usize = 50;
 
 const NAMED_REFS_MAX: usize = 2;
 
@@ -103,14 +104,19 @@ pub(super) fn happened_at(entry: &HistoryEntry) -> &str {
 fn line(change: &Change<'_>) -> String {
     let restored = if change.is_undelete() { " (restored)" } else { "" };
     let verb = if change.status.is_some() { "with" } else { "Linked" };
+    let since = change.since.map(|since| format!(" since {}", to_the_second(&since.to_text()))).unwrap_or_default();
+    let attributes = Vec::from_iter(change.attributes.iter().map(|(name, value)| attribute_text(name, value)));
     let parts = [
-        change.status.map(|status| format!("{status}{restored}")),
-        (!change.refs.is_empty()).then(|| format!("{verb} {}", ref_names(&change.refs))),
+        change.status.map(|status| format!("{status}{since}{restored}")),
+        ref_names(verb, &change.refs),
+        ref_names("Removed", &change.removed_refs),
+        ref_names("Relinked", &change.restored_refs),
         match (change.status, change.title, change.url) {
-            (None, Some(title), _) => Some(format!("New title: {}", shortened(title, TITLE_COLUMNS_MAX))),
+            (None, Some(title), _) => Some(format!("New title: {}", shortened(title, VALUE_COLUMNS_MAX))),
             (None, None, Some(_)) => Some("New link to the document".to_owned()),
             _ => None,
         },
+        (!attributes.is_empty()).then(|| shortened(&attributes.join(", "), VALUE_COLUMNS_MAX)),
     ];
     let what = Vec::from_iter(parts.into_iter().flatten()).join(", ");
     let author = change.author.map(|author| format!("by {author}  ")).unwrap_or_default();
@@ -118,21 +124,18 @@ fn line(change: &Change<'_>) -> String {
     shortened(&one_line(&format!("{}  {what:<16}  {author}{}", to_the_second(&time), change.id)), COLUMNS_MAX)
 }
 
-/// `acme/api#4, acme/web (pending) and 3 more`.
-fn ref_names(refs: &[ChangedRef<'_>]) -> String {
+/// `Linked acme/api#4, acme/web (pending) and 3 more`.
+fn ref_names(verb: &str, refs: &[ChangedRef<'_>]) -> Option<String> {
     let named = Vec::from_iter(refs.iter().take(NAMED_REFS_MAX).map(ref_name)).join(", ");
-    if refs.len() > NAMED_REFS_MAX { format!("{named} and {} more", refs.len() - NAMED_REFS_MAX) } else { named }
+    match refs.len() {
+        0 => None,
+        1..=NAMED_REFS_MAX => Some(format!("{verb} {named}")),
+        count => Some(format!("{verb} {named} and {} more", count - NAMED_REFS_MAX)),
+    }
 }
 
 fn ref_name(changed: &ChangedRef<'_>) -> String {
     let Some(url) = changed.url else { return format!("{} (pending)", changed.repository) };
     let name = PullRequestUrl::parse(url).ok().and_then(|url| PullRequestName::of(&url));
     name.map_or_else(|| url.to_owned(), |name| name.to_string())
-}
-
-fn shortened(text: &str, columns_max: usize) -> String {
-    if text.chars().count() <= columns_max {
-        return text.to_owned();
-    }
-    text.chars().take(columns_max - 1).chain(['…']).collect()
 }

@@ -4,14 +4,19 @@ use clap::{Args, ValueEnum};
 use plimsoll_client::wire::http::v1::{ProjectionSummary, StatusGroup};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, ListOrder, ListQuery};
-use plimsoll_domain::projection::status_group;
+use plimsoll_domain::projection::{AttributeFilter, AttributeName, status_group};
 
+use super::post::EARLIER_RELEASE;
+use super::read::value_text;
 use super::staleness;
 use crate::failure::Failure;
 use crate::options::PageArguments;
-use crate::printer::pagination::{Layout, print_pages};
-use crate::printer::table::{table, to_the_second};
+use crate::printer::pagination::print_pages_with_columns;
+use crate::printer::table::{NOTHING, shortened, table, to_the_second};
 use crate::printer::{Format, Lines, Printer, shell_word};
+
+/// On a terminal, one long value must not push the other columns off the screen.
+const VALUE_COLUMNS_MAX: usize = 40;
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
@@ -24,14 +29,20 @@ pub(crate) struct ListArguments {
     /// Only artifacts with exactly this status.
     #[arg(long)]
     status: Option<String>,
-    /// Only artifacts whose id or title contains each word of this text, ignoring case.
+    /// Only artifacts whose id, title or attribute values contain each word of this text, ignoring case.
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
+    /// Only artifacts whose attribute has this value, or is a list that contains it. If you repeat the option, all must match.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = AttributeFilter::parse)]
+    attribute: Vec<AttributeFilter>,
+    /// Add a column for each of these attributes, such as owner,priority.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = |text: &str| AttributeName::parse(text.trim()))]
+    show: Vec<AttributeName>,
     /// The sort order.
     #[arg(long, value_name = "ORDER", default_value = "id", allow_hyphen_values = true)]
     sort: Sort,
     /// Show the number of artifacts in each status group, and the time of the oldest.
-    #[arg(long, conflicts_with_all = ["status", "sort", "position", "limit", "page"])]
+    #[arg(long, conflicts_with_all = ["status", "show", "sort", "position", "limit", "page"])]
     count: bool,
     /// Include all changes up to this feed position, which `watch` prints when it starts. This leaves no gap between the list and the feed.
     #[arg(long, value_name = "POSITION")]
@@ -52,6 +63,24 @@ enum Sort {
     NewestSince,
 }
 
+impl ListArguments {
+    fn query(&self) -> ListQuery {
+        let mut query = ListQuery::default();
+        query.prefix.clone_from(&self.prefix);
+        query.status.clone_from(&self.status);
+        query.group.clone_from(&self.group);
+        query.text.clone_from(&self.search);
+        query.attributes =
+            self.attribute.iter().map(|filter| (filter.name.to_string(), filter.value.clone())).collect();
+        query.order = match self.sort {
+            Sort::Id => ListOrder::Id,
+            Sort::Since => ListOrder::OldestFirst,
+            Sort::NewestSince => ListOrder::NewestFirst,
+        };
+        query
+    }
+}
+
 pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     if arguments.count {
         return count(client, arguments, printer).await;
@@ -60,25 +89,15 @@ pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &m
 }
 
 async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let mut query = ListQuery::default();
-    query.prefix.clone_from(&arguments.prefix);
-    query.status.clone_from(&arguments.status);
-    query.group.clone_from(&arguments.group);
-    query.text.clone_from(&arguments.search);
-    query.order = match arguments.sort {
-        Sort::Id => ListOrder::Id,
-        Sort::Since => ListOrder::OldestFirst,
-        Sort::NewestSince => ListOrder::NewestFirst,
-    };
+    let query = arguments.query();
     let reader = arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
     let fetch =
         async |page: &_| reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error));
     // In a pipe, each line is an artifact.
-    let layout = match printer.is_terminal() {
-        true => Layout::Table(["STATUS", "SINCE", "ID", "TITLE"], row),
-        false => Layout::Rows(row),
-    };
-    print_pages(&arguments.pages, fetch, |page| (page.items, page.next), layout, printer).await?;
+    let header = printer.is_terminal().then(|| header(&arguments.show));
+    let columns_max = if printer.is_terminal() { VALUE_COLUMNS_MAX } else { usize::MAX };
+    let cells = |summary: &ProjectionSummary| row(summary, &arguments.show, columns_max);
+    print_pages_with_columns(&arguments.pages, fetch, |page| (page.items, page.next), header, cells, printer).await?;
     if let (Some(status), Format::Text) = (&arguments.status, printer.format()) {
         printer.flush()?;
         name_other_spellings(client, arguments, status, printer).await;
@@ -86,14 +105,25 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     Ok(())
 }
 
-fn row(summary: &ProjectionSummary) -> [String; 4] {
+fn header(shown: &[AttributeName]) -> Vec<String> {
+    let names = shown.iter().map(AttributeName::as_str);
+    ["status", "since", "id"].into_iter().chain(names).chain(["title"]).map(str::to_uppercase).collect()
+}
+
+fn row(summary: &ProjectionSummary, shown: &[AttributeName], columns_max: usize) -> Vec<String> {
     let since = to_the_second(summary.since.as_ref().unwrap_or(&summary.updated_at));
-    [summary.status.clone(), since, summary.artifact_id.clone(), summary.title.clone().unwrap_or_default()]
+    let mut cells = vec![summary.status.clone(), since, summary.artifact_id.clone()];
+    for name in shown {
+        let value = summary.attributes.get(name.as_str()).map(value_text);
+        cells.push(shortened(value.as_deref().unwrap_or(NOTHING), columns_max));
+    }
+    cells.push(summary.title.clone().unwrap_or_default());
+    cells
 }
 
 /// An earlier release knows no groups, and the list is right without this remark.
 async fn name_other_spellings(client: &Client, arguments: &ListArguments, status: &str, printer: &mut Printer) {
-    let Ok(groups) = client.status_groups(arguments.prefix.as_deref(), arguments.search.as_deref()).await else {
+    let Ok(groups) = client.status_groups_matching(&arguments.query()).await else {
         return;
     };
     let group = status_group(status);
@@ -107,7 +137,7 @@ async fn name_other_spellings(client: &Client, arguments: &ListArguments, status
 }
 
 async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let groups = client.status_groups(arguments.prefix.as_deref(), arguments.search.as_deref()).await;
+    let groups = client.status_groups_matching(&arguments.query()).await;
     let mut groups = groups.map_err(|error| failure("count the artifacts", error))?;
     if let Some(wanted) = arguments.group.as_deref().map(status_group) {
         groups.items.retain(|item| item.group == wanted);
@@ -125,8 +155,7 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
 
 fn failure(tried: &str, error: Error) -> Failure {
     let field = error.problem().and_then(|problem| problem.field.as_deref());
-    let is_old = error.kind() == Some(Kind::NoSuchRoute) || matches!(field, Some("group" | "text"));
-    let hint = is_old
-        .then(|| "The node may have a release before 0.1.6: upgrade it, or give the --url of an upgraded node.".into());
+    let is_old = error.kind() == Some(Kind::NoSuchRoute) || matches!(field, Some("group" | "text" | "attribute"));
+    let hint = is_old.then(|| EARLIER_RELEASE.into());
     Failure::Request { tried: tried.to_owned(), error: Box::new(error), hint }
 }

@@ -5,7 +5,7 @@ use std::io::Read as _;
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::NewTransition;
 use plimsoll_client::wire::problem::{Kind, Problem};
-use plimsoll_client::{Client, Outcome, PostOptions, Posted, Precondition};
+use plimsoll_client::{Client, Error, Outcome, PostOptions, Posted, Precondition};
 use serde_json::json;
 
 use super::arguments::PostArguments;
@@ -19,6 +19,9 @@ const BODY_BYTES_MAX: u64 = 1024 * 1024;
 
 const UNCONFIRMED_RETIREMENT: &str = "The artifact is retired, and replication continues. To wait again, repeat the command: \
     `not-projected` then means that enough disks have the retirement.";
+
+pub(super) const EARLIER_RELEASE: &str =
+    "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.";
 
 pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut text = Vec::new();
@@ -37,7 +40,7 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         .with_ack(arguments.replication.ack)
         .post(&transition, &options)
         .await
-        .map_err(Failure::request(format!("post {:?}", transition.transition_id)))?;
+        .map_err(|error| failure(format!("post {:?}", transition.transition_id), error))?;
     printer.answer(posted.body(), || match &posted {
         Posted::Accepted(body) => format!("accepted {}", body.committed_version),
         Posted::Repeated(body) => format!("repeated {}", body.committed_version),
@@ -51,6 +54,12 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         ));
     }
     Ok(())
+}
+
+/// A failed post. The program sends only fields that its own release knows.
+pub(super) fn failure(tried: String, error: Error) -> Failure {
+    let is_old = error.problem().is_some_and(|problem| problem.detail.contains("unknown field `"));
+    Failure::Request { tried, error: Box::new(error), hint: is_old.then(|| EARLIER_RELEASE.into()) }
 }
 
 /// Reads a transition; what is no transition is refused as the node would.

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::{ProducedRef, Projection};
+use plimsoll_client::wire::http::v1::{ProducedRef, Projection, RefName};
 use plimsoll_client::{Client, CursorQuery, CursorState, PageQuery};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::arguments::CursorArguments;
 use super::{retired, staleness};
@@ -67,13 +67,39 @@ fn projection_text(projection: &Projection, author: Option<&String>) -> Lines {
         ("version", Some(&projection.committed_version)),
         ("updated", Some(&projection.updated_at)),
     ];
-    let refs = projection.produced_refs.iter().map(|produced| match produced {
+    let fields = fields.into_iter().filter_map(|(name, value)| Some(format!("{name:<10}  {}", value?)));
+    let attributes =
+        projection.attributes.iter().map(|(name, value)| format!("attribute   {}", attribute_text(name, value)));
+    let refs = projection.produced_refs.iter().map(|produced| ref_line(produced, &projection.removed_refs));
+    fields.chain(attributes).chain(refs).collect()
+}
+
+fn ref_line(produced: &ProducedRef, removed: &[RefName]) -> String {
+    let line = match produced {
         ProducedRef::Pending { target_repo, idempotency_key } => {
             format!("pending     {target_repo}  {idempotency_key}")
         }
         ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at } => {
             format!("resolved    {target_repo}  {idempotency_key}  #{number}  {url}  {created_at}")
         }
-    });
-    fields.into_iter().filter_map(|(name, value)| Some(format!("{name:<10}  {}", value?))).chain(refs).collect()
+    };
+    if removed.contains(&RefName::from(produced)) { format!("{line}  (removed)") } else { line }
+}
+
+/// `owner=ann`, `labels=[api, search]`, or `owner removed` for `null`.
+pub(super) fn attribute_text(name: &str, value: &Value) -> String {
+    match value {
+        Value::Null => format!("{name} removed"),
+        Value::Array(_) => format!("{name}=[{}]", value_text(value)),
+        _ => format!("{name}={}", value_text(value)),
+    }
+}
+
+/// The value of an attribute without quotes or brackets.
+pub(super) fn value_text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(items) => Vec::from_iter(items.iter().map(value_text)).join(", "),
+        _ => value.to_string(),
+    }
 }

@@ -3,6 +3,7 @@
 use plimsoll_client::{Cause, Client, Error};
 use serde_json::json;
 
+use super::read::attribute_text;
 use super::staleness::FeedWarnings;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -36,14 +37,17 @@ pub(crate) async fn watch(
                     "artifact_id": change.artifact_id,
                     "committed_version": change.committed_version,
                     "status": change.status,
+                    "since": change.since,
                     "title": change.title,
                     "url": change.url,
+                    "attributes": change.attributes,
                     "retired_version": change.retired_version,
                 });
                 printer.answer(&value, || {
                     let token = change.committed_version.as_deref().unwrap_or("retired");
                     let line = format!("{}  {}  {token}", event.position, change.artifact_id);
-                    change.status.iter().fold(line, |line, status| format!("{line}  {status}"))
+                    let attributes = change.attributes.iter().map(|(name, value)| attribute_text(name, value));
+                    change.status.iter().cloned().chain(attributes).fold(line, |line, part| line + "  " + &part)
                 })?;
                 // The reader of a pipe needs the change at once.
                 printer.flush()?;

@@ -10,6 +10,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::ProducedRef;
+
 /// Named values: each is a string, a number, a boolean, or a list of strings. In a transition, `null` removes one.
 pub type Attributes = BTreeMap<String, Value>;
 
@@ -23,6 +25,11 @@ pub(super) enum AttributeValue {
     Boolean(bool),
     List(Vec<String>),
 }
+
+/// The new value of an attribute, or `null` for its removal.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "it only describes the JSON")]
+pub(super) struct AttributeChange(Option<AttributeValue>);
 
 /// Names one of the `produced_refs` of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -57,6 +64,14 @@ impl RefName {
 impl From<&RefKey> for RefName {
     fn from(key: &RefKey) -> Self {
         Self::new(&*key.target_repo, &*key.idempotency_key)
+    }
+}
+
+impl From<&ProducedRef> for RefName {
+    fn from(produced: &ProducedRef) -> Self {
+        let (ProducedRef::Pending { target_repo, idempotency_key }
+        | ProducedRef::Resolved { target_repo, idempotency_key, .. }) = produced;
+        Self::new(target_repo, idempotency_key)
     }
 }
 

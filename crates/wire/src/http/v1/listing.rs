@@ -18,7 +18,8 @@ pub struct ProjectionSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub group: Option<String>,
-    /// Since when it has this status: when that transition happened, or else when it was first accepted. Releases before 0.1.6 leave it out.
+    /// Since when it has this status: the earliest of the `since`, the `occurred_at` and the first acceptance of that transition.
+    /// Releases before 0.1.6 leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, format = DateTime)]
     pub since: Option<String>,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::attributes::{AttributeValue, Attributes, RefName, read_posted};
+use super::attributes::{AttributeChange, Attributes, RefName, read_posted};
 use super::{PostTransition, ProducedRef};
 
 /// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title, a URL or attributes.
@@ -40,7 +40,7 @@ pub struct NewTransition {
     /// Named values, each of which is merged by itself: at most 64 names and 16 KiB. A name has 1 to 64 bytes, without control characters or `=`.
     /// `null` removes an attribute, and the artifact keeps those that are not named.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "read_posted")]
-    #[schema(value_type = BTreeMap<String, Option<AttributeValue>>)]
+    #[schema(value_type = BTreeMap<String, AttributeChange>)]
     pub attributes: Attributes,
     /// The pull requests and issues that this transition opens or resolves: at most 256.
     #[schema(max_items = 256)]
@@ -199,7 +199,7 @@ pub struct HistoryEntry {
     pub url: Option<String>,
     /// The attributes that it set, if any. `null` is a removal.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schema(value_type = BTreeMap<String, Option<AttributeValue>>)]
+    #[schema(value_type = BTreeMap<String, AttributeChange>)]
     pub attributes: Attributes,
     /// Its refs, sorted by `target_repo` and `idempotency_key`.
     pub produced_refs: Vec<ProducedRef>,
@@ -230,17 +230,28 @@ pub struct HistoryEntry {
 impl<'a> From<&'a HistoryEntry> for Change<'a> {
     fn from(entry: &'a HistoryEntry) -> Self {
         let posted_at = entry.stamp.get(..UnixNanos::TEXT_BYTES).and_then(UnixNanos::parse).unwrap_or_default();
+        let happened_at = entry.occurred_at.as_deref().and_then(UnixNanos::from_rfc3339).unwrap_or(posted_at);
         Self {
             id: &entry.transition_id,
             stamp: &entry.stamp,
             author: entry.author.as_deref(),
-            happened_at: entry.occurred_at.as_deref().and_then(UnixNanos::from_rfc3339).unwrap_or(posted_at),
+            happened_at,
             posted_at,
             status: (!entry.callback).then_some(entry.status.as_str()),
+            since: entry.since.as_deref().and_then(UnixNanos::from_rfc3339).filter(|since| *since < happened_at),
             title: entry.title.as_deref(),
             url: entry.url.as_deref(),
+            attributes: entry.attributes.iter().map(|(name, value)| (name.as_str(), value)).collect(),
             refs: entry.produced_refs.iter().map(ChangedRef::from).collect(),
+            removed_refs: entry.removed_refs.iter().map(ChangedRef::from).collect(),
+            restored_refs: entry.restored_refs.iter().map(ChangedRef::from).collect(),
         }
+    }
+}
+
+impl<'a> From<&'a RefName> for ChangedRef<'a> {
+    fn from(name: &'a RefName) -> Self {
+        Self { repository: &name.target_repo, key: &name.idempotency_key, url: None, created_at: None }
     }
 }
 
