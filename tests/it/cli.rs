@@ -1,5 +1,6 @@
 //! The commands, as a shell or a script runs them.
 
+mod attributes;
 mod cluster;
 mod dev;
 mod dev_repository;
@@ -9,6 +10,7 @@ mod import;
 mod mirror;
 mod operator_slips;
 mod order;
+mod repeats;
 mod spellings;
 mod staleness;
 mod titles;

@@ -110,12 +110,14 @@ Examples:
   146 artifacts, 305 transitions, 2 new
   $ plimsoll track --repository ../web --prefix web/ 'rfcs/*.md' 'specs/**/spec.yaml'")]
     Track(TrackArguments),
-    /// Set the status or the title of an artifact, or add a pull request to it
+    /// Set the status, title, attributes or pull requests of an artifact
     ///
-    /// Only changed values are posted. Setting the current status again does not reset its time, unless the node is stale.
+    /// The last command wins, on whichever node it ran. Setting the current status again does not reset its time. Unchanged values are
+    /// skipped if all members confirm them within a second, and posted again otherwise.
     #[command(after_help = "\
 Examples:
   $ plimsoll set spec-login-flow 'In review' --title 'Log in with a passkey'
+  $ plimsoll set spec-login-flow --attribute owner=ann --attribute labels=api --attribute labels=web
   $ plimsoll set docs/adr/0002-queue-jobs --pull-request https://github.com/acme/web/pull/7")]
     Set(SetArguments),
     /// Post a transition: the new status of an artifact
@@ -124,7 +126,7 @@ Examples:
     /// and for at least 7 days after the artifact is deleted (setting `retention_s`).
     ///
     /// The latest transition determines the status, ordered by `occurred_at` or else by when it was first accepted. The command reports if
-    /// yours is superseded. A transition without a status only resolves refs, or sets a title or a url.
+    /// yours is superseded. A transition without a status only resolves refs, or sets a title, a url or attributes.
     #[command(after_help = "\
 Example:
   $ echo '{\"artifact_id\": \"spec-login-flow\", \"transition_id\": \"T-1\",
@@ -178,7 +180,7 @@ Examples:
     History(HistoryArguments),
     /// Explain why an artifact has its status and refs
     ///
-    /// Shows the transition that decided the status and each ref on this node, the conflicts that were resolved, and the members that
+    /// Shows the transition that decided the status, each attribute and each ref on this node, the conflicts that were resolved, and the members that
     /// currently store a different version. For a deleted artifact, it shows who deleted it and when, and its last status.
     #[command(after_help = "\
 Example:
@@ -195,12 +197,13 @@ Example:
 Examples:
   $ plimsoll list --group 'in review' --sort since
   $ plimsoll list --search queue
+  $ plimsoll list --attribute owner=ann --show priority,labels
   $ plimsoll list --prefix docs/decisions/ --count
   $ plimsoll --output json list --all | jq -r .artifact_id")]
     List(ListArguments),
     /// Follow changes as they happen
     ///
-    /// Each line shows a change's position, artifact, version and status, or "retired" for a delete. After a lost connection, the command
+    /// Each line shows a change's position, artifact, version, status and attributes, or "retired" for a delete. After a lost connection, the command
     /// resumes on any member without a gap, but may repeat a change.
     #[command(after_help = "\
 Examples:

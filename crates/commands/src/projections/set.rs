@@ -1,23 +1,40 @@
-//! `plimsoll set`: posts a transition without JSON. It posts only what differs from the store, unless the node is stale.
+//! `plimsoll set`: posts a transition without JSON.
+//!
+//! The last command has to win, so a value that looks unchanged is skipped only if all members have the same version of the artifact.
+//! Otherwise it is posted again, and a repeated status carries its `since`.
 
-use anyhow::Context as _;
+mod plan;
+mod pull_request;
+
+use std::time::Duration;
+
 use clap::Args;
-use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef, Projection};
+use plimsoll_client::wire::http::v1::{NewTransition, Projection};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, FreshnessTracker, PostOptions, UnixNanos};
+use plimsoll_client::{Client, Error, FreshnessTracker, PageQuery, PostOptions, UnixNanos};
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
-use plimsoll_domain::whereabouts::{PullRequestName, pasted_url};
-use plimsoll_node::platform::system_time;
+use plimsoll_domain::projection::{AttributeFilter, AttributeName};
 use serde_json::json;
+use tokio::time::{sleep, timeout};
 
+use self::plan::Values;
+use self::pull_request::PullRequest;
+use super::history::happened_at;
 use super::retired::{self, command_for};
-use super::staleness;
+use super::{post, staleness};
 use crate::failure::Failure;
 use crate::options::AckArguments;
 use crate::printer::Printer;
 use crate::printer::table::to_the_second;
+
+/// How long the members have to confirm a version. In the first seconds of a partition, each repeat waits this long.
+const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The time for replication, before members with different versions are asked again.
+const CONFIRMATION_PAUSE: Duration = Duration::from_millis(100);
+
+const OTHER_VALUES: [&str; 6] =
+    ["title", "link", "attribute", "remove_attribute", "pull_request", "remove_pull_request"];
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArguments {
@@ -25,7 +42,7 @@ pub(crate) struct SetArguments {
     #[arg(value_name = "ARTIFACT_ID")]
     artifact_id: String,
     /// The new status. It is required unless the artifact already has one.
-    #[arg(value_parser = |text: &str| Status::parse(text), required_unless_present_any = ["title", "link", "pull_request"])]
+    #[arg(value_parser = |text: &str| Status::parse(text), required_unless_present_any = OTHER_VALUES)]
     status: Option<Status>,
     /// The artifact's title.
     #[arg(long, value_name = "TEXT", value_parser = |text: &str| Title::parse(text))]
@@ -33,42 +50,23 @@ pub(crate) struct SetArguments {
     /// The URL of the artifact's document.
     #[arg(long, value_name = "URL", value_parser = |text: &str| DocumentUrl::parse(text))]
     link: Option<DocumentUrl>,
+    /// Set an attribute to a string, such as owner=ann. Repeat a name to set it to a list.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = AttributeFilter::parse)]
+    attribute: Vec<AttributeFilter>,
+    /// Remove an attribute. You can repeat this option.
+    #[arg(long, value_name = "NAME", value_parser = AttributeName::parse)]
+    remove_attribute: Vec<AttributeName>,
     /// A pull request that implements the artifact, for `plimsoll where` to follow.
     #[arg(long, value_name = "URL", value_parser = PullRequest::parse)]
     pull_request: Option<PullRequest>,
+    /// A pull request that `plimsoll where` should no longer follow, such as a reverted one. The history keeps it.
+    #[arg(long, value_name = "URL", value_parser = PullRequest::parse)]
+    remove_pull_request: Option<PullRequest>,
     /// When the change happened, such as 2026-12-24 or 2026-12-24T18:00:00Z. The default is now.
     #[arg(long, value_name = "TIME", value_parser = day_or_time)]
     at: Option<UnixNanos>,
     #[command(flatten)]
     replication: AckArguments,
-}
-
-#[derive(Debug, Clone)]
-struct PullRequest {
-    url: PullRequestUrl,
-    name: PullRequestName,
-}
-
-impl PullRequest {
-    fn parse(text: &str) -> Result<Self, &'static str> {
-        let parsed = pasted_url(text).and_then(|url| Some(Self { name: PullRequestName::of(&url)?, url }));
-        parsed.ok_or("must be the URL of a pull request, such as https://github.com/acme/web/pull/7")
-    }
-
-    fn is_among(&self, refs: &[ProducedRef]) -> bool {
-        let is_this = |url: &str| Self::parse(url).is_ok_and(|other| other.name == self.name);
-        refs.iter().any(|produced| matches!(produced, ProducedRef::Resolved { url, .. } if is_this(url)))
-    }
-
-    /// A node takes a resolved ref only with its pending form.
-    fn refs(&self, created_at: UnixNanos) -> Vec<ProducedRef> {
-        let PullRequestName { repository, number } = &self.name;
-        let (target_repo, idempotency_key) = (repository.to_string(), format!("pull-request-{number}"));
-        let pending =
-            ProducedRef::Pending { target_repo: target_repo.clone(), idempotency_key: idempotency_key.clone() };
-        let (url, created_at) = (self.url.to_string(), created_at.to_text());
-        vec![pending, ProducedRef::Resolved { target_repo, idempotency_key, number: *number, url, created_at }]
-    }
 }
 
 /// A day begins at midnight in UTC.
@@ -78,11 +76,12 @@ fn day_or_time(text: &str) -> Result<UnixNanos, &'static str> {
 }
 
 pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
+    arguments.check_no_contradiction()?;
     let (client, id) = (&client.with_ack(arguments.replication.ack), &arguments.artifact_id);
     let tracker = FreshnessTracker::default();
     let before = client.with_freshness_tracker(&tracker).projection(id).await;
     staleness::warn_if_stale(tracker.worst(), printer)?;
-    let before = match before {
+    let mut before = match before {
         Ok(projection) => Some(projection),
         Err(error) if error.kind() != Some(Kind::NotProjected) => {
             return Err(Failure::request(format!("set {id:?}"))(error));
@@ -90,22 +89,52 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
         Err(_) if arguments.status.is_some() => None,
         Err(error) => return Err(retired::failure(client, id, format!("change {id:?} without a STATUS"), error).await),
     };
-    let values = if tracker.is_stale() { Values::All } else { Values::Changed };
-    let transitions = transitions(arguments, before.as_ref(), values)?;
-    for transition in &transitions {
-        client.post(transition, &PostOptions::default()).await.map_err(Failure::request(format!("set {id:?}")))?;
+    let values = match &mut before {
+        _ if tracker.is_stale() => Values::All,
+        Some(stored) if arguments.depends_on(stored) => {
+            match timeout(CONFIRMATION_TIME_MAX, confirm(client, stored)).await {
+                Ok(Ok(true)) => Values::Changed,
+                _ => Values::All,
+            }
+        }
+        _ => Values::Changed,
+    };
+    let stored = before.as_ref();
+    arguments.check_linked(stored)?;
+    let failure = |error| post::failure(format!("set {id:?}"), error);
+    let winner_at = match stored.filter(|_| arguments.pull_request.is_some() || arguments.replication.ack.is_some()) {
+        Some(stored) => time_of_winner(client, stored).await.map_err(failure)?,
+        None => None,
+    };
+    let mut transitions = plan::transitions(arguments, stored, winner_at, values)?;
+    let mut posted = post_all(client, &transitions).await;
+    if values == Values::All && posted.as_ref().is_err_and(refuses_repeat) {
+        let values = if tracker.is_stale() { Values::AllOfEarlierReleases } else { Values::Changed };
+        transitions = plan::transitions(arguments, stored, winner_at, values)?;
+        posted = post_all(client, &transitions).await;
     }
+    posted.map_err(failure)?;
+    print_result(client, arguments, transitions.len(), printer).await
+}
+
+async fn print_result(
+    client: &Client,
+    arguments: &SetArguments,
+    posted: usize,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let id = &arguments.artifact_id;
     let after = match client.projection(id).await {
         Ok(projection) => projection,
         Err(error) => return Err(retired::failure(client, id, format!("read {id:?} after the post"), error).await),
     };
     let mut value = json!(after);
-    value["posted"] = transitions.len().into();
+    value["posted"] = posted.into();
     printer.answer(&value, || {
         let since = to_the_second(after.since.as_ref().unwrap_or(&after.updated_at));
-        format!("{id}: {} since {since}{}", after.status, if transitions.is_empty() { " (unchanged)" } else { "" })
+        format!("{id}: {} since {since}{}", after.status, if posted == 0 { " (unchanged)" } else { "" })
     })?;
-    if arguments.differs_from(&after) {
+    if plan::changes_a_value(arguments, &after) {
         printer.flush()?;
         printer.remark(format!(
             "It is superseded by a transition that happened later. See: {}",
@@ -115,91 +144,78 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
     Ok(())
 }
 
+/// Whether all members have the version of `stored`, which is read again if it changes meanwhile. It waits while the versions differ: even
+/// a member with a lower version can have a write that this node lacks.
+///
+/// A node that was started without its peer port lists no members. It is never asked, because it reports itself as stale.
+async fn confirm(client: &Client, stored: &mut Projection) -> Result<bool, Error> {
+    loop {
+        let explanation = client.explanation(&stored.artifact_id).await?;
+        if explanation.committed_version != stored.committed_version {
+            *stored = client.projection(&explanation.artifact_id).await?;
+        } else if explanation.members.iter().any(|member| member.same == Some(false)) {
+            sleep(CONFIRMATION_PAUSE).await;
+        } else {
+            return Ok(explanation.members.iter().all(|member| member.same.is_some()));
+        }
+    }
+}
+
+/// When the transition that gives the status happened. Its `since` can be much earlier, even before a retirement that would hide a link.
+async fn time_of_winner(client: &Client, stored: &Projection) -> Result<Option<UnixNanos>, Error> {
+    let Some(since) = &stored.since else { return Ok(None) };
+    let mut query = PageQuery::default();
+    loop {
+        let page = client.history(&stored.artifact_id, &query).await?;
+        let winner = page.items.iter().find(|entry| entry.transition_id == stored.transition_id);
+        if winner.is_some() || page.next.is_none() {
+            return Ok(UnixNanos::from_rfc3339(winner.map_or(since.as_str(), happened_at)));
+        }
+        query.page = page.next;
+    }
+}
+
+async fn post_all(client: &Client, transitions: &[NewTransition]) -> Result<(), Error> {
+    for transition in transitions {
+        client.post(transition, &PostOptions::default()).await?;
+    }
+    Ok(())
+}
+
+/// Whether a post may have failed only for the fields that a repeat adds. Earlier releases do not know them, and an artifact has a limit
+/// for removed and restored refs.
+fn refuses_repeat(error: &Error) -> bool {
+    let field = error.problem().and_then(|problem| problem.field.as_deref());
+    error.kind() == Some(Kind::UpgradeNeeded) || matches!(field, Some("since" | "restored_refs" | "removed_refs"))
+}
+
 impl SetArguments {
-    fn new_status(&self, stored: Option<&Projection>) -> Option<String> {
-        self.status
-            .as_ref()
-            .map(ToString::to_string)
-            .filter(|status| stored.is_none_or(|stored| stored.status != *status))
+    /// Whether a write that has not reached the node yet could change what is posted.
+    fn depends_on(&self, stored: &Projection) -> bool {
+        self.remove_pull_request.is_some() || plan::repeats_a_value(self, stored)
     }
 
-    fn new_title(&self, stored: Option<&Projection>) -> Option<String> {
-        let stored = stored.and_then(|stored| stored.title.as_ref());
-        self.title.as_ref().map(ToString::to_string).filter(|title| stored != Some(title))
+    fn check_no_contradiction(&self) -> Result<(), Failure> {
+        if let Some(given) = self.attribute.iter().find(|given| self.remove_attribute.contains(&given.name)) {
+            let detail = format!("--attribute and --remove-attribute both name {:?}", given.name.as_str());
+            return Err(Failure::Config { detail });
+        }
+        if let (Some(linked), Some(removed)) = (&self.pull_request, &self.remove_pull_request)
+            && linked.name == removed.name
+        {
+            let detail = format!("--pull-request and --remove-pull-request both name {}", linked.name);
+            return Err(Failure::Config { detail });
+        }
+        Ok(())
     }
 
-    fn new_url(&self, stored: Option<&Projection>) -> Option<String> {
-        let stored = stored.and_then(|stored| stored.url.as_ref());
-        self.link.as_ref().map(ToString::to_string).filter(|url| stored != Some(url))
+    fn check_linked(&self, stored: Option<&Projection>) -> Result<(), Failure> {
+        let unlinked = self.remove_pull_request.as_ref().filter(|removed| removed.refs_in(stored).is_empty());
+        let Some(PullRequest { url, .. }) = unlinked else { return Ok(()) };
+        let id = &self.artifact_id;
+        let command = command_for("get", id);
+        Err(Failure::Missing {
+            detail: format!("cannot remove {url}: it is not linked to {id:?}. See its pull requests: {command}"),
+        })
     }
-
-    fn differs_from(&self, stored: &Projection) -> bool {
-        let stored = Some(stored);
-        self.new_status(stored).or_else(|| self.new_title(stored)).or_else(|| self.new_url(stored)).is_some()
-    }
-}
-
-/// Which of the given status, title and link are posted.
-#[derive(Clone, Copy)]
-enum Values {
-    Changed,
-    /// For a stale node. Another node may have accepted other values, and the last writer has to win.
-    All,
-}
-
-fn transitions(
-    arguments: &SetArguments,
-    stored: Option<&Projection>,
-    values: Values,
-) -> Result<Vec<NewTransition>, Failure> {
-    let stored_refs = stored.map_or(&[][..], |stored| &stored.produced_refs);
-    let pull_request = arguments.pull_request.as_ref().filter(|pull_request| !pull_request.is_among(stored_refs));
-    let refs = pull_request.map(|pull_request| pull_request.refs(arguments.at.unwrap_or_else(system_time)));
-    let mut main = NewTransition::without_status(&arguments.artifact_id, draw_id("set-")?);
-    let baseline = match values {
-        Values::Changed => stored,
-        Values::All => None,
-    };
-    main.status = arguments.new_status(baseline);
-    main.title = arguments.new_title(baseline);
-    main.url = arguments.new_url(baseline);
-    main.occurred_at = arguments.at.map(UnixNanos::to_text);
-    // So it is later than what was read, also at a node whose clock is behind.
-    main.committed_version = stored.map(|stored| stored.committed_version.clone());
-    let mut transitions = Vec::new();
-    match (refs, stored) {
-        (Some(refs), Some(stored)) if main.status.is_none() => transitions.push(below_winner(stored)?.with_refs(refs)),
-        (Some(refs), _) => main.produced_refs = refs,
-        (None, _) => {}
-    }
-    if main.status.is_some() || main.title.is_some() || main.url.is_some() {
-        transitions.push(main);
-    }
-    // An earlier attempt may have been stored without its acknowledgement, so the same values are written again.
-    if let Some(stored) = stored
-        && transitions.is_empty()
-        && arguments.replication.ack.is_some()
-    {
-        let mut repeat = below_winner(stored)?;
-        repeat.title = arguments.title.as_ref().map(ToString::to_string);
-        repeat.url = arguments.link.as_ref().map(ToString::to_string);
-        transitions.push(repeat);
-    }
-    Ok(transitions)
-}
-
-/// Only a transition with a status can open a ref. This one repeats the status a nanosecond before the winner, so the winner and `since` stay.
-fn below_winner(stored: &Projection) -> Result<NewTransition, Failure> {
-    let since = stored.since.as_deref().and_then(UnixNanos::from_rfc3339).ok_or_else(|| Failure::Config {
-        detail: "the node has a release before 0.1.6, and can add a pull request, or repeat a write for --ack, only with a new status".to_owned(),
-    })?;
-    let before = UnixNanos::new(since.get().saturating_sub(1));
-    Ok(NewTransition::new(&stored.artifact_id, draw_id(SET_REPEAT_PREFIX)?, &stored.status)
-        .occurred_at(before.to_text()))
-}
-
-fn draw_id(prefix: &str) -> Result<String, Failure> {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).ok().context("the system has no random numbers")?;
-    Ok(format!("{prefix}{:032x}", u128::from_be_bytes(bytes)))
 }
