@@ -170,6 +170,37 @@ fn a_revert_or_a_doubt_of_one_pull_request_is_that_of_the_spec() {
 }
 
 #[test]
+fn a_removed_pull_request_is_in_no_answer_of_its_spec_until_it_is_linked_again() {
+    let team = with_commits(&["Queue jobs (#7)", "Revert #7 (#8)", "Queue jobs safely (#9)"]);
+    deploy(&team, "web", "HEAD", "production");
+    link(&team, "queue", &["web/pull/7", "web/pull/9", "web/pull/7"]);
+    let url = &team.trunk.node().url;
+    let set = |option: &str, number: u64| {
+        run(url, &["set", "queue", option, &format!("https://github.com/acme/web/pull/{number}")])
+    };
+    let is_tracked = || steps(&team.find("acme/web#7")).iter().any(|step| step.starts_with("tracked"));
+    let advice = "plimsoll set queue --remove-pull-request URL";
+    assert!(team.show("queue").contains(advice));
+    assert_ends(&set("--remove-pull-request", 8), 5, "it is not linked");
+
+    for posted in [1, 0] {
+        assert_eq!(set("--remove-pull-request", 7).json()["posted"], posted);
+    }
+    assert_eq!(rows(&wait(&team, &["queue"]).json()), ["acme/web#9 running in production"]);
+    assert!(!is_tracked());
+    assert_eq!(run(url, &["get", "queue", "--output", "text"]).answers.matches("(removed)").count(), 2);
+    assert_eq!(set("--remove-pull-request", 9).code, 0);
+    assert_ends(&wait(&team, &["queue"]), 3, "none is linked");
+
+    assert_eq!(set("--pull-request", 7).json()["produced_refs"].as_array().unwrap().len(), 3);
+    assert_ends(&wait(&team, &["queue"]), 4, advice);
+    assert!(is_tracked());
+    let history = run(url, &["history", "queue", "--output", "text"]).answers;
+    let latest = Vec::from_iter(history.lines().take(3).filter_map(|line| line.split("  ").nth(1)));
+    assert_eq!(latest, ["Relinked acme/web#7", "Removed acme/web#9", "Removed acme/web#7"]);
+}
+
+#[test]
 fn a_spec_is_green_or_released_when_all_its_pull_requests_are() {
     let team = Team::start(1);
     team.push("Queue jobs (#7)");

@@ -4,8 +4,8 @@ use plimsoll_client::wire::http::v1::{RefKind, WhereArtifact, WhereRef, Whereabo
 use plimsoll_domain::projection::REMOVED;
 
 use super::goal::{Goal, Shortfall};
-use crate::printer::one_line;
 use crate::printer::table::{table, to_the_second};
+use crate::printer::{one_line, shell_word};
 
 /// Everything that keeps an artifact from a goal; `None` if it has reached the goal.
 pub(super) fn shortfall(artifact: &WhereArtifact, rows: &[WhereRef], goal: &Goal) -> Option<Shortfall> {
@@ -29,6 +29,10 @@ pub(super) fn shortfall(artifact: &WhereArtifact, rows: &[WhereRef], goal: &Goal
         }
     }
     reasons.dedup();
+    if all.is_withdrawn && rows.iter().any(|row| row.counts) {
+        let id = shell_word(&artifact.artifact_id);
+        reasons.push(format!("take a reverted pull request out with `plimsoll set {id} --remove-pull-request URL`"));
+    }
     (!reasons.is_empty()).then(|| Shortfall { reason: reasons.join("; "), ..all })
 }
 

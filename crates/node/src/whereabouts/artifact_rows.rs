@@ -14,7 +14,7 @@ use super::answer_builder::AnswerBuilder;
 use super::asked_change::AskedChange;
 use super::deployment_steps::add_steps_from_merge;
 use super::lookup::{Lookup, pull_request_of};
-use super::origin_steps::{add_artifact, how_to_link};
+use super::origin_steps::{add_artifact, how_to_link, how_to_remove};
 use super::row_summary;
 
 /// The most rows. Each costs as much as the answer for one pull request.
@@ -64,7 +64,9 @@ pub(super) async fn add(
     }
     let unlisted = links.len() - rows.len();
     let waiting_for = if unlisted > 0 || rows.iter().any(|row| row.counts) {
-        row_summary::waiting_for(&rows, unlisted)
+        let has_revert = rows.iter().any(row_summary::is_blocked_by_revert);
+        let advice = if has_revert { format!(". {}", how_to_remove(id)) } else { String::new() };
+        row_summary::waiting_for(&rows, unlisted).map(|obstacles| obstacles + &advice)
     } else {
         let place = repository.map(|name| format!(" in {name}")).unwrap_or_default();
         let lack = if rows.is_empty() { "none is linked" } else { "issues and closed pull requests do not count" };

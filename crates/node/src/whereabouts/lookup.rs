@@ -11,7 +11,7 @@ use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::projection::ProducedRef;
+use plimsoll_domain::projection::{ProducedRef, RefMark};
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, is_issue_url};
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::projections::artifact_index::ArtifactIndex;
@@ -149,6 +149,15 @@ impl<'a> Lookup<'a> {
         Ok(urls)
     }
 
+    /// An artifact without its removed refs, which are part of no answer.
+    pub(super) async fn artifact(&self, id: &ArtifactId) -> Result<Option<Whole>, ApiError> {
+        let mut artifact = self.projections.projection(self.tenant, id).await?;
+        if let Some(Whole { refs, metadata, .. }) = &mut artifact {
+            refs.retain(|produced| metadata.ref_marks.get(&produced.key) != Some(&RefMark::Removed));
+        }
+        Ok(artifact)
+    }
+
     /// The artifacts that have a resolved ref to a pull request, by id.
     pub(super) async fn artifacts_of(&self, wanted: &PullRequestId) -> Result<Vec<(ArtifactId, Whole)>, ApiError> {
         let Some(name) = &wanted.name else { return Ok(Vec::new()) };
@@ -165,7 +174,7 @@ impl<'a> Lookup<'a> {
         };
         let mut artifacts = Vec::new();
         for id in candidates.await? {
-            let artifact = self.projections.projection(self.tenant, &id).await?;
+            let artifact = self.artifact(&id).await?;
             artifacts
                 .extend(artifact.filter(|artifact| artifact.refs.iter().any(is_it)).map(|artifact| (id, artifact)));
             if artifacts.len() == ARTIFACTS_MAX {

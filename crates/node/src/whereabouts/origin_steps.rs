@@ -51,12 +51,20 @@ pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whol
     answer.wait_for(Need::PullRequest, None, &reason);
 }
 
-/// People paste this into a shell, so it has the id only if that needs no quotes.
 pub(super) fn how_to_link(id: &ArtifactId) -> String {
+    format!("Link one with `plimsoll set {} --pull-request URL`", id_for_shell(id))
+}
+
+pub(super) fn how_to_remove(id: &ArtifactId) -> String {
+    format!("Take a reverted pull request out with `plimsoll set {} --remove-pull-request URL`", id_for_shell(id))
+}
+
+/// People paste advice into a shell, so it has the id only if that needs no quotes.
+fn id_for_shell(id: &ArtifactId) -> &str {
     let id = id.as_str();
     let is_plain =
         !id.starts_with('-') && id.chars().all(|letter| letter.is_alphanumeric() || "/._-:".contains(letter));
-    format!("Link one with `plimsoll set {} --pull-request URL`", if is_plain { id } else { "ID" })
+    if is_plain { id } else { "ID" }
 }
 
 pub(super) fn add_artifact(id: &ArtifactId, Whole { winner, metadata, .. }: &Whole, answer: &mut AnswerBuilder) {

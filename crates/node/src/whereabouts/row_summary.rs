@@ -55,7 +55,7 @@ pub(super) fn waiting_for(rows: &[WhereRef], unlisted: usize) -> Option<String> 
                 (WaitKind::Environment, Some(environment)) => format!("{name} to run in {environment}"),
                 (WaitKind::Validation, Some(queue)) => format!("{name} to be green in {queue}"),
                 (WaitKind::Package, _) => format!("a package with {name}"),
-                _ if row.steps.iter().any(|step| step.state() == StepState::Reverted) => {
+                _ if is_blocked_by_revert(row) => {
                     format!("{name}, which is reverted")
                 }
                 _ => format!("the merge of {name}"),
@@ -70,6 +70,11 @@ pub(super) fn waiting_for(rows: &[WhereRef], unlisted: usize) -> Option<String> 
         }
     }
     (!obstacles.is_empty()).then(|| first_few(obstacles, "; "))
+}
+
+pub(super) fn is_blocked_by_revert(row: &WhereRef) -> bool {
+    let needs_merge = row.waiting_for.as_ref().is_some_and(|next| next.kind() == WaitKind::Merge);
+    needs_merge && row.steps.iter().any(|step| step.state() == StepState::Reverted)
 }
 
 fn names(steps: &[&WhereStep]) -> String {

@@ -205,7 +205,7 @@ impl Matches {
 
     async fn add_artifact(&mut self, lookup: &Lookup<'_>, id: &str) -> Result<(), ApiError> {
         let Ok(id) = ArtifactId::parse(id) else { return Ok(()) };
-        let Some(artifact) = lookup.projections.projection(lookup.tenant, &id).await? else { return Ok(()) };
+        let Some(artifact) = lookup.artifact(&id).await? else { return Ok(()) };
         let mut pull_requests: Vec<PullRequestId> = artifact.refs.iter().filter_map(pull_request_of).collect();
         if pull_requests.is_empty() {
             self.known.push(Match::Artifact(id.clone(), Box::new(artifact.clone())));
@@ -227,7 +227,7 @@ impl Matches {
             return self.add_artifact(lookup, only.as_str()).await;
         }
         for id in ids {
-            let artifact = lookup.projections.projection(lookup.tenant, &id).await?;
+            let artifact = lookup.artifact(&id).await?;
             self.known.extend(artifact.map(|artifact| Match::Artifact(id, Box::new(artifact))));
         }
         Ok(())
