@@ -1,4 +1,4 @@
-//! Reads the status and the title of a document, as its writer means them.
+//! Reads the status, the title and the attributes of a document, as its writer means them.
 //!
 //! A false status is worse than none. So the document's own status wins, in this order:
 //!
@@ -10,12 +10,14 @@
 //! `data` has the parsers for YAML, TOML, JSON and XML. Prose is read by lines, because documents mix several kinds of markup, and old
 //! versions are often invalid in all of them. `examples` hides what does not count, and `outline` finds headings and the header.
 
+mod attributes;
 mod body;
 mod data;
 mod examples;
 mod field_choice;
 mod fields;
 mod format;
+mod header;
 mod languages;
 mod markup;
 mod neighbours;
@@ -31,16 +33,21 @@ mod title;
 mod vocabulary;
 mod wording;
 
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use self::attributes::{Reading, Unusable};
 use self::data::Entry;
 pub use self::field_choice::FieldSurvey;
 pub use self::fields::Field;
 pub use self::format::Format;
+use self::header::Written;
 use self::outline::Outline;
 use self::tasks::TaskList;
 pub(crate) use self::tasks::{task_list_folder, title_at};
 pub use self::templates::is_template;
 pub use self::text::READ_BYTES_MAX;
 use crate::id::{Status, Title};
+use crate::projection::AttributeName;
 
 /// What a version of a file says about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,11 +56,18 @@ pub struct Document {
     pub title: Option<Title>,
     /// Whether it has a table of other documents with their statuses, and no status of its own.
     pub is_index: bool,
+    /// One for each name that was asked for.
+    pub attributes: BTreeMap<AttributeName, Reading>,
 }
 
 impl Document {
     /// Reads the first [`READ_BYTES_MAX`] of a file. `field` names the status.
     pub fn read(bytes: &[u8], format: Format, field: &Field) -> Self {
+        Self::read_with_attributes(bytes, format, field, &BTreeSet::new())
+    }
+
+    /// Also reads the fields of its header with these names, which are in lower case.
+    pub fn read_with_attributes(bytes: &[u8], format: Format, field: &Field, names: &BTreeSet<AttributeName>) -> Self {
         let text = text::decode(bytes);
         let parts = Parts::of(&text, format);
         let labels = field.labels_in(&text);
@@ -70,7 +84,17 @@ impl Document {
             labels.iter().any(|label| tables::is_index(top, label) && (status.is_none() || is_of_single_row(label)));
         let status = status.and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
         let title = title::find(&parts.data, &parts.prose);
-        Self { status, title: title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok()), is_index }
+        let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());
+        let header = if names.is_empty() { BTreeMap::new() } else { header::read(&parts, format, &labels) };
+        Self { status, title, is_index, attributes: attributes::select(header, names) }
+    }
+
+    /// The names of the fields that have values in the header of a file.
+    pub fn field_names(bytes: &[u8], format: Format, field: &Field) -> Vec<AttributeName> {
+        let text = text::decode(bytes);
+        let mut header = header::read(&Parts::of(&text, format), format, &field.labels_in(&text));
+        header.retain(|_, value| *value != Written::Empty);
+        header.keys().filter_map(|name| AttributeName::parse(name).ok()).collect()
     }
 }
 

@@ -6,7 +6,7 @@
 //! 1. [`Timelines`] replays the commits: the changes of each artifact's status, through moves.
 //! 2. [`transitions`] gives each change its id and its time.
 //! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
-//! 4. [`metadata_transition`] brings title and URL up to date.
+//! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
 //! 5. [`moved_refs()`] copies the refs that a document has under its former names.
 
 mod commits;
@@ -25,8 +25,8 @@ pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
 pub use self::former_names::FormerName;
 pub use self::ids::{SET_REPEAT_PREFIX, UNDELETE_PREFIX};
 pub use self::links::Links;
-pub use self::metadata::{metadata_transition, needs_hidden_history};
-pub use self::moved_refs::moved_refs;
+pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
+pub use self::moved_refs::{MovedRefs, moved_refs};
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
-pub use self::stored::{History, MetadataTransition, RefTransition, Retired, StatusTransition, Stored};
+pub use self::stored::{History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored};
 pub use self::timeline::{Documents, Naming, Skipped, Timeline, Timelines};

@@ -1,5 +1,6 @@
 //! `plimsoll track`, with real git and a real node.
 
+mod attributes;
 mod documents;
 mod project;
 mod refusals;

@@ -12,13 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_client::Client;
 use plimsoll_domain::tracking::{
-    self, Difference, Force, RefTransition, StatusTransition, Stored, Timeline, Timelines,
+    self, Difference, Force, History, MetadataTransition, MovedRefs, StatusTransition, Stored, Timeline, Timelines,
 };
 
 pub(crate) use self::arguments::TrackArguments;
 use self::report::{Report, Totals};
 use self::repository::Repository;
-use self::store::{Store, TitlesPosted};
+use self::store::{MetadataPosted, Store};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -35,6 +35,8 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.read_back().await?;
     let differences = run.settle().await?;
     let titles = run.post_titles().await?;
+    run.name_unusable_values();
+    let attributes = run.post_attributes().await?;
     run.post_moved_refs().await?;
     run.name_stale_statuses();
     run.name_leftovers();
@@ -44,6 +46,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
         transitions: documents().map(Timeline::count_changes).sum(),
         new: run.new,
         titles,
+        attributes: (!arguments.attributes.is_empty()).then_some(attributes),
         without_status: timelines.without_status.len() + timelines.lost_status.len(),
         skipped: timelines.skipped.len(),
         different: differences.len(),
@@ -139,7 +142,7 @@ impl<'a> Run<'a> {
             )
         };
         let transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
-        if !self.arguments.dry_run && self.store.post_titles(&transitions).await? == TitlesPosted::NotBeforeUpgrade {
+        if matches!(self.post_metadata(&transitions).await?, MetadataPosted::NotBeforeUpgrade) {
             self.report.titles_await_upgrade();
             return Ok(0);
         }
@@ -149,22 +152,80 @@ impl<'a> Run<'a> {
         Ok(transitions.len())
     }
 
-    fn moved_refs(&self, timeline: &Timeline) -> Vec<RefTransition> {
+    fn name_unusable_values(&mut self) {
+        for timeline in self.timelines() {
+            for (name, reading) in timeline.attributes() {
+                if let Err(reason) = reading {
+                    self.report.skipped_attribute(&timeline.artifact, name.as_str(), &reason.to_string());
+                }
+            }
+        }
+    }
+
+    /// Returns how many attributes were set or removed.
+    async fn post_attributes(&mut self) -> Result<usize, Failure> {
+        let plan = |timeline: &Timeline| {
+            tracking::attribute_transitions(
+                timeline,
+                &self.stored[&timeline.artifact],
+                &self.repository.line,
+                self.force(),
+            )
+        };
+        let mut open: Vec<_> = self.timelines().iter().flat_map(plan).collect();
+        let mut changed = 0;
+        // A transition that was accepted may have made room for one that was refused before it.
+        let refusals = loop {
+            let MetadataPosted::AllBut(refusals) = self.post_metadata(&open).await? else {
+                self.report.attributes_await_upgrade();
+                return Ok(changed);
+            };
+            if refusals.len() == open.len() {
+                break refusals;
+            }
+            for accepted in open.extract_if(.., |transition| !refusals.contains_key(&transition.id)) {
+                changed += accepted.attributes.len();
+                self.report.new_attributes(&accepted);
+            }
+        };
+        for refused in &open {
+            for name in refused.attributes.keys() {
+                self.report.skipped_attribute(&refused.artifact, name, &refusals[&refused.id]);
+            }
+        }
+        Ok(changed)
+    }
+
+    async fn post_metadata(&self, transitions: &[MetadataTransition]) -> Result<MetadataPosted, Failure> {
+        if self.arguments.dry_run {
+            return Ok(MetadataPosted::AllBut(BTreeMap::new()));
+        }
+        self.store.post_metadata(transitions).await
+    }
+
+    fn moved_refs(&self, timeline: &Timeline) -> MovedRefs {
         tracking::moved_refs(timeline, &self.stored, &self.repository.line)
     }
 
     /// Gives moved documents the refs of their former names.
     async fn post_moved_refs(&mut self) -> Result<(), Failure> {
         let lacking: Vec<&Timeline> =
-            self.timelines().iter().filter(|timeline| !self.moved_refs(timeline).is_empty()).collect();
+            self.timelines().iter().filter(|timeline| self.moved_refs(timeline) != MovedRefs::default()).collect();
         let ids = lacking.iter().map(|timeline| timeline.artifact.as_str()).collect();
         self.read_retirements(ids).await?;
-        let copies: Vec<RefTransition> = lacking.into_iter().flat_map(|timeline| self.moved_refs(timeline)).collect();
-        if !self.arguments.dry_run {
-            self.store.post_refs(&copies).await?;
+        let mut all = MovedRefs::default();
+        for MovedRefs { marks, copies } in lacking.into_iter().map(|timeline| self.moved_refs(timeline)) {
+            all.marks.extend(marks);
+            all.copies.extend(copies);
         }
-        for copy in &copies {
+        if !self.arguments.dry_run {
+            self.store.post_refs(&all.marks, &all.copies).await?;
+        }
+        for copy in &all.copies {
             self.report.moved_ref(copy);
+        }
+        for mark in &all.marks {
+            self.report.moved_mark(mark);
         }
         Ok(())
     }
@@ -191,20 +252,21 @@ impl<'a> Run<'a> {
     }
 
     /// With `--ack`, repeats the transitions of earlier runs, and the node then waits for their replicas. The plan leaves out corrections,
-    /// titles, refs, and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
+    /// titles, attributes, refs, and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
     async fn confirm_stored(&self) -> Result<(), Failure> {
         if self.arguments.replication.ack.is_none() {
             return Ok(());
         }
-        let (mut statuses, mut titles, mut refs) = (Vec::new(), Vec::new(), Vec::new());
+        let mut all = History::default();
         for own in self.stored.values().map(Stored::own) {
-            statuses.extend(own.statuses);
-            titles.extend(own.metadata);
-            refs.extend(own.refs);
+            all.statuses.extend(own.statuses);
+            all.metadata.extend(own.metadata);
+            all.refs.extend(own.refs);
+            all.marks.extend(own.marks);
         }
-        self.store.post(&statuses).await?;
-        self.store.post_refs(&refs).await?;
-        self.store.post_titles(&titles).await.map(drop)
+        self.store.post(&all.statuses).await?;
+        self.store.post_refs(&all.marks, &all.refs).await?;
+        self.store.post_metadata(&all.metadata).await.map(drop)
     }
 
     async fn post(&mut self, transitions: &[StatusTransition]) -> Result<(), Failure> {

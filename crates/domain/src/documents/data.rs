@@ -2,13 +2,19 @@
 //!
 //! Keys within a list are left out. They describe an item, such as an author or a review, and not the document.
 
-use quick_xml::escape::resolve_predefined_entity;
-use quick_xml::events::{BytesRef, Event as XmlEvent};
-use saphyr_parser::{Event as YamlEvent, Parser};
+use std::collections::BTreeMap;
 
-use super::fields::{self, Field};
+use quick_xml::escape::{resolve_predefined_entity, unescape};
+use quick_xml::events::{BytesRef, Event as XmlEvent};
+use saphyr_parser::{Event as YamlEvent, Parser, ScalarStyle};
+use serde_json::value::RawValue;
+use toml::de::{DeTable, DeValue};
+
+use super::fields::{self, Field, Found};
 use super::format::Format;
-use super::markup::words;
+use super::header::{self, Written};
+use super::markup::{is_item, words};
+use super::outline::indent;
 use super::{vocabulary, wording};
 
 /// A file with one of these keys at its top level describes an API or a data model.
@@ -21,6 +27,8 @@ pub(super) struct Entry {
     pub(super) key: String,
     /// Empty unless it is one text or number, or a list of one.
     pub(super) value: String,
+    /// The value for an attribute.
+    pub(super) written: Written,
 }
 
 impl Entry {
@@ -65,10 +73,10 @@ pub(super) fn split_front_matter<'a, 'b>(lines: &'a [&'b str]) -> (Vec<Entry>, &
 pub(super) fn entries(text: &str, format: Format) -> Vec<Entry> {
     let parsed = match format {
         Format::Xml => return xml(text),
-        Format::Json => serde_json::from_str(text).ok().map(|value| tree(&value, json_children, json_text)),
-        Format::Toml => {
-            toml::from_str(text).ok().map(|table| tree(&toml::Value::Table(table), toml_children, toml_text))
-        }
+        Format::Json => json(text),
+        Format::Toml => DeTable::parse(text)
+            .ok()
+            .map(|table| tree(&DeValue::Table(table.into_inner()), toml_children, toml_text, toml_written)),
         _ => yaml(text),
     };
     parsed.filter(|entries| !entries.is_empty()).unwrap_or_else(|| by_lines(text))
@@ -80,44 +88,106 @@ fn by_lines(text: &str) -> Vec<Entry> {
     let found = fields::all(&lines);
     let top = found.iter().map(|found| found.indent).min();
     let outermost = found.into_iter().filter(|found| Some(found.indent) == top);
-    outermost.map(|found| Entry { depth: 0, key: found.name.to_owned(), value: found.value() }).collect()
+    let entry = |found: Found<'_>| Entry {
+        depth: 0,
+        key: found.name.to_owned(),
+        value: found.value(),
+        written: written_alone(&found),
+    };
+    outermost.map(entry).collect()
+}
+
+/// One invalid field does not change how the others are read.
+fn written_alone(found: &Found<'_>) -> Written {
+    let is_inside = |line: &str| {
+        indent(line) > found.indent
+            || line.trim().is_empty()
+            || line.starts_with('#')
+            || (is_item(line) && !is_item(found.line))
+    };
+    let mut lines = vec![found.line];
+    lines.extend(found.below.iter().take_while(|line| is_inside(line)));
+    let parsed = yaml(&lines.join("\n")).and_then(|entries| entries.into_iter().next());
+    parsed
+        .filter(|entry| entry.key == found.name)
+        .map_or_else(|| header::value_of_invalid_data(found), |entry| entry.written)
 }
 
 /// The entries of a parsed value, level by level.
-fn tree<Value>(root: &Value, children: fn(&Value) -> Vec<(&String, &Value)>, text: fn(&Value) -> String) -> Vec<Entry> {
+fn tree<Node: Copy>(
+    root: Node,
+    children: fn(Node) -> Vec<(String, Node)>,
+    text: fn(Node) -> String,
+    written: fn(Node) -> Written,
+) -> Vec<Entry> {
     let (mut entries, mut level) = (Vec::new(), children(root));
     let mut depth = 0;
     while !level.is_empty() {
-        entries.extend(level.iter().map(|(key, value)| Entry { depth, key: (*key).clone(), value: text(value) }));
-        level = level.into_iter().flat_map(|(_, value)| children(value)).collect();
+        for (key, node) in std::mem::take(&mut level) {
+            entries.push(Entry { depth, key, value: text(node), written: written(node) });
+            level.extend(children(node));
+        }
         depth += 1;
     }
     entries
 }
 
-fn json_children(value: &serde_json::Value) -> Vec<(&String, &serde_json::Value)> {
-    value.as_object().into_iter().flatten().collect()
+/// It works on raw values, which keep `1.10` as it is written.
+fn json(text: &str) -> Option<Vec<Entry>> {
+    // Only this parser limits the depth.
+    serde_json::from_str::<serde_json::Value>(text).ok()?;
+    Some(tree(serde_json::from_str(text).ok()?, json_children, json_text, json_written))
 }
 
-fn json_text(value: &serde_json::Value) -> String {
+fn json_children(value: &RawValue) -> Vec<(String, &RawValue)> {
+    serde_json::from_str::<BTreeMap<String, &RawValue>>(value.get()).into_iter().flatten().collect()
+}
+
+fn json_text(value: &RawValue) -> String {
+    let json = value.get();
+    serde_json::from_str::<String>(json)
+        .or_else(|_| serde_json::from_str::<serde_json::Number>(json).map(|number| number.to_string()))
+        .or_else(|_| serde_json::from_str::<[&RawValue; 1]>(json).map(|[only]| json_text(only)))
+        .unwrap_or_default()
+}
+
+fn json_written(value: &RawValue) -> Written {
+    let json = value.get();
+    match json.chars().next() {
+        Some('{') => Written::Nested,
+        Some('[') => {
+            Written::list(serde_json::from_str::<Vec<&RawValue>>(json).into_iter().flatten().map(json_written))
+        }
+        Some('"') => Written::text(&json_text(value)),
+        _ if json == "null" => Written::Empty,
+        _ => Written::text(json),
+    }
+}
+
+fn toml_children<'a, 'b>(value: &'a DeValue<'b>) -> Vec<(String, &'a DeValue<'b>)> {
+    value.as_table().into_iter().flatten().map(|(key, value)| (key.get_ref().to_string(), value.get_ref())).collect()
+}
+
+fn toml_text(value: &DeValue<'_>) -> String {
     match value {
-        serde_json::Value::String(text) => text.clone(),
-        serde_json::Value::Number(number) => number.to_string(),
-        serde_json::Value::Array(items) if items.len() == 1 => json_text(&items[0]),
+        DeValue::String(text) => text.to_string(),
+        DeValue::Integer(number) => {
+            i64::from_str_radix(number.as_str(), number.radix()).map(|number| number.to_string()).unwrap_or_default()
+        }
+        DeValue::Array(items) if items.len() == 1 => toml_text(items[0].get_ref()),
         _ => String::new(),
     }
 }
 
-fn toml_children(value: &toml::Value) -> Vec<(&String, &toml::Value)> {
-    value.as_table().into_iter().flatten().collect()
-}
-
-fn toml_text(value: &toml::Value) -> String {
+fn toml_written(value: &DeValue<'_>) -> Written {
     match value {
-        toml::Value::String(text) => text.clone(),
-        toml::Value::Integer(number) => number.to_string(),
-        toml::Value::Array(items) if items.len() == 1 => toml_text(&items[0]),
-        _ => String::new(),
+        DeValue::String(text) => Written::text(text),
+        DeValue::Integer(number) => Written::Text(number.to_string()),
+        DeValue::Float(number) => Written::text(number.as_str()),
+        DeValue::Boolean(truth) => Written::Text(truth.to_string()),
+        DeValue::Datetime(time) => Written::Text(time.to_string()),
+        DeValue::Array(items) => Written::list(items.iter().map(|item| toml_written(item.get_ref()))),
+        DeValue::Table(_) => Written::Nested,
     }
 }
 
@@ -143,7 +213,12 @@ fn yaml(text: &str) -> Option<Vec<Entry>> {
                 after
             }
             [YamlEvent::Scalar(key, ..), after @ ..] => {
-                entries.push(Entry { depth, key: key.to_string(), value: yaml_text(after) });
+                entries.push(Entry {
+                    depth,
+                    key: key.to_string(),
+                    value: yaml_text(after),
+                    written: yaml_written(after),
+                });
                 let is_mapping = matches!(after.first()?, YamlEvent::MappingStart(..));
                 depth += usize::from(is_mapping);
                 if is_mapping { &after[1..] } else { after_yaml_node(after)? }
@@ -160,6 +235,23 @@ fn yaml_text(events: &[YamlEvent<'_>]) -> String {
         [YamlEvent::Scalar(text, ..), ..]
         | [YamlEvent::SequenceStart(..), YamlEvent::Scalar(text, ..), YamlEvent::SequenceEnd, ..] => text.to_string(),
         _ => String::new(),
+    }
+}
+
+fn yaml_written(events: &[YamlEvent<'_>]) -> Written {
+    let single = |event: &YamlEvent<'_>| match event {
+        YamlEvent::Scalar(text, ScalarStyle::Plain, ..) if matches!(&**text, "" | "~" | "null" | "Null" | "NULL") => {
+            Written::Empty
+        }
+        YamlEvent::Scalar(text, ..) => Written::text(text),
+        YamlEvent::Alias(_) => Written::Alias,
+        _ => Written::Nested,
+    };
+    match events {
+        [YamlEvent::SequenceStart(..), items @ ..] => {
+            Written::list(items.iter().take_while(|event| !matches!(event, YamlEvent::SequenceEnd)).map(single))
+        }
+        _ => events.first().map_or(Written::Empty, single),
     }
 }
 
@@ -185,21 +277,29 @@ fn xml(text: &str) -> Vec<Entry> {
     let (mut entries, mut open) = (Vec::<Entry>::new(), Vec::<usize>::new());
     let string = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     loop {
-        let content = match reader.read_event() {
+        let event = reader.read_event();
+        if let (Ok(XmlEvent::Start(_) | XmlEvent::Empty(_)), Some(parent)) = (&event, open.last()) {
+            entries[*parent].written = Written::Nested;
+        }
+        let content = match event {
             Ok(XmlEvent::Start(element)) => {
                 if open.is_empty() {
                     for attribute in element.attributes().flatten() {
                         let (key, value) = (string(attribute.key.local_name().as_ref()), string(&attribute.value));
-                        entries.push(Entry { depth: 0, key, value });
+                        let written = Written::text_or_empty(unescape(&value).as_deref().unwrap_or(&value));
+                        entries.push(Entry { depth: 0, key, value, written });
                     }
                 }
                 let depth = open.len().saturating_sub(1);
                 open.push(entries.len());
-                entries.push(Entry { depth, key: string(element.local_name().as_ref()), value: String::new() });
+                let key = string(element.local_name().as_ref());
+                entries.push(Entry { depth, key, value: String::new(), written: Written::Empty });
                 continue;
             }
             Ok(XmlEvent::End(_)) => {
-                open.pop();
+                if let Some(element) = open.pop().filter(|element| entries[*element].written == Written::Empty) {
+                    entries[element].written = Written::text_or_empty(&entries[element].value);
+                }
                 continue;
             }
             Ok(XmlEvent::Text(content)) => string(&content),

@@ -84,8 +84,8 @@ pub(super) struct Found<'a> {
     pub(super) name: &'a str,
     /// What follows the separator.
     pub(super) rest: &'a str,
-    line: &'a str,
-    below: &'a [&'a str],
+    pub(super) line: &'a str,
+    pub(super) below: &'a [&'a str],
 }
 
 pub(super) fn all<'a>(lines: &'a [&'a str]) -> Vec<Found<'a>> {
@@ -197,7 +197,7 @@ impl<'a> Found<'a> {
 }
 
 /// Drops a comment of YAML. `#12` is a reference, and stays.
-fn without_comment(value: &str) -> &str {
+pub(super) fn without_comment(value: &str) -> &str {
     let unquoted = quoted(value).map_or(0, |(_, after)| value.len() - after.len());
     let begins_comment = |at: &usize| {
         let follows_space = *at == 0 || value[..*at].ends_with([' ', '\t']);

@@ -26,7 +26,7 @@ const ENTITIES: [(&str, char); 5] = [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'
 const QUOTES: [(char, char); 5] = [('"', '"'), ('\'', '\''), ('“', '”'), ('‘', '’'), ('„', '“')];
 
 /// No status or title is longer. It bounds the search for the end of markup.
-const LINE_BYTES_MAX: usize = 2_048;
+pub(super) const LINE_BYTES_MAX: usize = 2_048;
 
 /// The words of a line of Markdown, reStructuredText or AsciiDoc, with single spaces between them.
 pub(super) fn words(line: &str) -> String {

@@ -50,7 +50,6 @@ pub(super) fn status_in_header(header: &[&str], field: &Field) -> Option<String>
 /// The status for the name in this line, unless its table describes data or another document.
 pub(super) fn status_at(lines: &[&str], index: usize, field: &Field) -> Option<String> {
     let status = wording::declared_status(neighbours::split_value(&value_at(lines, index, field)?).0)?;
-    let is_one_of = |names: &str, cell: &str| lower_words(cell).last().is_some_and(|word| has(names, word));
     let below = &lines[index + 1..];
     let is_own = if is_head(below) {
         let links_another = rows(below).first().is_some_and(|row| cells(row)[0].contains(".md)"));
@@ -61,12 +60,20 @@ pub(super) fn status_at(lines: &[&str], index: usize, field: &Field) -> Option<S
         }
     } else {
         let head = head_above(lines, index);
-        let describes_data = head.iter().skip(1).any(|cell| is_one_of(DATA_COLUMNS, cell));
         let explains =
             lines[index].contains("`status`") || head.get(1).is_some_and(|cell| is_one_of(EXPLAINING_COLUMNS, cell));
-        !describes_data && (!explains || wording::is_known_status(&status))
+        !describes_data(&head) && (!explains || wording::is_known_status(&status))
     };
     (is_own && !neighbours::is_in_data_model(lines, index)).then_some(status)
+}
+
+/// Whether a table with these columns lists the fields of a data model.
+pub(super) fn describes_data(head: &[impl AsRef<str>]) -> bool {
+    head.iter().skip(1).any(|cell| is_one_of(DATA_COLUMNS, cell.as_ref()))
+}
+
+fn is_one_of(names: &str, cell: &str) -> bool {
+    lower_words(cell).last().is_some_and(|word| has(names, word))
 }
 
 /// Whether the line is the head of a list that happens to have a single row: `| Task | Status |`, but not `| Date | Status |`.
@@ -101,7 +108,7 @@ pub(super) fn has_pair(lines: &[&str], field: &Field) -> bool {
 }
 
 /// Whether these lines follow the head of a table.
-fn is_head(below: &[&str]) -> bool {
+pub(super) fn is_head(below: &[&str]) -> bool {
     below.first().is_some_and(|next| next.contains('|') && is_rule(&next.replace(['|', ':', ' '], "")))
 }
 
@@ -110,7 +117,7 @@ fn rows<'a>(below: &[&'a str]) -> Vec<&'a str> {
     below[1..].iter().copied().take_while(|line| line.contains('|')).collect()
 }
 
-fn is_column(cell: &str) -> bool {
+pub(super) fn is_column(cell: &str) -> bool {
     let name = cell.to_lowercase();
     COLUMNS.contains(&name.as_str()) || has(EXPLAINING_COLUMNS, &name) || neighbours::is_document_field(&name)
 }

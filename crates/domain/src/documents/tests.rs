@@ -1,3 +1,4 @@
+mod attributes;
 mod false_statuses;
 mod task_lists;
 
@@ -361,6 +362,7 @@ proptest! {
         for path in ["a.md", "tasks.md", "a.adoc", "a.yaml", "a.toml", "a.json", "a.xml"] {
             let status = document(path, &text).status;
             prop_assert!(status.is_none_or(|status| !status.as_str().contains(char::is_control)));
+            Document::field_names(text.as_bytes(), Format::of(path.as_bytes()), &Field::status());
             FieldSurvey::default().add(text.as_bytes(), Format::of(path.as_bytes()));
         }
     }

@@ -2,9 +2,13 @@
 //!
 //! Stores keep these ids. With another formula, a run would post the whole history a second time.
 
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
 use super::commits::Line;
 use super::stored::StatusTransition;
-use crate::projection::{RefKey, Resolution};
+use crate::projection::{RefKey, RefMark, Resolution};
 use crate::timestamp::UnixNanos;
 
 const PREFIX: &str = "track-";
@@ -58,6 +62,24 @@ pub(super) fn of_status(artifact: &str, commit: &str, status: &str, reason: Reas
 /// The time counts too, so that a title can come back after another.
 pub(super) fn of_metadata(artifact: &str, commit: &str, [title, url]: [Option<&str>; 2], time: UnixNanos) -> String {
     derive(commit, &[artifact, commit, title.unwrap_or_default(), url.unwrap_or_default(), &time.to_text()])
+}
+
+pub(super) fn of_attributes(
+    artifact: &str,
+    commit: &str,
+    attributes: &BTreeMap<String, Value>,
+    time: UnixNanos,
+) -> String {
+    derive(commit, &[artifact, commit, &json!(attributes).to_string(), &time.to_text()])
+}
+
+pub(super) fn of_moved_mark(artifact: &str, key: &RefKey, mark: RefMark, time: UnixNanos) -> String {
+    let mark = match mark {
+        RefMark::Removed => "removed",
+        RefMark::Restored => "restored",
+    };
+    let digest = digest(&[artifact, mark, &key.target_repo, &key.idempotency_key, &time.to_text()]);
+    format!("{MOVED_REF_PREFIX}{digest}")
 }
 
 /// The winner counts, because the copy repeats its status.

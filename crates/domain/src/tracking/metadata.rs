@@ -1,20 +1,39 @@
-//! Brings the title and the URL of an artifact up to date.
+//! Brings the title, the URL and the attributes of an artifact up to date.
 //!
-//! They have a transition of their own, so the transitions of statuses keep their ids and content. It is posted only where the store differs.
+//! They have transitions of their own, so the transitions of statuses keep their ids and content. These are posted only where the store differs.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
 
 use super::commits::Line;
 use super::ids;
 use super::links::Links;
 use super::plan::{Force, NANOSECOND};
-use super::stored::{MetadataTransition, Stored};
-use super::timeline::{Revision, Timeline};
+use super::stored::{History, MetadataTransition, Stored};
+use super::timeline::{Attribute, Revision, Timeline};
+use crate::projection::{AttributeName, AttributeValue};
 use crate::timestamp::UnixNanos;
 
-/// Reads the title or the URL of a transition.
-type Value = fn(&MetadataTransition) -> Option<&str>;
+/// One of the values that a node merges by itself.
+#[derive(Clone, Copy)]
+enum Register<'a> {
+    Title,
+    Url,
+    Attribute(&'a str),
+}
 
-const TITLE: Value = |transition| transition.title.as_deref();
-const URL: Value = |transition| transition.url.as_deref();
+impl Register<'_> {
+    /// The value that the latest transition with one gives, and that transition.
+    fn latest(self, history: &History) -> Option<(Value, &MetadataTransition)> {
+        let value = |transition: &MetadataTransition| match self {
+            Self::Title => transition.title.as_deref().map(Value::from),
+            Self::Url => transition.url.as_deref().map(Value::from),
+            Self::Attribute(name) => transition.attributes.get(name).cloned(),
+        };
+        history.metadata.iter().find_map(|transition| Some((value(transition)?, transition)))
+    }
+}
 
 /// The transition to post, if the store has another title or URL that this history may replace.
 pub fn metadata_transition(
@@ -26,33 +45,72 @@ pub fn metadata_transition(
 ) -> Option<MetadataTransition> {
     let file = timeline.file.as_ref().filter(|file| file.has_status && stored.winner().is_some())?;
     let contest = Contest { revision: &file.named_by, stored, line, force };
-    let title = file.title.as_ref().and_then(|title| contest.enter(title.to_string(), TITLE));
-    let may_replace =
-        |links: &&Links| force == Force::Yes || contest.standing(URL).is_none_or(|(url, _)| links.may_replace(url));
-    let url = links.filter(may_replace).and_then(|links| contest.enter(links.url_of(&file.path)?.into(), URL));
+    let enter = |text: String, register| contest.time_to_win(&text.as_str().into(), register).map(|time| (text, time));
+    let title = file.title.as_ref().and_then(|title| enter(title.to_string(), Register::Title));
+    let stored_url = stored.visible.metadata.iter().find_map(|transition| transition.url.as_deref());
+    let may_replace = |links: &&Links| force == Force::Yes || stored_url.is_none_or(|url| links.may_replace(url));
+    let url = links.filter(may_replace).and_then(|links| enter(links.url_of(&file.path)?.into(), Register::Url));
     let time = title.iter().chain(&url).map(|(_, time)| *time).max()?;
     let (title, url) = (title.map(|(title, _)| title), url.map(|(url, _)| url));
     let id = ids::of_metadata(&timeline.artifact, &file.named_by.commit, [title.as_deref(), url.as_deref()], time);
-    Some(MetadataTransition { artifact: timeline.artifact.clone(), id, title, url, time })
+    Some(MetadataTransition { artifact: timeline.artifact.clone(), id, title, url, attributes: BTreeMap::new(), time })
+}
+
+/// The transitions for the attributes that differ, and that this history may replace.
+///
+/// Each attribute stands at the commit that changed it. So a commit to one field does not override what another writer has set for another.
+pub fn attribute_transitions(
+    timeline: &Timeline,
+    stored: &Stored,
+    line: &Line,
+    force: Force,
+) -> Vec<MetadataTransition> {
+    let Some(file) = timeline.file.as_ref().filter(|file| file.has_status && stored.winner().is_some()) else {
+        return Vec::new();
+    };
+    let mut by_place: BTreeMap<(UnixNanos, &str), BTreeMap<String, Value>> = BTreeMap::new();
+    for (name, Attribute { reading, changed_by, was_present }) in &file.attributes {
+        let Ok(value) = reading else { continue };
+        let contest = Contest { revision: changed_by, stored, line, force };
+        let register = Register::Attribute(name.as_str());
+        // A field that the file has never had does not remove the value of another writer.
+        let may_remove = |origin: &MetadataTransition| *was_present || ids::is_of_track(&origin.id);
+        if value.is_none() && !contest.origin(register).is_some_and(may_remove) {
+            continue;
+        }
+        let value = value.as_ref().map_or(Value::Null, AttributeValue::to_json);
+        if let Some(time) = contest.time_to_win(&value, register) {
+            by_place.entry((time, &changed_by.commit)).or_default().insert(name.to_string(), value);
+        }
+    }
+    let transition = |((time, commit), attributes)| {
+        let id = ids::of_attributes(&timeline.artifact, commit, &attributes, time);
+        MetadataTransition { artifact: timeline.artifact.clone(), id, title: None, url: None, attributes, time }
+    };
+    by_place.into_iter().map(transition).collect()
 }
 
 /// Whether it matters if this visible artifact was retired once: an undelete has repeated something, or a tombstone may hide the place of a
-/// title or URL that is missing.
+/// title, URL or attribute that is missing.
 pub fn needs_hidden_history(timeline: &Timeline, stored: &Stored, links: Option<&Links>) -> bool {
     let Some(oldest) = stored.visible.statuses.last() else { return false };
     if stored.visible.statuses.iter().any(|transition| ids::is_of_undelete(&transition.id)) {
         return true;
     }
-    let lacks = |value: Value| !stored.visible.metadata.iter().any(|transition| value(transition).is_some());
+    let lacks = |register: Register<'_>| register.latest(&stored.visible).is_none();
+    let may_be_hidden = |(name, attribute): (&AttributeName, &Attribute)| {
+        let is_missing = matches!(attribute.reading, Ok(Some(_))) && lacks(Register::Attribute(name.as_str()));
+        is_missing && attribute.changed_by.time() < oldest.time
+    };
     timeline.file.as_ref().is_some_and(|file| {
-        let is_missing = (file.title.is_some() && lacks(TITLE)) || (links.is_some() && lacks(URL));
-        is_missing && file.named_by.time() < oldest.time
+        let is_missing = (file.title.is_some() && lacks(Register::Title)) || (links.is_some() && lacks(Register::Url));
+        (is_missing && file.named_by.time() < oldest.time) || file.attributes.iter().any(may_be_hidden)
     })
 }
 
 /// Decides whether a value from git beats the one in the store.
 struct Contest<'a> {
-    /// The last commit that changed the title or the path.
+    /// The last commit that changed the value or the path.
     revision: &'a Revision,
     stored: &'a Stored,
     line: &'a Line,
@@ -60,35 +118,31 @@ struct Contest<'a> {
 }
 
 impl Contest<'_> {
-    fn standing(&self, value: Value) -> Option<(&str, &MetadataTransition)> {
-        self.stored.visible.metadata.iter().find_map(|transition| Some((value(transition)?, transition)))
-    }
-
-    /// The value with the time that it needs to win, or `None` if the store keeps what it has.
-    fn enter(&self, in_git: String, value: Value) -> Option<(String, UnixNanos)> {
-        let to_beat = match self.standing(value) {
+    /// `None` if the store keeps what it has.
+    fn time_to_win(&self, in_git: &Value, register: Register<'_>) -> Option<UnixNanos> {
+        let to_beat = match register.latest(&self.stored.visible) {
             None => self.stored.retired.as_ref().map(|retired| retired.at),
-            Some((text, standing)) if text != in_git && self.may_override(self.origin(standing, value)) => {
+            Some((value, standing)) if value != *in_git && self.may_override(self.origin(register)?) => {
                 Some(standing.time)
             }
             Some(_) => return None,
         };
         let own = self.revision.time();
-        Some((in_git, to_beat.map_or(own, |time| own.max(time.after(NANOSECOND)))))
+        Some(to_beat.map_or(own, |time| own.max(time.after(NANOSECOND))))
     }
 
-    /// An undelete stands for the transition that it has repeated.
-    fn origin<'a>(&'a self, standing: &'a MetadataTransition, value: Value) -> &'a MetadataTransition {
-        let mut hidden = self.stored.retired.iter().flat_map(|retired| &retired.hidden.metadata);
-        let repeated = hidden.find(|transition| value(transition).is_some());
-        if ids::is_of_undelete(&standing.id) { repeated.unwrap_or(standing) } else { standing }
+    /// The transition that gives the stored value. An undelete stands for the one that it has repeated.
+    fn origin(&self, register: Register<'_>) -> Option<&MetadataTransition> {
+        let (_, standing) = register.latest(&self.stored.visible)?;
+        let retired = self.stored.retired.as_ref().filter(|_| ids::is_of_undelete(&standing.id));
+        Some(retired.and_then(|retired| register.latest(&retired.hidden)).map_or(standing, |(_, repeated)| repeated))
     }
 
     fn may_override(&self, standing: &MetadataTransition) -> bool {
         let is_older = standing.time < self.revision.time();
         match ids::commit_digits(&standing.id) {
             Some(digits) => is_older || self.line.find(digits).is_some() || self.force == Force::Yes,
-            // Another writer. The first commit of a shallow clone does not tell when the title was changed.
+            // Another writer. The first commit of a shallow clone does not tell when the value was changed.
             None => is_older && !self.revision.is_cut_off,
         }
     }

@@ -88,7 +88,7 @@ fn is_left_alone(timeline: &Timeline, stored: &Stored) -> bool {
 /// another writer or a retirement.
 fn is_news(first: &StatusTransition, stored: &Stored) -> bool {
     match stored.winner() {
-        Some(winner) => winner.is_tracked() && winner.time < first.time && winner.status != first.status,
+        Some(winner) => stored.is_tracked() && winner.time < first.time && winner.status != first.status,
         None => !stored.is_retired(),
     }
 }

@@ -1,9 +1,11 @@
 //! What a node has of an artifact, as its API shows it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
 
 use super::ids;
-use crate::projection::{REMOVED, RefKey, Resolution};
+use crate::projection::{REMOVED, RefKey, RefMark, Resolution};
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,13 +17,15 @@ pub struct StatusTransition {
     pub time: UnixNanos,
 }
 
-/// A transition with a title, a URL, or both.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A transition with a title, a URL or attributes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MetadataTransition {
     pub artifact: String,
     pub id: String,
     pub title: Option<String>,
     pub url: Option<String>,
+    /// `null` is a removal.
+    pub attributes: BTreeMap<String, Value>,
     pub time: UnixNanos,
 }
 
@@ -32,6 +36,16 @@ pub struct RefTransition {
     pub key: RefKey,
     /// `None` for a pending ref.
     pub resolution: Option<Resolution>,
+}
+
+/// A transition with one of the refs that it removes or restores.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MarkTransition {
+    pub artifact: String,
+    pub id: String,
+    pub key: RefKey,
+    pub mark: RefMark,
+    pub time: UnixNanos,
 }
 
 /// Each ref with its latest resolution. `mentions` begins with the latest.
@@ -52,6 +66,9 @@ pub struct History {
     pub statuses: Vec<StatusTransition>,
     pub metadata: Vec<MetadataTransition>,
     pub refs: Vec<RefTransition>,
+    pub marks: Vec<MarkTransition>,
+    /// The ids of the statuses that were posted with a `since`.
+    pub with_since: BTreeSet<String>,
 }
 
 /// The latest retirement of an artifact.
@@ -75,9 +92,12 @@ impl Stored {
         self.visible.statuses.first()
     }
 
-    /// Whether `track` has given it its status.
+    /// Whether `track` has given it its status. A writer who repeats that status and keeps its age does not take it over.
     pub fn is_tracked(&self) -> bool {
-        self.winner().is_some_and(StatusTransition::is_tracked)
+        let History { statuses, with_since, .. } = &self.visible;
+        let mut same = statuses.iter().take_while(|transition| transition.status == statuses[0].status);
+        let origin = same.find(|transition| transition.is_tracked() || !with_since.contains(&transition.id));
+        origin.is_some_and(StatusTransition::is_tracked)
     }
 
     pub fn is_removed(&self) -> bool {
@@ -98,6 +118,7 @@ impl Stored {
         own.statuses.retain(|transition| ids::is_of_track(&transition.id));
         own.metadata.retain(|transition| ids::is_of_track(&transition.id));
         own.refs.retain(|copy| ids::is_of_moved_ref(&copy.transition.id));
+        own.marks.retain(|copy| ids::is_of_moved_ref(&copy.id));
         own
     }
 

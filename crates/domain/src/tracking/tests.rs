@@ -133,10 +133,10 @@ impl Store {
 
     fn post_title(&mut self, id: &str, title: &str, time: u64) {
         let (id, title, time) = (id.to_owned(), Some(title.to_owned()), UnixNanos::new(time));
-        self.a()
-            .visible
-            .metadata
-            .insert(0, MetadataTransition { artifact: "a".to_owned(), id, title, url: None, time });
+        self.a().visible.metadata.insert(
+            0,
+            MetadataTransition { artifact: "a".to_owned(), id, title, time, ..MetadataTransition::default() },
+        );
     }
 
     fn retire(&mut self, second: u64) {

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::commits::{BlobId, FileChange, FileCommit};
 use super::former_names::{FormerName, MoveLog, moves_of};
-use crate::documents::{Document, Format, is_template, title_at};
+use crate::documents::{Document, Format, Reading, is_template, title_at};
 use crate::id::{ArtifactId, Title};
-use crate::projection::REMOVED;
+use crate::projection::{AttributeName, REMOVED};
 use crate::timestamp::UnixNanos;
 
 /// What each version of a file says.
@@ -88,6 +88,17 @@ pub(super) struct File {
     pub(super) has_status: bool,
     /// The last commit that changed its title or its path.
     pub(super) named_by: Revision,
+    pub(super) attributes: BTreeMap<AttributeName, Attribute>,
+}
+
+/// A field of a file as it is now.
+#[derive(Debug, Clone)]
+pub(super) struct Attribute {
+    pub(super) reading: Reading,
+    /// The last commit that changed the field, or else the one that gave the file its name.
+    pub(super) changed_by: Revision,
+    /// Whether any version under this name has had the field.
+    pub(super) was_present: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -102,6 +113,14 @@ impl Revision {
             Date::Past(time) => time,
             Date::Future { after } => after.after(Duration::from_nanos(1)),
         }
+    }
+}
+
+impl Attribute {
+    fn after(before: Option<Self>, reading: Reading, revision: &Revision) -> Self {
+        let was_present = before.is_some() || reading != Ok(None);
+        let unchanged = before.filter(|before| before.reading == reading);
+        unchanged.unwrap_or_else(|| Self { reading, changed_by: revision.clone(), was_present })
     }
 }
 
@@ -150,6 +169,12 @@ impl Timeline {
     /// Whether its file exists and has a status.
     pub fn has_status(&self) -> bool {
         self.file.as_ref().is_some_and(|file| file.has_status)
+    }
+
+    /// What its file has for each name that was asked for, if it has a status.
+    pub fn attributes(&self) -> impl Iterator<Item = (&AttributeName, &Reading)> {
+        let attributes = self.file.iter().filter(|file| file.has_status).flat_map(|file| &file.attributes);
+        attributes.map(|(name, attribute)| (name, &attribute.reading))
     }
 
     /// Whether the transitions to post depend on what the node has.
@@ -341,18 +366,23 @@ impl Files<'_> {
 
     /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
     fn note_file(&mut self, path: &[u8], document: Document, revision: &Revision) -> Option<String> {
-        let Document { mut status, title, is_index } = document;
+        let Document { mut status, title, is_index, attributes: readings } = document;
         let title = title_at(path, title);
         // While an index had a single row, that row may have looked like its own status.
         if is_index && is_front_page(path) {
             self.changes.clear();
             status = None;
         }
-        let before = self.file.take();
+        let mut before = self.file.take();
+        let mut attributes = BTreeMap::new();
+        for (name, reading) in readings {
+            let earlier = before.as_mut().and_then(|before| before.attributes.remove(&name));
+            attributes.insert(name, Attribute::after(earlier, reading, revision));
+        }
         let is_back = before.is_none();
         let unchanged = before.filter(|before| before.path == path && before.title == title);
         let named_by = unchanged.map_or_else(|| revision.clone(), |before| before.named_by);
-        self.file = Some(File { path: path.to_vec(), title, has_status: status.is_some(), named_by });
+        self.file = Some(File { path: path.to_vec(), title, has_status: status.is_some(), named_by, attributes });
         match status {
             Some(status) => {
                 // Another document has taken the name.

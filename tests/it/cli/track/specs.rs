@@ -115,6 +115,28 @@ fn a_ref_that_a_retirement_of_the_new_name_has_dropped_stays_away() {
 }
 
 #[test]
+fn a_removed_ref_stays_removed_through_moves_until_it_is_linked_again() {
+    let project = linked_project();
+    let removed_after_move = |from: &str, to: &str| {
+        rename(&project, &format!("{from}.md"), &format!("{to}.md"));
+        project.track_all(&["*.md"]);
+        let moved = get(&project, to);
+        project.track_all(&["*.md", "--ack", "regions=1"]);
+        assert_eq!(get(&project, to)["committed_version"], moved["committed_version"]);
+        assert_eq!(numbers(&project, to), json!([7]));
+        moved["removed_refs"].as_array().map_or(0, Vec::len)
+    };
+    assert_eq!(removed_after_move("a", "b"), 0);
+    let url = "https://forge.example/acme/web/pull/7";
+    assert_eq!(run(&project.node.url, &["set", "b", "--remove-pull-request", url]).code, 0);
+    assert_eq!(removed_after_move("b", "c"), 1);
+    assert_eq!(removed_after_move("c", "a"), 1);
+    link(&project, "a", 7);
+    assert_eq!(removed_after_move("a", "b"), 0);
+    assert_eq!(removed_after_move("b", "d"), 0);
+}
+
+#[test]
 fn a_task_list_is_suggested_and_followed_into_the_archive_although_each_line_changes() {
     let project = Project::new();
     project.write("changes/add-templates/proposal.md", "## Why\n\nEach mail is written anew.\n");

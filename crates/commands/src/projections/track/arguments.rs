@@ -1,12 +1,15 @@
 //! The arguments of `plimsoll track`.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
 use plimsoll_domain::documents::Field;
+use plimsoll_domain::projection::{ATTRIBUTES_MAX, AttributeName, AttributeRule};
 use plimsoll_domain::tracking::Links;
 
+use crate::failure::Failure;
 use crate::options::AckArguments;
 
 #[derive(Debug, Args)]
@@ -27,6 +30,9 @@ pub(crate) struct TrackArguments {
     /// "stage".
     #[arg(long, value_name = "NAME", value_parser = Field::parse)]
     pub(super) field: Option<Field>,
+    /// The fields of each document's header to post as attributes, such as author,type. By default none are posted.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = attribute_name)]
+    pub(super) attributes: Vec<AttributeName>,
     /// The URL template for links to files, such as `https://git.example/web/src/{path}`. The default is derived from the clone's remote.
     #[arg(long, value_name = "URL", value_parser = Links::parse)]
     pub(super) link: Option<Links>,
@@ -41,4 +47,19 @@ pub(crate) struct TrackArguments {
     /// Also list the templates, the files without a status, and the new transitions.
     #[arg(long)]
     pub(super) verbose: bool,
+}
+
+impl TrackArguments {
+    pub(super) fn attribute_names(&self) -> Result<BTreeSet<AttributeName>, Failure> {
+        let names: BTreeSet<AttributeName> = self.attributes.iter().cloned().collect();
+        if names.len() > ATTRIBUTES_MAX {
+            let detail = format!("--attributes may have at most {ATTRIBUTES_MAX} names, and has {}", names.len());
+            return Err(Failure::Config { detail });
+        }
+        Ok(names)
+    }
+}
+
+fn attribute_name(text: &str) -> Result<AttributeName, AttributeRule> {
+    AttributeName::parse(&text.trim().to_lowercase())
 }

@@ -2,11 +2,12 @@
 
 use indicatif::ProgressBar;
 use plimsoll_domain::documents::Field;
+use plimsoll_domain::projection::RefMark;
 use plimsoll_domain::tracking::{
-    Cause, Difference, MetadataTransition, RefTransition, Skipped, StatusTransition, Timelines,
+    Cause, Difference, MarkTransition, MetadataTransition, RefTransition, Skipped, StatusTransition, Timelines,
 };
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::arguments::TrackArguments;
 use crate::failure::Failure;
@@ -33,6 +34,9 @@ pub(super) struct Totals {
     pub(super) new: usize,
     /// The artifacts that got a new title or URL.
     pub(super) titles: usize,
+    /// The attributes that were set or removed. Only with `--attributes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) attributes: Option<usize>,
     pub(super) without_status: usize,
     pub(super) skipped: usize,
     /// The artifacts that are left with another status than their file.
@@ -97,6 +101,28 @@ impl<'a> Report<'a> {
         });
     }
 
+    pub(super) fn attributes_await_upgrade(&mut self) {
+        self.printer.remark_or(&json!({"kind": "attributes_need_upgrade"}), || {
+            "plimsoll: the statuses are posted, but attributes need all nodes to be upgraded. A later run posts them."
+        });
+    }
+
+    pub(super) fn unknown_attribute(&mut self, name: &str, common: &[&str]) {
+        self.printer.remark_or(&json!({"kind": "unknown_attribute", "name": name, "common": common}), || {
+            let advice = if common.is_empty() {
+                String::new()
+            } else {
+                format!(" The most common fields are: {}", common.join(", "))
+            };
+            format!("plimsoll: no document has a value for {name:?} in its header.{advice}")
+        });
+    }
+
+    pub(super) fn skipped_attribute(&mut self, artifact: &str, name: &str, reason: &str) {
+        let value = json!({"kind": "skipped_attribute", "artifact_id": artifact, "name": name, "reason": reason});
+        self.printer.remark_or(&value, || format!("{artifact}: skipped {name:?}: {reason}"));
+    }
+
     /// Names artifacts that are no documents.
     pub(super) fn leftovers(&mut self, ids: &[&String]) {
         if ids.is_empty() {
@@ -135,6 +161,20 @@ impl<'a> Report<'a> {
         self.printer.remark_or(&value, || format!("{}: gets {name} from its former name", transition.artifact));
     }
 
+    pub(super) fn moved_mark(&mut self, MarkTransition { artifact, id, key, mark, .. }: &MarkTransition) {
+        let mark = match mark {
+            RefMark::Removed => "removed",
+            RefMark::Restored => "restored",
+        };
+        let value = json!({
+            "kind": "moved_mark", "artifact_id": artifact, "transition_id": id,
+            "target_repo": key.target_repo, "idempotency_key": key.idempotency_key, "mark": mark,
+        });
+        self.printer.remark_or(&value, || {
+            format!("{artifact}: {} of {} is {mark}, as under its former name", key.idempotency_key, key.target_repo)
+        });
+    }
+
     pub(super) fn lost_status(&mut self, path: &str) {
         let value = json!({"kind": "lost_status", "path": path});
         self.printer.remark_or(&value, || format!("{path}: has lost its status, and keeps the last one in the store"));
@@ -171,7 +211,7 @@ impl<'a> Report<'a> {
         }
     }
 
-    pub(super) fn new_title(&mut self, MetadataTransition { artifact, id, title, url, time }: &MetadataTransition) {
+    pub(super) fn new_title(&mut self, MetadataTransition { artifact, id, title, url, time, .. }: &MetadataTransition) {
         if self.arguments.verbose || self.arguments.dry_run {
             let time = time.to_text();
             let value = json!({
@@ -180,6 +220,24 @@ impl<'a> Report<'a> {
             let parts =
                 [title.as_ref().map(|title| format!("title {title:?}")), url.as_ref().map(|url| format!("link {url}"))];
             let parts = Vec::from_iter(parts.into_iter().flatten()).join(", ");
+            self.printer.remark_or(&value, || format!("{}  {artifact}: {parts}", to_the_second(&time)));
+        }
+    }
+
+    pub(super) fn new_attributes(
+        &mut self,
+        MetadataTransition { artifact, id, attributes, time, .. }: &MetadataTransition,
+    ) {
+        if self.arguments.verbose || self.arguments.dry_run {
+            let time = time.to_text();
+            let value = json!({
+                "kind": "attributes", "artifact_id": artifact, "transition_id": id, "attributes": attributes, "occurred_at": time,
+            });
+            let part = |(name, value): (&String, &Value)| match value {
+                Value::Null => format!("{name} removed"),
+                _ => format!("{name} {value}"),
+            };
+            let parts = Vec::from_iter(attributes.iter().map(part)).join(", ");
             self.printer.remark_or(&value, || format!("{}  {artifact}: {parts}", to_the_second(&time)));
         }
     }
@@ -209,12 +267,15 @@ impl<'a> Report<'a> {
         }
         let mut value = json!(totals);
         value["dry_run"] = self.arguments.dry_run.into();
-        let Totals { artifacts, transitions, new, titles, .. } = *totals;
-        let titles = if titles == 0 { String::new() } else { format!(", {}", counted(titles as u64, "new title")) };
+        let Totals { artifacts, transitions, new, titles, attributes, .. } = *totals;
+        let unless_zero =
+            |count: usize, noun| if count == 0 { String::new() } else { format!(", {}", counted(count as u64, noun)) };
+        let titles = unless_zero(titles, "new title");
+        let attributes = unless_zero(attributes.unwrap_or_default(), "changed attribute");
         let end = if self.arguments.dry_run { " (dry run: nothing was posted)" } else { "" };
         self.printer.answer(&value, || {
             format!(
-                "{}, {}, {new} new{titles}{end}",
+                "{}, {}, {new} new{titles}{attributes}{end}",
                 counted(artifacts as u64, "artifact"),
                 counted(transitions as u64, "transition")
             )

@@ -1,8 +1,10 @@
 //! Reads the documents of a clone, with their history.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX};
+use plimsoll_domain::projection::AttributeName;
 use plimsoll_domain::tracking::{
     BlobId, Documents, FileCommit, Line, Links, Naming, Timeline, Timelines, current_files,
 };
@@ -15,6 +17,9 @@ use super::task_lists;
 use crate::failure::Failure;
 use crate::printer::shell_word;
 
+/// As many names of fields as fit into a line.
+const SUGGESTED_FIELDS_MAX: usize = 10;
+
 pub(super) struct Repository {
     pub(super) timelines: Timelines,
     pub(super) line: Line,
@@ -24,6 +29,7 @@ pub(super) struct Repository {
 
 impl Repository {
     pub(super) async fn read(arguments: &TrackArguments, report: &mut Report<'_>) -> Result<Self, Failure> {
+        let names = arguments.attribute_names()?;
         let folder = arguments.repository.display().to_string();
         let cannot =
             |error: ScmError| Failure::Config { detail: format!("cannot read the repository at {folder:?}: {error}") };
@@ -55,11 +61,12 @@ impl Repository {
             report.field(field);
         }
         let field = arguments.field.clone().or(found_field).unwrap_or_else(Field::status);
-        let documents = reader.documents(&field).await.map_err(cannot)?;
+        let documents = reader.documents(&field, &names).await.map_err(cannot)?;
         let timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
         if timelines.artifacts.is_empty() {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
         }
+        reader.name_unknown_fields(names, &field, &timelines, report).await.map_err(cannot)?;
         // This is only advice, so a clone that lacks those files does not fail the run.
         if !timelines.artifacts.iter().any(Timeline::has_status)
             && let Ok(paths) = task_lists::beside(&reader.log, &line, &reader.commits).await
@@ -117,14 +124,49 @@ impl Reader<'_> {
         Ok(survey)
     }
 
+    /// Reports the names that none of today's documents has, with the most common fields.
+    async fn name_unknown_fields(
+        &self,
+        mut names: BTreeSet<AttributeName>,
+        field: &Field,
+        timelines: &Timelines,
+        report: &mut Report<'_>,
+    ) -> Result<(), ScmError> {
+        for (name, reading) in timelines.artifacts.iter().flat_map(Timeline::attributes) {
+            if *reading != Ok(None) {
+                names.remove(name);
+            }
+        }
+        if names.is_empty() {
+            return Ok(());
+        }
+        let mut counts = BTreeMap::<AttributeName, usize>::new();
+        let count = |_: &BlobId, format, bytes: &[u8]| {
+            for name in Document::field_names(bytes, format, field) {
+                *counts.entry(name).or_default() += 1;
+            }
+        };
+        let documents = current_files(&self.commits).into_iter().filter(|(path, _)| self.naming.is_document(path));
+        self.read(documents, count).await?;
+        let mut by_count: Vec<_> = counts.iter().collect();
+        by_count.sort_by_key(|(_, count)| Reverse(**count));
+        let others =
+            by_count.iter().map(|(name, _)| name.as_str()).filter(|name| ![field.as_str(), "title"].contains(name));
+        let common: Vec<&str> = others.take(SUGGESTED_FIELDS_MAX).collect();
+        for name in names.iter().filter(|name| !counts.contains_key(*name)) {
+            report.unknown_attribute(name.as_str(), &common);
+        }
+        Ok(())
+    }
+
     /// Reads all versions.
-    async fn documents(&self, field: &Field) -> Result<Documents, ScmError> {
+    async fn documents(&self, field: &Field, names: &BTreeSet<AttributeName>) -> Result<Documents, ScmError> {
         let mut documents = Documents::new();
         // Newest first: packs store old versions as deltas of newer ones, which are then in git's cache.
         let changes = self.commits.iter().rev().flat_map(|commit| &commit.changes);
         let versions = changes.filter_map(|change| Some((change.path.as_slice(), change.blob.as_ref()?)));
         let keep = |blob: &BlobId, format, bytes: &[u8]| {
-            documents.insert((blob.clone(), format), Document::read(bytes, format, field));
+            documents.insert((blob.clone(), format), Document::read_with_attributes(bytes, format, field, names));
         };
         self.read(versions, keep).await?;
         Ok(documents)

@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use plimsoll_client::wire::http::v1::{BatchBody, HistoryEntry, NewTransition, ProducedRef, Retirement};
+use plimsoll_client::wire::http::v1::{
+    BatchBody, BatchLine, HistoryEntry, NewTransition, ProducedRef, RefName, Retirement,
+};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
-use plimsoll_domain::projection::{RefKey, Resolution};
-use plimsoll_domain::tracking::{History, MetadataTransition, RefTransition, Retired, StatusTransition, Stored};
+use plimsoll_domain::projection::{RefKey, RefMark, Resolution};
+use plimsoll_domain::tracking::{
+    History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
+};
 
 use super::report::Progress;
 use crate::failure::Failure;
@@ -32,10 +36,10 @@ pub(super) struct Store<'a> {
     pub(super) progress: Progress,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TitlesPosted {
-    All,
-    /// A member of the cluster has a release without titles.
+pub(super) enum MetadataPosted {
+    /// All but those that would take their artifacts beyond a limit, which are here by id, each with the node's reason.
+    AllBut(BTreeMap<String, String>),
+    /// A member of the cluster has a release without titles, or without attributes.
     NotBeforeUpgrade,
 }
 
@@ -58,12 +62,18 @@ impl Store<'_> {
         artifacts: Vec<&str>,
     ) -> Result<BTreeMap<String, Option<Retired>>, Failure> {
         let read = async |artifact: &str| {
-            let page =
-                match self.client.hidden_history(artifact, &PageQuery { limit: Some(PAGE_ITEMS), page: None }).await {
+            let (mut entries, mut query) = (Vec::new(), PageQuery { limit: Some(PAGE_ITEMS), page: None });
+            loop {
+                let page = match self.client.hidden_history(artifact, &query).await {
                     Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(None),
                     page => page?,
                 };
-            Ok(page.retirement.map(|retirement| retired(&retirement, history_of(artifact, page.items))))
+                entries.extend(page.items);
+                query.page = page.next;
+                if query.page.is_none() {
+                    return Ok(page.retirement.map(|retirement| retired(&retirement, history_of(artifact, entries))));
+                }
+            }
         };
         self.read_each(artifacts, read).await
     }
@@ -109,57 +119,63 @@ impl Store<'_> {
     /// Returns for each transition whether it is new, or fails at the first that is refused.
     pub(super) async fn post(&self, transitions: &[StatusTransition]) -> Result<Vec<bool>, Failure> {
         match self.post_batches(&transitions.iter().map(with_status).collect::<Vec<_>>()).await {
-            Ok(are_new) => Ok(are_new),
+            Ok(results) => Ok(results.iter().map(|result| result.status == 201).collect()),
             Err(stop) => Err(self.failure("status", stop).await),
         }
     }
 
-    pub(super) async fn post_refs(&self, transitions: &[RefTransition]) -> Result<(), Failure> {
-        match self.post_batches(&transitions.iter().map(with_ref).collect::<Vec<_>>()).await {
+    pub(super) async fn post_refs(&self, marks: &[MarkTransition], copies: &[RefTransition]) -> Result<(), Failure> {
+        let bodies: Vec<_> = marks.iter().map(with_mark).chain(copies.iter().map(with_ref)).collect();
+        match self.post_batches(&bodies).await {
             Ok(_) => Ok(()),
             Err(stop) => Err(self.failure("refs", stop).await),
         }
     }
 
-    pub(super) async fn post_titles(&self, transitions: &[MetadataTransition]) -> Result<TitlesPosted, Failure> {
-        let body = |MetadataTransition { artifact, id, title, url, time }: &MetadataTransition| {
-            let mut body = NewTransition::without_status(artifact, id).occurred_at(time.to_text());
-            (body.title, body.url) = (title.clone(), url.clone());
-            body
-        };
-        // The node itself may be the old member. Title and URL are valid, so it can only refuse them as unknown fields.
+    pub(super) async fn post_metadata(&self, transitions: &[MetadataTransition]) -> Result<MetadataPosted, Failure> {
+        // The node itself may be the old member. The values are valid, so it can only refuse them as unknown fields.
         let needs_upgrade = |problem: &Problem| {
             problem.known_kind() == Some(Kind::UpgradeNeeded)
-                || matches!(problem.field.as_deref(), Some("title" | "url"))
+                || matches!(problem.field.as_deref(), Some("title" | "url" | "attributes"))
         };
-        match self.post_batches(&transitions.iter().map(body).collect::<Vec<_>>()).await {
-            Ok(_) => Ok(TitlesPosted::All),
+        let refusal = |(transition, result): (&MetadataTransition, BatchLine)| {
+            let BatchBody::Problem(problem) = result.body else { return None };
+            Some((transition.id.clone(), problem.detail))
+        };
+        match self.post_batches(&transitions.iter().map(with_metadata).collect::<Vec<_>>()).await {
+            Ok(results) => Ok(MetadataPosted::AllBut(transitions.iter().zip(results).filter_map(refusal).collect())),
             Err(Stop::Request(error)) if error.problem().is_some_and(needs_upgrade) => {
-                Ok(TitlesPosted::NotBeforeUpgrade)
+                Ok(MetadataPosted::NotBeforeUpgrade)
             }
-            Err(Stop::Refused { problem, .. }) if needs_upgrade(&problem) => Ok(TitlesPosted::NotBeforeUpgrade),
-            Err(stop) => Err(self.failure("title", stop).await),
+            Err(Stop::Refused { problem, .. }) if needs_upgrade(&problem) => Ok(MetadataPosted::NotBeforeUpgrade),
+            Err(stop) => Err(self.failure("title or attributes", stop).await),
         }
     }
 
-    async fn post_batches(&self, transitions: &[NewTransition]) -> Result<Vec<bool>, Stop> {
+    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes.
+    async fn post_batches(&self, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Stop> {
         self.progress.begin("posting", transitions.len());
-        let mut are_new = Vec::with_capacity(transitions.len());
+        let mut all_results = Vec::with_capacity(transitions.len());
         for batch in transitions.chunks(BATCH_LINES) {
             let lines: Vec<Bytes> = batch.iter().map(line).collect::<Result<_, _>>().map_err(Stop::Other)?;
             let results = self.client.post_batch(&lines).await.map_err(|failure| Stop::Request(failure.error))?;
             for (transition, result) in batch.iter().zip(results) {
-                if let BatchBody::Problem(problem) = result.body {
-                    return Err(Stop::Refused { artifact: transition.artifact_id.clone(), problem: Box::new(problem) });
+                if let BatchBody::Problem(problem) = &result.body
+                    && !is_artifact_full(problem)
+                {
+                    return Err(Stop::Refused {
+                        artifact: transition.artifact_id.clone(),
+                        problem: Box::new(problem.clone()),
+                    });
                 }
-                are_new.push(result.status == 201);
+                all_results.push(result);
             }
             self.progress.advance(batch.len());
         }
-        Ok(are_new)
+        Ok(all_results)
     }
 
-    /// `what` is the status, the title or the refs.
+    /// `what` names the content of the transitions.
     async fn failure(&self, what: &str, stop: Stop) -> Failure {
         match stop {
             Stop::Request(error) => {
@@ -190,6 +206,30 @@ impl Store<'_> {
         let page = self.client.retirements(None, None, &PageQuery { limit: Some(1), page: None }).await;
         page.is_err_and(|error| error.problem().is_some_and(|problem| problem.status == 404))
     }
+}
+
+/// An earlier release refuses the same field with the same status, and only its text differs.
+fn is_artifact_full(problem: &Problem) -> bool {
+    problem.status == 422 && problem.field.as_deref() == Some("attributes") && !problem.detail.contains("unknown field")
+}
+
+fn with_metadata(
+    MetadataTransition { artifact, id, title, url, attributes, time }: &MetadataTransition,
+) -> NewTransition {
+    let mut body = NewTransition::without_status(artifact, id).occurred_at(time.to_text());
+    body.title.clone_from(title);
+    body.url.clone_from(url);
+    body.attributes.clone_from(attributes);
+    body
+}
+
+fn with_mark(MarkTransition { artifact, id, key, mark, time }: &MarkTransition) -> NewTransition {
+    let mut body = NewTransition::without_status(artifact, id).occurred_at(time.to_text());
+    match mark {
+        RefMark::Removed => body.removed_refs.push(key.into()),
+        RefMark::Restored => body.restored_refs.push(key.into()),
+    }
+    body
 }
 
 fn with_status(StatusTransition { artifact, id, status, time }: &StatusTransition) -> NewTransition {
@@ -228,13 +268,23 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
     let mut history = History::default();
     for entry in entries {
         let time = UnixNanos::from_rfc3339(happened_at(&entry)).unwrap_or_default();
-        let HistoryEntry { transition_id: id, status, title, url, callback, produced_refs, .. } = entry;
-        if title.is_some() || url.is_some() {
+        let HistoryEntry { transition_id: id, status, title, url, attributes, callback, produced_refs, .. } = entry;
+        for (mark, names) in [(RefMark::Removed, entry.removed_refs), (RefMark::Restored, entry.restored_refs)] {
+            for RefName { target_repo, idempotency_key, .. } in names {
+                let key = RefKey { target_repo: target_repo.into(), idempotency_key: idempotency_key.into() };
+                history.marks.push(MarkTransition { artifact: artifact.to_owned(), id: id.clone(), key, mark, time });
+            }
+        }
+        if entry.since.is_some() {
+            history.with_since.insert(id.clone());
+        }
+        if title.is_some() || url.is_some() || !attributes.is_empty() {
             history.metadata.push(MetadataTransition {
                 artifact: artifact.to_owned(),
                 id: id.clone(),
                 title,
                 url,
+                attributes,
                 time,
             });
         }

@@ -1,0 +1,151 @@
+//! `--attributes`: fields of headers in the store.
+
+use plimsoll_tests::cli::run;
+use serde_json::{Value, json};
+
+use super::project::{Project, remarks};
+
+const TRACK: [&str; 3] = ["*.md", "--attributes", "Owner, labels"];
+
+/// Between the first two commits.
+const AFTER_FIRST_COMMIT: &str = "2020-01-01T00:00:30Z";
+
+fn commit(project: &Project, fields: &str) {
+    project.write("a.md", &format!("---\nstatus: draft\n{fields}\n---\n"));
+    project.commit(&[]);
+}
+
+/// Returns how many attributes have changed.
+fn track(project: &Project, options: &[&str]) -> Value {
+    project.track(&[&TRACK, options].concat()).json()["attributes"].clone()
+}
+
+fn track_shallow(project: &Project) -> Value {
+    project.track_in(&project.clone_with("--depth=1"), &TRACK).json()["attributes"].clone()
+}
+
+fn stored(project: &Project, artifact: &str) -> Value {
+    run(&project.node.url, &["get", artifact]).json()["attributes"].clone()
+}
+
+fn post_as_another_writer(project: &Project, time: &str, mut body: Value) {
+    body["artifact_id"] = "a".into();
+    body["transition_id"] = time.into();
+    body["occurred_at"] = time.into();
+    body["produced_refs"] = json!([]);
+    assert_eq!(project.node.post(&body).status, 201);
+}
+
+fn tracked_project(fields: &str) -> Project {
+    let project = Project::new();
+    commit(&project, fields);
+    project.track_all(&TRACK);
+    project
+}
+
+#[test]
+fn only_named_fields_are_posted_and_only_where_the_store_differs() {
+    let project = Project::new();
+    commit(&project, "OWNER: ann\nlabels: [api]\nmail: ann@example.com");
+    assert_eq!(track(&project, &["--dry-run"]), 2);
+    project.track_all(&["*.md"]);
+    assert_eq!(stored(&project, "a"), Value::Null);
+    assert_eq!(track(&project, &[]), 2);
+    assert_eq!(track(&project, &["--ack", "regions=1"]), 0);
+    assert_eq!(stored(&project, "a"), json!({"owner": "ann", "labels": ["api"]}));
+    commit(&project, "");
+    project.track_all(&["*.md", "--attributes", "owner"]);
+    assert_eq!(stored(&project, "a"), json!({"labels": ["api"]}));
+    assert_eq!(project.history("a", "status"), ["draft"]);
+}
+
+#[test]
+fn shallow_jobs_post_changes_and_an_old_checkout_undoes_them_only_by_force() {
+    let project = tracked_project("owner: ann\nlabels: [api]");
+    commit(&project, "owner: bob");
+    assert_eq!(track_shallow(&project), 2);
+    project.commit(&[]);
+    assert_eq!(track_shallow(&project), 0);
+    assert_eq!(track(&project, &[]), 0);
+    assert_eq!(track(&project, &["--branch", "HEAD~2"]), 0);
+    assert_eq!(stored(&project, "a"), json!({"owner": "bob"}));
+    assert_eq!(track(&project, &["--branch", "HEAD~2", "--force"]), 2);
+    assert_eq!(stored(&project, "a"), json!({"owner": "ann", "labels": ["api"]}));
+}
+
+#[test]
+fn the_value_of_another_writer_stands_until_a_commit_changes_that_field() {
+    let project = tracked_project("owner: ann");
+    post_as_another_writer(&project, "2019-01-01T00:00:00Z", json!({"attributes": {"labels": "old"}}));
+    post_as_another_writer(&project, AFTER_FIRST_COMMIT, json!({"attributes": {"owner": "bob"}}));
+    assert_eq!(track(&project, &["--force"]), 0);
+    commit(&project, "owner: ann\nlabels: [api]");
+    assert_eq!(track_shallow(&project), 0);
+    assert_eq!(track(&project, &[]), 1);
+    assert_eq!(stored(&project, "a"), json!({"owner": "bob", "labels": ["api"]}));
+    commit(&project, "labels: [api]");
+    assert_eq!(track(&project, &[]), 1);
+    assert_eq!(stored(&project, "a"), json!({"labels": ["api"]}));
+}
+
+#[test]
+fn a_moved_file_has_its_attributes_and_a_deleted_one_keeps_them() {
+    let project = tracked_project("owner: ann");
+    project.git(&["mv", "a.md", "b.md"]);
+    project.commit(&[]);
+    assert_eq!(track(&project, &[]), 1);
+    project.git(&["rm", "b.md"]);
+    project.commit(&[]);
+    assert_eq!(track(&project, &[]), 0);
+    assert_eq!(stored(&project, "b"), json!({"owner": "ann"}));
+}
+
+#[test]
+fn attributes_are_brought_up_to_date_when_a_retired_artifact_comes_back() {
+    let project = tracked_project("owner: ann");
+    commit(&project, "owner: bob");
+    for revival in [&["undelete", "a"][..], &["set", "a", "draft"]] {
+        assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+        assert_eq!(track(&project, &[]), 0);
+        assert_eq!(run(&project.node.url, revival).code, 0);
+        assert_eq!(track(&project, &[]), 1);
+        assert_eq!(stored(&project, "a"), json!({"owner": "bob"}));
+    }
+}
+
+#[test]
+fn unknown_names_and_unusable_values_are_reported_and_change_nothing() {
+    let project = tracked_project("owner: ann");
+    commit(&project, "owner: {name: bob}\ntags: [api]");
+    let done = project.track(&TRACK);
+    assert_eq!(remarks(&done, "skipped_attribute", "name"), ["owner"]);
+    assert_eq!(remarks(&done, "unknown_attribute", "common"), [r#"["name","owner","tags"]"#]);
+    assert_eq!(stored(&project, "a"), json!({"owner": "ann"}));
+    let too_many = Vec::from_iter((0..65).map(|number| format!("n{number}"))).join(",");
+    for names in ["owner=ann", "a,,b", &too_many] {
+        assert_eq!(project.track(&["*.md", "--attributes", names]).code, 2, "{names}");
+    }
+}
+
+#[test]
+fn a_full_artifact_is_reported_and_holds_up_no_other() {
+    let project = tracked_project("labels: [api]");
+    let others: Value = (0..63).map(|number| (format!("n{number}"), "x")).collect();
+    post_as_another_writer(&project, AFTER_FIRST_COMMIT, json!({"attributes": others}));
+    project.write("b.md", "Status: draft\nOwner: bob\n");
+    commit(&project, "owner: ann\nlabels: [api]");
+    assert_eq!(remarks(&project.track(&TRACK), "skipped_attribute", "artifact_id"), ["a"]);
+    assert_eq!(stored(&project, "b"), json!({"owner": "bob"}));
+    commit(&project, "owner: ann");
+    assert_eq!(track(&project, &[]), 2);
+    assert_eq!(stored(&project, "a")["owner"], "ann");
+}
+
+#[test]
+fn a_status_that_was_repeated_with_its_since_gives_way_to_a_shallow_job() {
+    let project = tracked_project("owner: ann");
+    post_as_another_writer(&project, AFTER_FIRST_COMMIT, json!({"status": "draft", "since": "2020-01-01T00:00:00Z"}));
+    project.commit(&[("a.md", "final")]);
+    track_shallow(&project);
+    assert_eq!(project.statuses(), ["a=final"]);
+}
