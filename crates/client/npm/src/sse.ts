@@ -20,13 +20,18 @@ export async function* readEvents(
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let [rest, id, name, data] = ["", "", "", [] as string[]];
+  let heldBack = "";
   try {
     for (;;) {
       const chunk = await atMost(silenceMs(), reader.read(), signal);
       if (chunk === undefined) throw new SilenceError(`nothing has come for ${silenceMs() / 1_000} seconds`);
       const { done, value } = chunk;
       if (done) return;
-      const lines = (rest + decoder.decode(value, { stream: true })).split(/\r\n|\n|\r(?!$)/);
+      // Only the new text is searched, because a line can have megabytes. A final CR may be half of a CRLF.
+      const arrived: string = heldBack + decoder.decode(value, { stream: true });
+      heldBack = arrived.endsWith("\r") ? "\r" : "";
+      const lines = arrived.slice(0, arrived.length - heldBack.length).split(/\r\n|\n|\r/);
+      lines[0] = rest + lines[0];
       rest = lines.pop() ?? "";
       for (const line of lines) {
         if (line === "") {
