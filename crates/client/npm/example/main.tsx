@@ -4,7 +4,7 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import { type ReactNode, StrictMode, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";
 import { ArtifactDetail, ArtifactList, FreshnessNotice } from "./components.js";
-import { prefix } from "./settings.js";
+import { attribute, prefix } from "./settings.js";
 import { queries } from "./store.js";
 
 function subscribeToHash(listener: () => void): () => void {
@@ -16,10 +16,10 @@ function App(): ReactNode {
   const selected = useSyncExternalStore(subscribeToHash, () => decodeURIComponent(location.hash.slice(1)));
   return (
     <QueryClientProvider client={queries}>
-      <h1>Artifacts</h1>
+      <h1>Artifacts{attribute.length > 0 && ` with ${attribute.join(" and ")}`}</h1>
       <FreshnessNotice />
       <main>
-        <ArtifactList prefix={prefix} />
+        <ArtifactList filter={{ prefix, attribute }} />
         <aside>{selected ? <ArtifactDetail key={selected} artifact={selected} /> : <p>Select an artifact.</p>}</aside>
       </main>
     </QueryClientProvider>

@@ -71,6 +71,6 @@ export function address(path: string, { path: names = {}, query = {} }: Call): s
     return segment.replace(/^[a-z]/, (letter) => `%${letter.charCodeAt(0).toString(16)}`);
   });
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null);
-  const search = new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
-  return given.length > 0 ? `${filled}?${search}` : filled;
+  const pairs = given.flatMap(([name, value]) => [value].flat().map((item) => [name, String(item)]));
+  return pairs.length > 0 ? `${filled}?${new URLSearchParams(pairs)}` : filled;
 }

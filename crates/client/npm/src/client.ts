@@ -1,6 +1,7 @@
 // The calls of a client.
 
 import { ACK_PROBE, needsAckProbe, withAck } from "./ack.js";
+import { checked } from "./attributes.js";
 import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components } from "./generated/api.js";
@@ -108,6 +109,7 @@ export class Plimsoll {
   ): Promise<Answer<Data<M, Path>>> {
     const verb = method.toUpperCase();
     const call = positioned(verb, path as string, prepared(given[0]), this.#position);
+    if (path === "/projections/transitions") checked((call.body as NewTransition | undefined)?.attributes);
     const { response } = await this.#send(verb, path as string, withAck(verb, path as string, call, this.#options.ack));
     const { status, headers } = response;
     const isEmpty = status === 204 || status === 304;
@@ -198,8 +200,14 @@ export class Plimsoll {
     return orNull(this.get("/projection/transitions", { query, ...(signal && { signal }) }));
   }
 
-  /** How many artifacts have which status, of those whose ids begin with `prefix`, and whose ids or titles contain `text`. */
-  statusGroups(query: { prefix?: string; text?: string } = {}, signal?: AbortSignal): Promise<StatusGroups> {
+  /**
+   * How many artifacts have which status. `prefix` filters by id, `text` looks in ids, titles and the values of attributes,
+   * and `attribute` has conditions such as `owner=ann`.
+   */
+  statusGroups(
+    query: { prefix?: string; text?: string; attribute?: string[] } = {},
+    signal?: AbortSignal,
+  ): Promise<StatusGroups> {
     return this.get("/status-groups", { query, ...(signal && { signal }) });
   }
 

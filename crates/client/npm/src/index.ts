@@ -1,6 +1,7 @@
 // A client of plimsoll, for browsers and Node.js.
 
 export type { Ack } from "./ack.js";
+export type { AttributeChanges, Attributes, AttributeValue } from "./attributes.js";
 export type { Data, Method, PathOf } from "./call.js";
 export type { Followed, FollowOptions } from "./changes.js";
 export {

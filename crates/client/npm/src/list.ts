@@ -1,13 +1,26 @@
 // The subject of a live list. It is read once, and then kept current from the events alone.
+//
+// The node applies a filter of attributes to reads, but not to the feed. So the list also has entries for artifacts that do
+// not match, and their versions keep an older response from bringing a row back.
 
+import { matches } from "./attributes.js";
 import type { ProjectionSummary } from "./client.js";
 import { type Coverage, Newest } from "./newest.js";
 import { type Optimistic, optimistic, type Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
 import type { Change, Subject } from "./subjects.js";
-import type { Versioned } from "./versions.js";
+import { isOlderState, type Versioned } from "./versions.js";
 
-const ROW_FIELDS = ["artifact_id", "committed_version", "status", "group", "since", "title", "url"] as const;
+const ROW_FIELDS = [
+  "artifact_id",
+  "committed_version",
+  "status",
+  "group",
+  "since",
+  "title",
+  "url",
+  "attributes",
+] as const;
 
 /** An artifact in a live list. */
 export type ListRow = Optimistic<Pick<ProjectionSummary, (typeof ROW_FIELDS)[number]>>;
@@ -19,10 +32,14 @@ const CONFIRMED = new WeakMap<readonly ListRow[], readonly ListRow[]>();
 interface Entry {
   newest: Newest;
   row: ListRow | undefined;
+  /** Whether it has a row that matches the filter. */
+  isListed: boolean;
 }
 
 export class ListSubject implements Subject<readonly ListRow[]> {
   readonly #prefix: string;
+  readonly #conditions: readonly string[];
+  readonly #posts: Posts | undefined;
   readonly #entries = new Map<string, Entry>();
   /** `complete`: no artifact can be missing. `doubtful`: the list has to be read again. */
   #state: "unread" | "doubtful" | "complete" = "unread";
@@ -31,8 +48,10 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   #summary: { rows: readonly ListRow[]; isFollowed: boolean } = { rows: [], isFollowed: true };
   #hasChanged = false;
 
-  constructor(prefix: string) {
+  constructor(prefix: string, conditions: readonly string[], posts?: Posts) {
     this.#prefix = prefix;
+    this.#conditions = conditions;
+    this.#posts = posts;
   }
 
   isCurrent(data: readonly ListRow[]): boolean {
@@ -63,31 +82,38 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   }
 
   withPosts(data: readonly ListRow[], posts: Posts, shown: readonly ListRow[] = []): readonly ListRow[] {
-    const artifacts = [...posts.artifacts].filter((artifact) => artifact.startsWith(this.#prefix));
+    const artifacts = this.#postedArtifacts(posts);
     if (artifacts.length === 0) return data;
     const rows = byId(data);
     const shownRows = byId(shown.filter((row) => row.optimistic !== undefined));
     for (const artifact_id of artifacts) {
-      const confirmed = rows.get(artifact_id) ?? null;
-      const version = confirmed?.committed_version ?? this.#entries.get(artifact_id)?.newest.retiredVersion;
+      const listed = rows.get(artifact_id);
+      const confirmed = listed ?? this.#unlistedRow(artifact_id, posts);
+      const version = listed?.committed_version ?? this.#unlistedVersion(artifact_id);
       const pending = posts.pendingFields(artifact_id, version);
       if (pending === undefined) continue;
       // Only the node knows the rules for groups.
       const group = pending.status && { group: data.find(({ status }) => status === pending.status)?.group };
       const row = optimistic(confirmed, { artifact_id }, { ...pending, ...group }, shownRows.get(artifact_id));
-      if (row !== undefined) rows.set(artifact_id, row);
+      if (this.#matches(row)) rows.set(artifact_id, row);
+      else rows.delete(artifact_id);
     }
     const all = [...rows.values()].sort(compareIds);
     const isSame = (other: readonly ListRow[]) =>
       other.length === all.length && all.every((row, index) => row === other[index]);
-    return [shown, data].find(isSame) ?? all;
+    if (isSame(shown) && areSameRows(this.withoutPosts(shown), data)) return shown;
+    if (isSame(data)) return data;
+    // A row that a post takes out of the list leaves no trace in it.
+    CONFIRMED.set(all, data);
+    return all;
   }
 
   withoutPosts(shown: readonly ListRow[]): readonly ListRow[] {
     let confirmed = CONFIRMED.get(shown);
     if (confirmed === undefined) {
       const hasPosts = shown.some((row) => row.optimistic !== undefined);
-      confirmed = hasPosts ? shown.flatMap((row) => (row.optimistic ? (row.optimistic.confirmed ?? []) : row)) : shown;
+      const confirmedRow = (row: ListRow) => (row.optimistic ? row.optimistic.confirmed : row);
+      confirmed = hasPosts ? shown.map(confirmedRow).filter((row) => this.#matches(row)) : shown;
       CONFIRMED.set(shown, confirmed);
     }
     return confirmed;
@@ -107,7 +133,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
       return;
     }
     const entry = this.#entryToChange(change.artifact_id);
-    if (entry.newest.noteEvent(change)) setRow(entry, change);
+    if (entry.newest.noteEvent(change)) this.#setRow(entry, rowOf(change));
   }
 
   noteGap(): void {
@@ -121,39 +147,106 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     this.#state = "unread";
   }
 
+  get #isFiltered(): boolean {
+    return this.#conditions.length > 0;
+  }
+
+  #matches(row: ListRow | null | undefined): row is ListRow {
+    return row !== null && row !== undefined && matches(this.#conditions, row.attributes);
+  }
+
+  #postedArtifacts(posts: Posts | undefined): string[] {
+    return [...(posts?.artifacts ?? [])].filter((artifact) => artifact.startsWith(this.#prefix));
+  }
+
+  /** The newest known row of an artifact that the filter leaves out. */
+  #unlistedRow(artifact: string, posts: Posts): ListRow | null {
+    if (!this.#isFiltered) return null;
+    const own = this.#entries.get(artifact)?.row;
+    const other = posts.rowBefore(artifact);
+    const known = { committed_version: this.#unlistedVersion(artifact) ?? null };
+    if (other === undefined || isOlderState(other, known)) return own ?? null;
+    return own === undefined || isOlderState(own, other) ? other : own;
+  }
+
+  /** The version with which an artifact was retired, or does not match. */
+  #unlistedVersion(artifact: string): string | undefined {
+    const entry = this.#entries.get(artifact);
+    if (entry === undefined || entry.isListed) return undefined;
+    return entry.newest.version ?? entry.newest.retiredVersion;
+  }
+
   #doubt(): void {
     if (this.#state === "complete") this.#state = "doubtful";
   }
 
   async #read(reader: Reader, signal?: AbortSignal): Promise<void> {
     const skippedBefore = this.#skippedEvents;
-    const { value: items, coverage } = await reader.list(this.#prefix, signal);
-    const absent = new Set(this.#entries.keys());
+    const { value: items, coverage } = await reader.list({ prefix: this.#prefix, attribute: this.#conditions }, signal);
+    const posted = new Set(this.#isFiltered ? this.#postedArtifacts(this.#posts) : []);
+    const absent = new Set([...this.#entries.keys(), ...posted]);
     for (const item of items) {
       absent.delete(item.artifact_id);
       this.#noteResponse(item.artifact_id, item, coverage);
     }
-    for (const artifact of absent) this.#noteResponse(artifact, { committed_version: null }, coverage);
+    const missed = [...absent].filter((artifact) => this.#entries.get(artifact)?.isListed || posted.has(artifact));
+    for (const artifact of absent) this.#noteAbsence(artifact, coverage);
     const isComplete = coverage.isFollowed && this.#skippedEvents === skippedBefore;
     if (isComplete) this.#state = "complete";
     else if (this.#state === "unread") this.#state = "doubtful";
-    // The list does not say whether an artifact was retired, or has not reached that node yet. Its cursor does.
-    const unexplained = [...absent].filter((artifact) => this.#entries.get(artifact)?.row !== undefined);
-    await Promise.all(unexplained.map((artifact) => this.#checkRetirement(reader, artifact)));
+    const checks = missed.map(async (artifact) => {
+      if (this.#entries.get(artifact)?.isListed || posted.has(artifact)) await this.#explainAbsence(reader, artifact);
+      else if (this.#isFiltered) await this.#readUnlistedVersion(reader, artifact);
+    });
+    await Promise.all(checks);
   }
 
-  async #checkRetirement(reader: Reader, artifact: string): Promise<void> {
+  #noteAbsence(artifact: string, coverage: Coverage): void {
+    const entry = this.#entryToChange(artifact);
+    if (entry.isListed) {
+      this.#noteResponse(artifact, { committed_version: null }, coverage);
+      return;
+    }
+    // It still does not match, but may have changed in other ways.
+    if (!entry.newest.isFollowed) entry.row = undefined;
+    entry.newest.noteAgreement(coverage);
+  }
+
+  /** The list does not say whether an artifact was retired, no longer matches, or has not reached that node yet. */
+  async #explainAbsence(reader: Reader, artifact: string): Promise<void> {
     const { value, coverage } = await reader.version(artifact);
-    if (value.committed_version === null) this.#noteResponse(artifact, value, coverage);
+    if (value.committed_version === null) {
+      this.#noteResponse(artifact, value, coverage);
+      return;
+    }
+    const known = this.#entries.get(artifact)?.row;
+    const hasNews =
+      known === undefined || (value.committed_version !== known.committed_version && !isOlderState(value, known));
+    if (!this.#isFiltered || !hasNews) return;
+    const summary = await reader.summary(artifact);
+    if (summary.value !== undefined) this.#noteResponse(artifact, summary.value, summary.coverage);
+  }
+
+  /** For a row that has certainly left. If it has returned since, the next event or poll has this version or a later one. */
+  async #readUnlistedVersion(reader: Reader, artifact: string): Promise<void> {
+    const { value, coverage } = await reader.version(artifact);
+    if (this.#entries.get(artifact)?.newest.version !== null) return;
+    this.#entryToChange(artifact).newest.noteResponse(value, coverage);
   }
 
   #noteResponse(artifact: string, state: Versioned, coverage: Coverage): void {
     const entry = this.#entryToChange(artifact);
-    if (entry.newest.noteResponse(state, coverage)) setRow(entry, state);
+    if (entry.newest.noteResponse(state, coverage)) this.#setRow(entry, rowOf(state));
+  }
+
+  /** An unchanged row stays the same object, so that a memoized component need not render it again. */
+  #setRow(entry: Entry, row: ListRow | undefined): void {
+    if (row === undefined || !isSameRow(row, entry.row)) entry.row = row;
+    entry.isListed = this.#matches(row);
   }
 
   #entryToChange(artifact: string): Entry {
-    const entry = this.#entries.get(artifact) ?? { newest: new Newest(), row: undefined };
+    const entry = this.#entries.get(artifact) ?? { newest: new Newest(), row: undefined, isListed: false };
     this.#entries.set(artifact, entry);
     this.#hasChanged = true;
     return entry;
@@ -164,7 +257,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     if (!this.#hasChanged) return this.#summary;
     this.#hasChanged = false;
     const entries = [...this.#entries.values()];
-    const rows = entries.map(({ row }) => row).filter((row) => row !== undefined);
+    const rows = entries.map(({ row, isListed }) => (isListed ? row : undefined)).filter((row) => row !== undefined);
     rows.sort(compareIds);
     this.#summary = {
       rows: areSameRows(rows, this.#summary.rows) ? this.#summary.rows : rows,
@@ -182,15 +275,11 @@ function compareIds(one: ListRow, other: ListRow): number {
   return one.artifact_id < other.artifact_id ? -1 : 1;
 }
 
-/** An unchanged row stays the same object, so that a memoized component need not render it again. */
-function setRow(entry: Entry, state: Versioned & Partial<Record<keyof ListRow, unknown>>): void {
-  if (state.committed_version === null) {
-    entry.row = undefined;
-    return;
-  }
+/** The fields that a list has of an event, an item or a projection; `undefined` if the artifact is not projected. */
+export function rowOf(state: Versioned & Partial<Record<keyof ListRow, unknown>>): ListRow | undefined {
+  if (state.committed_version === null) return undefined;
   const fields = ROW_FIELDS.filter((field) => state[field] !== undefined);
-  const row = Object.fromEntries(fields.map((field) => [field, state[field]])) as ListRow;
-  if (!isSameRow(row, entry.row)) entry.row = row;
+  return Object.fromEntries(fields.map((field) => [field, state[field]])) as ListRow;
 }
 
 /** `since` can move earlier under the same version. */

@@ -44,18 +44,22 @@ export class Newest {
   }
 
   /** Takes a response in, unless its node may be behind what is known. Returns whether it was taken. */
-  noteResponse(state: Versioned, { isFollowed, completeAsOf }: Coverage): boolean {
-    const source = isFollowed ? "response" : "unfollowed";
+  noteResponse(state: Versioned, coverage: Coverage): boolean {
     const known = this.#state;
     if (known !== undefined && confirms(state, known)) {
-      if (!this.isFollowed) this.#source = source;
+      this.noteAgreement(coverage);
       return true;
     }
     // Otherwise an older state is the truth: the store was restored from a backup, or has lost a disk.
-    const mayLag = completeAsOf <= this.#learnedAt;
+    const mayLag = coverage.completeAsOf <= this.#learnedAt;
     if (known !== undefined && mayLag && !this.#supersedes(state, known)) return false;
-    this.#set(state, source);
+    this.#set(state, coverage.isFollowed ? "response" : "unfollowed");
     return true;
+  }
+
+  /** A response agrees with what is known. */
+  noteAgreement({ isFollowed }: Coverage): void {
+    if (isFollowed && !this.isFollowed) this.#source = "response";
   }
 
   /** Changes may have been missed. */

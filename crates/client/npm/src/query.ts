@@ -11,11 +11,11 @@ import type { ListRow } from "./list.js";
 import { isEdgeRuntime, isPage } from "./page.js";
 import { Polling } from "./polling.js";
 import { completed, type LivePost, type Optimistic, Posts } from "./posts.js";
-import { Reader } from "./reader.js";
+import { type ListFilter, Reader } from "./reader.js";
 import type { CachedQuery } from "./tracked.js";
-import { type Cache, type Key, type Kind, newSubject, Tracker } from "./tracker.js";
+import { type Cache, type Key, type KeyFilter, newSubject, Tracker } from "./tracker.js";
 
-export type { ListRow, LivePost, Optimistic };
+export type { ListFilter, ListRow, LivePost, Optimistic };
 
 /** What is needed of a `QueryClient`. */
 export interface Queries {
@@ -23,9 +23,9 @@ export interface Queries {
   getQueryCache(): Cache;
 }
 
-interface QueryOptions<K extends Kind, Data> {
+interface QueryOptions<K extends Key, Data> {
   /** With its tag, `getQueryData` and `setQueryData` know the type of the data. */
-  queryKey: DataTag<readonly ["plimsoll", K, string], Data>;
+  queryKey: DataTag<K, Data>;
   queryFn: (context: { signal: AbortSignal }) => Promise<Data>;
   staleTime: () => number;
   structuralSharing: false;
@@ -35,10 +35,12 @@ interface QueryOptions<K extends Kind, Data> {
 }
 
 /** The options of a query for one artifact. */
-export interface LiveQuery<Data> extends QueryOptions<"cursor" | "projection", Data | null> {}
+export interface LiveQuery<Data>
+  extends QueryOptions<readonly ["plimsoll", "cursor" | "projection", string], Data | null> {}
 
 /** The options of a query for a list. */
-export interface LiveListQuery extends QueryOptions<"live-list", readonly ListRow[]> {}
+export interface LiveListQuery
+  extends QueryOptions<readonly ["plimsoll", "live-list", string, KeyFilter?], readonly ListRow[]> {}
 
 export interface LiveOptions {
   /** Keep the feed open while the page is hidden. It then holds one of the browser's six connections to the node. */
@@ -61,7 +63,10 @@ export class LiveQueries {
   readonly #tracker: Tracker;
   /** For reads without a feed, as on a server. */
   readonly #plainReader: Reader;
-  readonly #posts = new Posts((artifact) => this.#tracker.showPosts(artifact));
+  readonly #posts = new Posts({
+    confirmedRow: (artifact) => this.#tracker.confirmedRow(artifact),
+    onChange: (artifact) => this.#tracker.showPosts(artifact),
+  });
   readonly #polling = new Polling((kinds, signal) => this.#tracker.poll(kinds, this.#feed.reader, signal));
   readonly #demand = new Demand(() => this.#queueUpdate());
   readonly #listeners = new Set<() => void>();
@@ -93,20 +98,25 @@ export class LiveQueries {
   }
 
   /** The cursor of an artifact; `null` if it is not projected. */
-  readonly cursorQuery = (artifact: string): LiveQuery<Cursor> => this.#options("cursor", artifact);
+  readonly cursorQuery = (artifact: string): LiveQuery<Cursor> => this.#options(["plimsoll", "cursor", artifact]);
 
   /** The projection of an artifact; `null` if it is not projected. */
   readonly projectionQuery = (artifact: string): LiveQuery<Optimistic<Projection>> =>
-    this.#options("projection", artifact);
+    this.#options(["plimsoll", "projection", artifact]);
 
-  /** The artifacts whose ids begin with a prefix, sorted by id. */
-  readonly listQuery = (prefix = ""): LiveListQuery => this.#options("live-list", prefix);
+  /** The artifacts whose ids begin with a prefix, or that match a filter, sorted by id. */
+  readonly listQuery = (filter: string | ListFilter = ""): LiveListQuery => {
+    const { prefix = "", attribute = [] } = typeof filter === "string" ? { prefix: filter } : filter;
+    const conditions = [attribute].flat().map(String).sort();
+    const key = ["plimsoll", "live-list", prefix] as const;
+    return this.#options(conditions.length === 0 ? key : [...key, { attribute: conditions }]);
+  };
 
   /**
-   * Posts a transition, and shows its status, title and URL in the queries at once. They stay until the node's version has
-   * arrived. They are taken back if the call fails, or the status is superseded.
+   * Posts a transition, and shows its status, title, URL and attributes in the queries at once. They stay until the node's
+   * version has arrived. They are taken back if the call fails, and so is a status that is superseded.
    */
-  readonly post = (transition: LivePost): Promise<Accepted> => {
+  readonly post = async (transition: LivePost): Promise<Accepted> => {
     this.#startTracking();
     const body = completed(transition);
     // On a server the next read may be another user's.
@@ -187,9 +197,9 @@ export class LiveQueries {
     if (!this.#isStopped) this.#tracker.start(this.#queries.getQueryCache());
   }
 
-  #options<K extends Kind, Data>(kind: K, id: string): QueryOptions<K, Data> {
+  #options<K extends Key, Data>(queryKey: K): QueryOptions<K, Data> {
     this.#startTracking();
-    const queryKey = ["plimsoll", kind, id] as const;
+    const [, kind] = queryKey;
     // TanStack Query cancels only fetches that read their signal. Cursors share a request, which goes on anyway.
     const queryFn = (context: { signal: AbortSignal }): Promise<Data> =>
       this.#fetch(queryKey, kind === "cursor" ? undefined : context.signal) as Promise<Data>;
@@ -208,10 +218,10 @@ export class LiveQueries {
   }
 
   /** A query may have the function of another instance, as after hot reloading. This one would learn nothing from it. */
-  #refetch([, kind, id]: Key, query: CachedQuery): Promise<unknown> {
+  #refetch(key: Key, query: CachedQuery): Promise<unknown> {
     const { queryFn } = query.options;
     const isCustom = typeof queryFn === "function" && !LIVE_FUNCTIONS.has(queryFn);
-    return query.fetch({ ...query.options, queryFn: isCustom ? queryFn : this.#options(kind, id).queryFn });
+    return query.fetch({ ...query.options, queryFn: isCustom ? queryFn : this.#options(key).queryFn });
   }
 
   #isFresh(key: Key): boolean {

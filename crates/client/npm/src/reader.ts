@@ -28,6 +28,14 @@ export interface FeedProgress {
   readonly userChanged: AbortSignal;
 }
 
+/** Which artifacts a list has. */
+export interface ListFilter {
+  /** Only those whose ids begin with this text. */
+  prefix?: string;
+  /** Conditions such as `owner=ann`, which must all hold. A list matches if it has the value. */
+  attribute?: readonly string[];
+}
+
 export interface Read<Value> {
   value: Value;
   coverage: Coverage;
@@ -60,12 +68,17 @@ export class Reader {
     return this.#read((plimsoll, signal) => fetchProjection(plimsoll, artifact, signal), signal);
   }
 
+  /** An artifact as lists have it; `undefined` if it is not projected. */
+  summary(artifact: string): Promise<Read<ProjectionSummary | undefined>> {
+    return this.#read((plimsoll, signal) => fetchSummary(plimsoll, artifact, signal));
+  }
+
   /** A long list outlasts the connections of a feed that keeps breaking, so only another user makes it begin again. */
-  async list(prefix: string, cancelled?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+  async list(filter: ListFilter, cancelled?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
     for (;;) {
       const userChanged = this.#feed?.userChanged;
       try {
-        return await this.#readPages(prefix, anyOf(cancelled, userChanged));
+        return await this.#readPages(filter, anyOf(cancelled, userChanged));
       } catch (error) {
         cancelled?.throwIfAborted();
         if (!userChanged?.aborted) throw error;
@@ -74,7 +87,7 @@ export class Reader {
   }
 
   /** All pages are read at the position that the feed had at first. It reports each later change, even after it has resumed. */
-  async #readPages(prefix: string, signal: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+  async #readPages(filter: ListFilter, signal: AbortSignal): Promise<Read<ProjectionSummary[]>> {
     const hadGap = this.#feed?.hadGap;
     const askedAt = performance.now();
     const items: ProjectionSummary[] = [];
@@ -83,7 +96,7 @@ export class Reader {
     let page: string | undefined;
     for (;;) {
       try {
-        const { value, headers } = await this.#limit.run(() => fetchPage(this.#at(position), prefix, page, signal));
+        const { value, headers } = await this.#limit.run(() => fetchPage(this.#at(position), filter, page, signal));
         signal.throwIfAborted();
         items.push(...value.items);
         stalenessMs = Math.max(stalenessMs, stalenessOf(headers));
@@ -189,13 +202,29 @@ async function fetchProjection(plimsoll: Plimsoll, artifact_id: string, signal: 
   }
 }
 
+/** An id comes first among those that begin with it. */
+async function fetchSummary(
+  plimsoll: Plimsoll,
+  artifact: string,
+  signal: AbortSignal,
+): Promise<Fetched<ProjectionSummary | undefined>> {
+  const query = { prefix: artifact, limit: 1 };
+  const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
+  return { value: data?.items.find(({ artifact_id }) => artifact_id === artifact), headers };
+}
+
 async function fetchPage(
   plimsoll: Plimsoll,
-  prefix: string,
+  { prefix = "", attribute = [] }: ListFilter,
   page: string | undefined,
   signal: AbortSignal,
 ): Promise<Fetched<{ items: ProjectionSummary[]; next: string | undefined }>> {
-  const query = { limit: PAGE_ROWS, ...(prefix !== "" && { prefix }), ...(page !== undefined && { page }) };
+  const query = {
+    limit: PAGE_ROWS,
+    attribute: [...attribute],
+    ...(prefix !== "" && { prefix }),
+    ...(page !== undefined && { page }),
+  };
   const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
   return { value: { items: data?.items ?? [], next: data?.next || undefined }, headers };
 }

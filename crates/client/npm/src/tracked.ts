@@ -3,6 +3,7 @@
 // The rule looks only at the present: if the data is not the newest known, it is replaced or fetched. It does not matter
 // how that came about, so cancelled fetches, `initialData` and hydration need no code of their own.
 
+import type { ListRow } from "./list.js";
 import type { Posts } from "./posts.js";
 import { isFinal } from "./problem.js";
 import type { Subject } from "./subjects.js";
@@ -73,7 +74,7 @@ export class TrackedQuery {
   /** Whether the query is kept current. An unmounted one is while it has a post, or it would fall back to older data. */
   get isWatched(): boolean {
     const { query } = this;
-    const hasPosts = query.state.data !== this.#confirmed;
+    const hasPosts = this.#shown !== this.#confirmed;
     return query.isActive() || (query.getObserversCount() === 0 && hasPosts);
   }
 
@@ -82,9 +83,26 @@ export class TrackedQuery {
     return this.#overdueAt !== undefined && performance.now() >= this.#overdueAt;
   }
 
+  /** The node's state of an artifact, if this is a list or a projection that has it. */
+  confirmedRow(artifact: string): ListRow | undefined {
+    return findRow(this.#confirmed, artifact);
+  }
+
+  /** Whether a pending post adds, changes or hides the row of an artifact. */
+  showsPost(artifact: string): boolean {
+    const row = findRow(this.#shown, artifact);
+    return row === undefined ? this.confirmedRow(artifact) !== undefined : row.optimistic !== undefined;
+  }
+
+  /** The data of the query, as the object that the subject has made. */
+  get #shown(): unknown {
+    const { data } = this.query.state;
+    return data === this.#written?.stored ? this.#written?.given : data;
+  }
+
   /** The data of the query, without the page's pending posts. */
   get #confirmed(): unknown {
-    const { data } = this.query.state;
+    const data = this.#shown;
     return data === undefined ? undefined : this.subject.withoutPosts(data);
   }
 
@@ -168,11 +186,17 @@ export class TrackedQuery {
 
   /** Shows the pending posts on top of newer data, or else of the present data. */
   #write(newer: unknown): void {
-    const { data } = this.query.state;
+    const data = this.#shown;
     // The page may have reset the query because its user has changed.
     if (data === undefined) return;
     const next = this.subject.withPosts(newer === undefined ? this.#confirmed : newer, this.#posts, data);
-    if (next === data || (next === this.#written?.given && data === this.#written?.stored)) return;
+    if (next === data) return;
     this.#written = { given: next, stored: this.query.setData(next, { manual: true }) };
   }
+}
+
+/** A cursor is no row: it has no status. */
+function findRow(data: unknown, artifact: string): ListRow | undefined {
+  const rows: (ListRow | undefined)[] = Array.isArray(data) ? data : [data];
+  return rows.find((row) => row?.artifact_id === artifact && row.status !== undefined);
 }

@@ -1,14 +1,21 @@
 // Finds the live queries in TanStack Query's cache, and reconciles each one whenever it or its subject has changed.
 
-import { ListSubject } from "./list.js";
-import type { Optimistic, Posts } from "./posts.js";
+import { type ListRow, ListSubject, rowOf } from "./list.js";
+import type { Posts } from "./posts.js";
 import { commonPrefix } from "./prefix.js";
 import type { Reader } from "./reader.js";
 import { type Change, CursorSubject, ProjectionSubject, type Subject } from "./subjects.js";
 import { type CachedQuery, type FeedState, TrackedQuery } from "./tracked.js";
+import { isOlderState } from "./versions.js";
 
 export type Kind = "cursor" | "projection" | "live-list";
-export type Key = readonly ["plimsoll", Kind, string];
+
+/** Ends the key of a list that is filtered by attributes. */
+export interface KeyFilter {
+  readonly attribute: readonly string[];
+}
+
+export type Key = readonly ["plimsoll", Kind, string, KeyFilter?];
 
 /** The shortest time between two rounds, in milliseconds. A burst of changes causes few renders. */
 const ROUND_PAUSE_MS = 50;
@@ -28,13 +35,15 @@ export interface Cache {
   subscribe(listener: (event: CacheEvent) => void): () => void;
 }
 
-export function newSubject([, kind, id]: Key): Subject<unknown> {
-  if (kind === "live-list") return new ListSubject(id);
+export function newSubject([, kind, id, filter]: Key, posts?: Posts): Subject<unknown> {
+  if (kind === "live-list") return new ListSubject(id, filter?.attribute ?? [], posts);
   return kind === "cursor" ? new CursorSubject(id) : new ProjectionSubject(id);
 }
 
 /** The queries with one key. There are several if one that was removed from the cache is still shown. */
 interface Group {
+  /** The artifact, or the prefix of a list. */
+  id: string;
   subject: Subject<unknown>;
   queries: Map<CachedQuery, TrackedQuery>;
 }
@@ -81,7 +90,7 @@ export class Tracker {
   /** The longest prefix of the ids of all queries; `undefined` without any. */
   get prefix(): string | undefined {
     if (this.#prefix !== undefined) return this.#prefix;
-    const ids = Object.values(this.#groups).flatMap((groups) => [...groups.keys()]);
+    const ids = this.#allGroups().map(({ id }) => id);
     if (ids[0] !== undefined) this.#prefix = ids.reduce(commonPrefix, ids[0]);
     return this.#prefix;
   }
@@ -91,8 +100,17 @@ export class Tracker {
     return this.#isOverdue;
   }
 
-  subjectOf([, kind, id]: Key): Subject<unknown> | undefined {
-    return this.#groups[kind].get(id)?.subject;
+  subjectOf(key: Key): Subject<unknown> | undefined {
+    const [, kind] = key;
+    return this.#groups[kind].get(groupName(key))?.subject;
+  }
+
+  /** The newest state of an artifact that any query has from a node. */
+  confirmedRow(artifact: string): ListRow | undefined {
+    const queries = this.#groupsOf(artifact).flatMap(({ queries }) => [...queries.values()]);
+    const rows = queries.flatMap((tracked) => tracked.confirmedRow(artifact) ?? []);
+    if (rows.length === 0) return undefined;
+    return rowOf(rows.reduce((newest, row) => (isOlderState(row, newest) ? newest : row)));
   }
 
   start(cache: Cache): void {
@@ -161,17 +179,17 @@ export class Tracker {
   #groupsOf(artifact: string): Group[] {
     const { cursor, projection, "live-list": lists } = this.#groups;
     const groups = [cursor.get(artifact), projection.get(artifact)].filter((group) => group !== undefined);
-    for (const [prefix, group] of lists) {
-      if (artifact.startsWith(prefix)) groups.push(group);
+    for (const group of lists.values()) {
+      if (artifact.startsWith(group.id)) groups.push(group);
     }
     return groups;
   }
 
   /** Whether a watched query still lacks the node's version of a post. Later queries get it from the node. */
   #awaitsPost(artifact: string, acceptedAt: number): boolean {
-    const awaits = ({ query, isCurrent, isWatched }: TrackedQuery): boolean => {
-      const rows = [query.state.data].flat() as (Optimistic<{ artifact_id: string }> | null | undefined)[];
-      const isPending = rows.some((row) => row === undefined || (row?.artifact_id === artifact && row.optimistic));
+    const awaits = (tracked: TrackedQuery): boolean => {
+      const { query, isCurrent, isWatched } = tracked;
+      const isPending = query.state.data === undefined || tracked.showsPost(artifact);
       // What is missing even from a read after a gap was lost, as by a restore.
       const isLost = isCurrent && acceptedAt < this.#lastGapAt;
       return isWatched && isPending && !isLost;
@@ -209,8 +227,13 @@ export class Tracker {
 
   #track(key: Key, query: CachedQuery): TrackedQuery {
     const [, kind, id] = key;
-    const group: Group = this.#groups[kind].get(id) ?? { subject: newSubject(key), queries: new Map() };
-    this.#groups[kind].set(id, group);
+    const name = groupName(key);
+    const group: Group = this.#groups[kind].get(name) ?? {
+      id,
+      subject: newSubject(key, this.#owner.posts),
+      queries: new Map(),
+    };
+    this.#groups[kind].set(name, group);
     if (this.#prefix !== undefined) this.#prefix = commonPrefix(this.#prefix, id);
     const surroundings = {
       feed: this.#feed,
@@ -222,11 +245,12 @@ export class Tracker {
     return tracked;
   }
 
-  #untrack([, kind, id]: Key, tracked: TrackedQuery): void {
-    const queries = this.#groups[kind].get(id)?.queries;
+  #untrack(key: Key, tracked: TrackedQuery): void {
+    const [, kind] = key;
+    const queries = this.#groups[kind].get(groupName(key))?.queries;
     queries?.delete(tracked.query);
     if (queries?.size === 0) {
-      this.#groups[kind].delete(id);
+      this.#groups[kind].delete(groupName(key));
       this.#prefix = undefined;
     }
     this.#changed.delete(tracked);
@@ -272,8 +296,14 @@ function logFailure<Value>(update: () => Value): Value | undefined {
   }
 }
 
+/** Tells the groups of one kind apart. */
+function groupName([, kind, id, filter]: Key): string {
+  return kind === "live-list" ? JSON.stringify([id, filter]) : id;
+}
+
 function isLiveKey(key: readonly unknown[]): key is Key {
-  const [name, kind, id] = key;
+  const [name, kind, id, filter] = key;
   const isKnownKind = kind === "cursor" || kind === "projection" || kind === "live-list";
-  return key.length === 3 && name === "plimsoll" && isKnownKind && typeof id === "string";
+  const hasFilter = kind === "live-list" && Array.isArray((filter as KeyFilter | undefined)?.attribute);
+  return key.length === (hasFilter ? 4 : 3) && name === "plimsoll" && isKnownKind && typeof id === "string";
 }

@@ -25,9 +25,22 @@ function delay(ms, signal) {
   });
 }
 
-function stateOf({ artifact_id, status, version }) {
+function stateOf({ artifact_id, status, version, attributes }) {
   if (status === null) return { artifact_id, committed_version: null, retired_version: version };
-  return { artifact_id, committed_version: version, status, since: version.slice(0, 35) };
+  return {
+    artifact_id,
+    committed_version: version,
+    status,
+    since: version.slice(0, 35),
+    ...(attributes && { attributes }),
+  };
+}
+
+/** The node's filter, written independently of the client's. */
+export function satisfies({ attributes = {} }, conditions) {
+  const texts = (value) => (Array.isArray(value) ? value : [typeof value === "string" ? value : JSON.stringify(value)]);
+  const held = Object.entries(attributes).flatMap(([name, value]) => texts(value).map((text) => `${name}=${text}`));
+  return conditions.every((condition) => held.includes(condition));
 }
 
 class ModelNode {
@@ -87,7 +100,7 @@ class ModelNode {
     if (pathname === "/readyz") return Response.json({ ready: true });
     // A token is the name of its tenant, and may go on like a JWT.
     const [tenant] = headers.get("authorization").slice("Bearer ".length).split(".");
-    const query = Object.fromEntries(searchParams);
+    const query = { ...Object.fromEntries(searchParams), attribute: searchParams.getAll("attribute") };
     if (pathname === "/projections/changes") {
       if (this.condition === "full") return problem(429, "rate-limited");
       return this.#stamped(this.#openFeed(tenant, query, headers.get("last-event-id"), signal));
@@ -106,20 +119,24 @@ class ModelNode {
 
   /** The statuses `refused` and `superseded` are what they say. */
   #write(tenant, body) {
-    const { artifact_id, status, transition_id } = JSON.parse(body ?? "{}");
+    const { artifact_id, status, transition_id, attributes } = JSON.parse(body ?? "{}");
     if (status === "refused") return problem(422, "invalid-field");
-    if (status === undefined) return Response.json({});
+    if (status === undefined && attributes === undefined) return Response.json({});
     const isRepeat = this.world.transitions.has(transition_id) && this.#factOf(tenant, artifact_id) !== undefined;
     this.world.transitions.add(transition_id);
-    if (status !== "superseded" && !isRepeat) this.world.post(artifact_id, status, { at: this, tenant });
+    const superseded = status === undefined || status === "superseded";
+    const hasEffect = !isRepeat && (!superseded || attributes !== undefined);
+    if (hasEffect) this.world.post(artifact_id, superseded ? undefined : status, { at: this, tenant, attributes });
     const committed_version = this.#factOf(tenant, artifact_id)?.version;
-    return Response.json({ committed_version, ...(status === "superseded" && { superseded: true }) });
+    return Response.json({ committed_version, ...(superseded && { superseded }) });
   }
 
-  #read(tenant, path, { artifact_id, prefix = "", page = "" }, body) {
+  #read(tenant, path, { artifact_id, prefix = "", page = "", attribute }, body) {
     if (path === "/projections") {
       const facts = [...this.#newest.values()].filter((fact) => fact.tenant === tenant && fact.status !== null);
-      const rest = facts.filter((fact) => fact.artifact_id.startsWith(prefix) && fact.artifact_id > page);
+      const rest = facts.filter(
+        (fact) => fact.artifact_id.startsWith(prefix) && fact.artifact_id > page && satisfies(fact, attribute),
+      );
       const items = rest.sort((a, b) => (a.artifact_id < b.artifact_id ? -1 : 1)).slice(0, PAGE_ROWS);
       return Response.json({
         items: items.map(stateOf),
@@ -267,13 +284,17 @@ export class World {
     return { queries, live, mount };
   }
 
-  /** A status of `null` retires the artifact. */
-  post(artifact_id, status, { at = this.nodes[0], tenant = "acme" } = {}) {
+  /** A status of `null` retires the artifact, and `undefined` keeps its status. Each fact has the whole merged state. */
+  post(artifact_id, newStatus, { at = this.nodes[0], tenant = "acme", attributes } = {}) {
+    const before = this.facts.findLast((fact) => fact.tenant === tenant && fact.artifact_id === artifact_id);
+    const status = newStatus === undefined ? (before?.status ?? null) : newStatus;
+    const values = Object.entries({ ...before?.attributes, ...attributes }).filter(([, value]) => value !== null);
     const time = `2026-04-22T00:00:00.${String(this.facts.length).padStart(9, "0")}+00:00`;
     const fact = {
       tenant,
       artifact_id,
       status,
+      ...(status !== null && values.length > 0 && { attributes: Object.fromEntries(values) }),
       version: `${time}/${"0".repeat(16)}/${"0".repeat(16)}`,
       at: Date.now(),
     };

@@ -89,6 +89,32 @@ test("a page in a region that is cut off says so, keeps working, and catches up 
   await isCurrent(page);
 });
 
+test("changes to different attributes on the two sides of a partition both survive", async (t) => {
+  const { dev, token, ...urls } = await devRun(t, ["--cors-origins", example.url]);
+  const eu = new Plimsoll({ endpoints: urls.eu, token });
+  const set = (attributes) => eu.post("/projections/transitions", { body: { ...transition("spec").body, attributes } });
+  await set({ owner: "bob", priority: 3, labels: ["api", "<b>web</b>"] });
+  const profile = await newProfile(t);
+  const [inAp, inEu] = [await profile.newPage(), await profile.newPage()];
+  await inAp.goto(address({ endpoints: urls.ap, token }, "spec"));
+  await inEu.goto(address({ endpoints: urls.eu, token, attribute: "owner=ann" }, "spec"));
+  await shows(inAp, "aside", "labels: api, <b>web</b>");
+
+  await dev("cut", "ap");
+  await inAp.getByLabel("New owner").fill("ann");
+  await inAp.getByRole("button", { name: "Assign" }).click();
+  await shows(inAp, "aside", /in_reviewApprove.*owner: ann.*priority: 3/);
+  await set({ priority: 1 });
+  await shows(inEu, "aside", /owner: bob.*priority: 1/);
+  await shows(inEu, "caption", "0 of 0");
+
+  await dev("heal");
+  for (const page of [inAp, inEu]) {
+    await shows(page, "aside", /owner: ann.*priority: 1/);
+    await shows(page, "tr", /spec.*ann/);
+  }
+});
+
 test("no warning survives a heal in the browser's cache", async (t) => {
   const { dev, token, readToken, eu, ap } = await devRun(t, ["--cors-origins", example.url]);
   await post(new Plimsoll({ endpoints: eu, token }), "spec", "draft");

@@ -6,12 +6,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { dehydrate, hydrate, onlineManager } from "@tanstack/query-core";
-import { CUT_NOTICED_MS, World } from "./model.js";
+import { CUT_NOTICED_MS, satisfies, World } from "./model.js";
 
 const PROMISE_MS = 15_000;
 const STEPS = 80;
 const ARTIFACTS = ["a/1", "a/2", "a/3", "a/4", "b/1"];
 const TENANTS = ["acme", "other"];
+const FILTERS = [["owner=ann"], ["owner=ann", "rank=2"]];
+const ATTRIBUTES = [
+  undefined,
+  { owner: "ann", rank: 2 },
+  { owner: ["bob", "ann"] },
+  { owner: "bob" },
+  { owner: null },
+  { rank: "2" },
+  { rank: 3 },
+];
 
 /** The multiplicative generator of Park and Miller. */
 function seeded(seed) {
@@ -24,6 +34,11 @@ function seeded(seed) {
 
 const pick = (items) => items[Math.floor(Math.random() * items.length)];
 
+function contradicts({ attributes = {} }, conditions) {
+  const named = conditions.filter((condition) => condition.split("=")[0] in attributes);
+  return !satisfies({ attributes }, named);
+}
+
 class Run {
   world = new World();
   views = [];
@@ -33,6 +48,8 @@ class Run {
   dehydrated = [];
   user = { tenant: "acme", since: 0 };
   hungTokens = 0;
+  /** The posts of the page, each with the time at which its call ended. */
+  posts = [];
 
   constructor() {
     this.world.openTab();
@@ -41,30 +58,44 @@ class Run {
   }
 
   show(optionsFor = () => ({})) {
-    const kind = pick(["cursor", "projection", "projection", "list"]);
+    const kind = pick(["cursor", "projection", "projection", "list", "list", "list"]);
     const id = pick(kind === "list" ? ["", "a/"] : ARTIFACTS);
-    const name = `${kind} ${id}`;
-    const view = this.mount({ ...this.live[`${kind}Query`](id), ...optionsFor(name) });
-    this.views.push({ ...view, kind, id, name, untoldSince: Date.now() });
+    const attribute = kind === "list" ? pick([[], ...FILTERS]) : [];
+    const name = [kind, id, ...attribute].join(" ");
+    const query = this.live[`${kind}Query`](kind === "list" ? { prefix: id, attribute } : id);
+    const view = this.mount({ ...query, ...optionsFor(name) });
+    this.views.push({ ...view, kind, id, attribute, name, untoldSince: Date.now() });
     return name;
   }
 
   /** Since when a view has shown anything else than the truth; infinite if it shows the truth. */
-  wrongSince({ kind, id, data }) {
+  wrongSince({ kind, id, attribute, data }) {
     const confirmed = (row) => (row?.optimistic ? row.optimistic.confirmed : row);
     const ids = kind === "list" ? ARTIFACTS.filter((artifact) => artifact.startsWith(id)) : [id];
     const times = ids.map((artifact) => {
-      const row = confirmed(kind === "list" ? data().find(({ artifact_id }) => artifact_id === artifact) : data());
+      const shown = kind === "list" ? data().find(({ artifact_id }) => artifact_id === artifact) : data();
+      if (shown) assert.ok(satisfies(shown, attribute), `${artifact} does not match ${attribute}`);
+      const row = confirmed(shown);
       const facts = this.world.facts.filter(
         (fact) => fact.tenant === this.user.tenant && fact.artifact_id === artifact,
       );
-      const isShown = ({ version, status }) => (row ? version === row.committed_version : status === null);
+      const isListed = row && satisfies(row, attribute);
+      const isAbsent = (fact) => fact.status === null || !satisfies(fact, attribute);
+      const isShown = (fact) => (isListed ? fact.version === row.committed_version : isAbsent(fact));
       const index = facts.findLastIndex(isShown);
-      if (row && index < 0) return this.user.since;
-      if (row && kind !== "cursor") assert.equal(row.status, facts[index].status);
-      return Math.max(this.user.since, facts[index + 1]?.at ?? Number.POSITIVE_INFINITY);
+      if (isListed && index < 0) return this.user.since;
+      if (isListed && kind !== "cursor")
+        assert.deepEqual([row.status, row.attributes], [facts[index].status, facts[index].attributes]);
+      const hiddenUntil = shown ? 0 : this.hiddenUntil(artifact, attribute);
+      return Math.max(this.user.since, hiddenUntil, facts[index + 1]?.at ?? Number.POSITIVE_INFINITY);
     });
     return Math.min(...times);
+  }
+
+  /** Until when a post of the page was on its way that takes an artifact out of a filtered list. */
+  hiddenUntil(artifact, conditions) {
+    const hiding = this.posts.filter((post) => post.artifact_id === artifact && contradicts(post, conditions));
+    return Math.max(0, ...hiding.map(({ endedAt }) => endedAt ?? Date.now()));
   }
 
   check() {
@@ -135,23 +166,28 @@ const ACTIONS = {
   post: [
     16,
     ({ world, user }) => {
-      const where = { at: pick(world.nodes), tenant: pick([user.tenant, ...TENANTS]) };
+      const where = { at: pick(world.nodes), tenant: pick([user.tenant, ...TENANTS]), attributes: pick(ATTRIBUTES) };
       const state = world.post(pick(ARTIFACTS), pick(["draft", "approved", "merged", null]), where);
       return `${JSON.stringify(state)} of ${where.tenant} at ${where.at.name}`;
     },
   ],
   postFromPage: [
     5,
-    ({ live, views }) => {
+    ({ live, views, posts }) => {
       const artifact_id = pick(ARTIFACTS);
       const status = pick(["mine", "mine too", "refused"]);
-      live.post({ artifact_id, status }).catch(() => {});
-      for (const { kind, id, data, name } of views.filter(({ data }) => data() !== undefined)) {
+      const post = { artifact_id, status, attributes: pick(ATTRIBUTES) };
+      const noteEnd = () => (post.endedAt = Date.now());
+      live.post(post).then(noteEnd, noteEnd);
+      posts.push(post);
+      for (const { kind, id, attribute, data, name } of views.filter(({ data }) => data() !== undefined)) {
         const row = kind === "list" ? data().find((row) => row.artifact_id === artifact_id) : data();
         const isAffected = kind === "list" ? artifact_id.startsWith(id) : kind === "projection" && id === artifact_id;
-        if (isAffected) assert.equal(row?.status, status, `${name} shows the post at once`);
+        if (!isAffected) continue;
+        if (contradicts(post, attribute)) assert.equal(row, undefined, `${name} loses the row at once`);
+        else if (row || satisfies(post, attribute)) assert.equal(row?.status, status, `${name} shows the post at once`);
       }
-      return `${status} of ${artifact_id}`;
+      return JSON.stringify(post);
     },
   ],
   cancel: [3, ({ queries }) => void queries.cancelQueries()],
@@ -191,7 +227,11 @@ const ACTIONS = {
     3,
     (run) => {
       run.world.cut();
-      run.world.post(pick(ARTIFACTS), "elsewhere", { at: run.world.far, tenant: run.user.tenant });
+      run.world.post(pick(ARTIFACTS), "elsewhere", {
+        at: run.world.far,
+        tenant: run.user.tenant,
+        attributes: pick(ATTRIBUTES),
+      });
       return run.pass(CUT_NOTICED_MS + pick([-9_000, -2_000, -100, 500]));
     },
   ],

@@ -1,6 +1,13 @@
 // What has to compile, and what must not.
 
-import { type components, isProblem, type NewTransition, Plimsoll, type Problem } from "@plimsoll/client";
+import {
+  type AttributeValue,
+  type components,
+  isProblem,
+  type NewTransition,
+  Plimsoll,
+  type Problem,
+} from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { type QueryClient, QueryObserver } from "@tanstack/query-core";
 
@@ -59,6 +66,18 @@ export function queries(client: QueryClient): string | undefined {
 export function lists(client: QueryClient): string | undefined {
   const live = new LiveQueries(plimsoll, client, { whileHidden: true });
   return new QueryObserver(client, live.listQuery("specs/")).getCurrentResult().data?.[0]?.since;
+}
+
+export async function attributes(client: QueryClient): Promise<AttributeValue | undefined> {
+  const live = new LiveQueries(plimsoll, client);
+  const filter = { prefix: "specs/", attribute: ["owner=ann"] };
+  await live.post({ artifact_id: "a", attributes: { owner: "ann", rank: 2, done: false, labels: ["api"], old: null } });
+  // @ts-expect-error An object is no value.
+  await live.post({ artifact_id: "a", attributes: { owner: { name: "ann" } } });
+  await plimsoll.statusGroups(filter);
+  await plimsoll.get("/projections", { query: filter });
+  console.log(["specs/"].map(live.listQuery), (await plimsoll.projection("a"))?.removed_refs?.[0]?.target_repo);
+  return client.getQueryData(live.listQuery(filter).queryKey)?.[0]?.attributes?.owner;
 }
 
 export async function keys(client: QueryClient): Promise<string> {

@@ -1,0 +1,101 @@
+// Attributes at a real node.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { isProblem, Plimsoll } from "@plimsoll/client";
+import { LiveQueries } from "@plimsoll/client/query";
+import { QueryClient, QueryObserver } from "@tanstack/query-core";
+import { Reader } from "../dist/reader.js";
+import { Node, TOKEN, transition, until } from "./node.js";
+
+let node;
+let plimsoll;
+
+before(async () => {
+  node = await Node.start();
+  plimsoll = new Plimsoll({ endpoints: node.url, token: TOKEN });
+});
+
+after(() => node.end());
+
+const post = (artifact, fields) =>
+  plimsoll.post("/projections/transitions", { body: { ...transition(artifact).body, ...fields } });
+const contents = (rows) => rows.map(({ artifact_id, attributes }) => [artifact_id, attributes]);
+
+/** `show` loads a list, and returns a function that gives its result. */
+function openPage(t) {
+  const queries = new QueryClient();
+  const live = new LiveQueries(plimsoll, queries);
+  t.after(() => live.stop());
+  const show = async (filter) => {
+    const observer = new QueryObserver(queries, live.listQuery(filter));
+    observer.subscribe(() => {});
+    await until("the list has loaded", () => !observer.getCurrentResult().isPending);
+    return () => observer.getCurrentResult();
+  };
+  return { live, show };
+}
+
+test("a live list filters the feed exactly as the node filters a read", async (t) => {
+  const numbers = [2, -0, 0.1 + 0.2, 1e20, 1e21, 1e-6, 1e-7, 5e-324, Number.MAX_VALUE, 2 ** 63];
+  const values = [...numbers, true, false, "2", "2.0", "", "a", "A", "a=b &+%", "é", "e\u0301", [], ["a", "b"], ["2"]];
+  const texts = [...values.map(String), "1e21", "-0", "null", "undefined", '"a"'];
+  const others = [["v=a", "v=b"], ["__proto__=a"], ["V=a"], ["missing=undefined"], [`constructor=${Object}`]];
+  const filters = [...texts.map((text) => [`v=${text}`]), ...others].map((attribute) => ({
+    prefix: "same/",
+    attribute,
+  }));
+  const { show } = openPage(t);
+  const [all, ...lists] = await Promise.all(["same/", ...filters].map(show));
+  for (const [index, v] of values.entries()) await post(`same/${index}`, { attributes: { v, ["__proto__"]: v } });
+  await until("all events have come", () => all().data.length === values.length);
+  for (const [index, query] of filters.entries()) {
+    const { items } = await plimsoll.get("/projections", { query });
+    assert.deepEqual(contents(lists[index]().data), contents(items), `${query.attribute}`);
+    if (index < numbers.length) assert.ok(items.length > 0, `${query.attribute}`);
+  }
+  const { items } = await plimsoll.statusGroups({ prefix: "same/", attribute: ["v=a", "v=b"] });
+  assert.equal(items[0].count, 1);
+});
+
+test("a bad filter fails with the node's rule", async (t) => {
+  const { error } = (await openPage(t).show({ attribute: ["owner"] }))();
+  assert.ok(isProblem(error, "bad-request"));
+  assert.match(error.message, /NAME=VALUE/);
+});
+
+test("a post shows what the node then stores", async (t) => {
+  await post("mine", { attributes: { owner: "ann", old: true } });
+  const { live, show } = openPage(t);
+  const list = await show("mine");
+  const state = () => list().data.map(({ attributes, since }) => [JSON.stringify(attributes), Date.parse(since)]);
+  const attributes = { old: null, ["__proto__"]: ["a"], done: false };
+  const posting = live.post({ artifact_id: "mine", status: "draft", since: "2020-01-01T00:00:00Z", attributes });
+  const atOnce = state();
+  await posting;
+  await until("the post is confirmed", () => !list().data[0].optimistic);
+  assert.deepEqual(state(), atOnce);
+  assert.deepEqual((await plimsoll.history("mine")).items[0].attributes, attributes);
+});
+
+test("one row can be read among ids that begin alike", async () => {
+  const ids = ["one", "one 1", "one/1", "one".padEnd(256, "e")];
+  for (const id of ids) await post(id);
+  const read = async (id) => (await new Reader(plimsoll).summary(id)).value?.artifact_id;
+  assert.deepEqual(await Promise.all([...ids, "on"].map(read)), [...ids, undefined]);
+});
+
+test("an artifact of over a megabyte arrives in events and in lists", async (t) => {
+  const filter = { prefix: "large", attribute: ["owner=ann"] };
+  // This character takes six bytes in JSON, and only one in the store.
+  for (let part = 0; part < 70; part++) {
+    const entries = [..."abcd"].map((letter) => [`${letter}${part}`, "\u0001".repeat(660)]);
+    await post("large", { attributes: Object.fromEntries(entries), exceed_limits: true });
+  }
+  const followed = await openPage(t).show(filter);
+  for (const id of ["large", "larger"]) await post(id, { attributes: { owner: "ann" }, exceed_limits: true });
+  await until("both rows have entered", () => followed().data.length === 2);
+  assert.equal(Object.keys(followed().data[0].attributes).length, 281);
+  assert.deepEqual((await openPage(t).show(filter))().data, followed().data);
+});
