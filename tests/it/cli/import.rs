@@ -1,5 +1,7 @@
 //! `plimsoll artifacts import`, across refusals and interruptions.
 
+pub(super) mod attributes;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
