@@ -14,6 +14,7 @@ use plimsoll_tests::trace::{pending, resolved, transition};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde_json::{Value, json};
 
+use super::import::attributes::{SINCE, fill_beyond_limits, fill_with_each_kind, unstamped, with_attributes};
 use super::order::{at, callback, content, in_words, named_node};
 use super::{node, post};
 
@@ -158,6 +159,43 @@ fn an_interrupted_undelete_continues_and_keeps_a_status_that_was_posted_meanwhil
         assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
         assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec not_retired".to_owned()));
     }
+}
+
+#[test]
+fn attributes_removed_refs_and_a_posted_since_come_back() {
+    let (node, _data) = node();
+    fill_with_each_kind(&node);
+    let was = unstamped(&node);
+    assert_eq!(was["since"], SINCE);
+    for _ in 0..2 {
+        retire(&node, "spec");
+        assert_eq!(undelete(&node.url, &["spec"]).code, 0);
+        assert_eq!(unstamped(&node), was);
+    }
+}
+
+#[test]
+fn a_state_beyond_the_limits_comes_back_after_an_interruption_and_keeps_newer_values() {
+    let (node, _data) = node();
+    fill_with_each_kind(&node);
+    fill_beyond_limits(&node);
+    let mut expected = unstamped(&node);
+    retire(&node, "spec");
+    let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
+    assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, &["spec"])).code, 3);
+    post(&node, &with_attributes("newer", json!({"owner": "cy"})));
+    expected["attributes"]["owner"] = "cy".into();
+    assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec restored".to_owned()));
+    assert!(unstamped(&node) == expected);
+}
+
+#[test]
+fn an_artifact_without_attributes_comes_back_without_fields_that_earlier_releases_refuse() {
+    let (node, _data) = node();
+    retire_large(&node, 2, 1);
+    let fields = ["attributes", "removed_refs", "since", "exceed_limits"];
+    let earlier = |posted: &Value| fields.iter().find_map(|field| posted.get(field)).map(|_| Kind::InvalidField);
+    assert_eq!(through_proxy(&node, earlier, |url| undelete(url, &["spec"])).code, 0);
 }
 
 #[test]

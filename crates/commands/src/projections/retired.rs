@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_client::wire::http::v1::{HistoryEntry, ProducedRef, Retirement, Said};
+use plimsoll_client::wire::http::v1::{Attributes, HistoryEntry, ProducedRef, RefName, Retirement, Said};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, PageQuery};
+use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
+use plimsoll_domain::changelog::Change;
+use plimsoll_domain::projection::RefMark;
 
 use crate::failure::Failure;
 use crate::printer::shell_word;
@@ -18,20 +20,25 @@ pub(super) enum State {
     Unknown,
     NeverRetired,
     /// It may have come back since.
-    Retired(Life),
+    Retired(Box<Life>),
     /// The node does not have the transitions that it had until its retirement.
     Purged(Retirement),
 }
 
-/// The status, the title, the URL and the refs that a retirement hides.
+/// The projection that a retirement hides.
 pub(super) struct Life {
     pub(super) retirement: Retirement,
     pub(super) status: String,
     pub(super) status_by: Said,
+    /// What readers saw, if the status was posted with a `since`.
+    pub(super) since: Option<UnixNanos>,
     pub(super) title: Option<String>,
     pub(super) url: Option<String>,
+    /// Without the removed ones.
+    pub(super) attributes: Attributes,
     /// One for each key, sorted by key.
     pub(super) refs: Vec<ProducedRef>,
+    pub(super) removed_refs: Vec<RefName>,
 }
 
 impl State {
@@ -64,8 +71,11 @@ impl State {
 struct Fold {
     retirement: Retirement,
     winner: Option<(String, Said)>,
+    since: Option<UnixNanos>,
     title: Option<String>,
     url: Option<String>,
+    attributes: Attributes,
+    marks: BTreeMap<RefName, RefMark>,
     /// By repository and key: the ref, and the stamp of its resolution.
     refs: BTreeMap<(String, String), (ProducedRef, Option<String>)>,
     /// Whether a transition was accepted before the retirement. The purge leaves those that arrived after it, which are not the whole.
@@ -74,15 +84,34 @@ struct Fold {
 
 impl Fold {
     const fn new(retirement: Retirement) -> Self {
-        Self { retirement, winner: None, title: None, url: None, refs: BTreeMap::new(), is_whole: false }
+        Self {
+            retirement,
+            winner: None,
+            since: None,
+            title: None,
+            url: None,
+            attributes: Attributes::new(),
+            marks: BTreeMap::new(),
+            refs: BTreeMap::new(),
+            is_whole: false,
+        }
     }
 
     /// Entries come in the order of the history.
     fn add(&mut self, entry: HistoryEntry) {
-        let HistoryEntry { transition_id, status, title, url, produced_refs, stamp, occurred_at, author, callback } =
-            entry;
-        self.title = self.title.take().or(title);
-        self.url = self.url.take().or(url);
+        let happened_at = Change::from(&entry).happened_at;
+        let HistoryEntry { transition_id, status, produced_refs, stamp, occurred_at, author, callback, .. } = entry;
+        self.title = self.title.take().or(entry.title);
+        self.url = self.url.take().or(entry.url);
+        for (name, value) in entry.attributes {
+            self.attributes.entry(name).or_insert(value);
+        }
+        for name in entry.removed_refs {
+            self.marks.entry(name).or_insert(RefMark::Removed);
+        }
+        for name in entry.restored_refs {
+            self.marks.entry(name).or_insert(RefMark::Restored);
+        }
         self.is_whole |= stamp < self.retirement.stamp;
         for produced in produced_refs {
             let (target_repo, idempotency_key) = key_of(&produced);
@@ -94,14 +123,19 @@ impl Fold {
         }
         if self.winner.is_none() && !callback {
             self.winner = Some((status, Said { transition_id, stamp, occurred_at, author }));
+            self.since = entry.since.as_deref().and_then(UnixNanos::from_rfc3339).map(|since| since.min(happened_at));
         }
     }
 
     fn finish(self) -> State {
-        let Self { retirement, winner, title, url, refs, is_whole } = self;
+        let Self { retirement, winner, since, title, url, mut attributes, marks, refs, is_whole } = self;
         let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
         let refs = refs.into_values().map(|(produced, _)| produced).collect();
-        State::Retired(Life { retirement, status, status_by, title, url, refs })
+        attributes.retain(|_, value| !value.is_null());
+        let removed_refs =
+            marks.into_iter().filter(|(_, mark)| *mark == RefMark::Removed).map(|(name, _)| name).collect();
+        let life = Life { retirement, status, status_by, since, title, url, attributes, refs, removed_refs };
+        State::Retired(Box::new(life))
     }
 }
 
@@ -168,6 +202,10 @@ mod tests {
             fold.add(HistoryEntry {
                 title: None,
                 url: None,
+                attributes: Attributes::new(),
+                removed_refs: Vec::new(),
+                restored_refs: Vec::new(),
+                since: None,
                 transition_id,
                 status,
                 produced_refs,

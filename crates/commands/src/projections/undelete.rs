@@ -99,7 +99,7 @@ impl Undelete<'_> {
             State::Unknown => return Ok(Outcome::Unknown),
             State::NeverRetired | State::Purged(Retirement { revived: true, .. }) => return Ok(Outcome::NotRetired),
             State::Purged(retirement) => return Ok(Outcome::Purged(retirement)),
-            State::Retired(life) => life,
+            State::Retired(life) => *life,
         };
         let plan = Plan::of(&life)?;
         if life.retirement.revived && !self.was_interrupted(&plan).await? {
