@@ -1,5 +1,7 @@
 //! `plimsoll artifacts mirror`.
 
+mod attributes;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -128,6 +130,8 @@ fn a_file_of_an_earlier_release_gets_the_times_of_the_rows_that_it_has() {
                    ALTER TABLE artifact_projections DROP COLUMN since;
                    ALTER TABLE artifact_projections DROP COLUMN title;
                    ALTER TABLE artifact_projections DROP COLUMN url;
+                   ALTER TABLE artifact_produced_refs DROP COLUMN is_removed;
+                   DROP TABLE artifact_attributes;
                    UPDATE plimsoll_mirror SET value = '1' WHERE name = 'migrations'";
     database.execute_batch(earlier).unwrap();
     assert!(follow(&node.url, &file).line().is_some());

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use plimsoll_client::wire::http::v1::{ProducedRef, Projection};
 use plimsoll_client::{UnixNanos, is_older};
+use rusqlite::types::Value as SqlValue;
 use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Transaction, TransactionBehavior, params};
+use serde_json::Value as Json;
 
 use super::migrations;
 use crate::failure::Failure;
@@ -31,6 +33,12 @@ const LAST_POSITION: &str = "last_position";
 
 /// Has a value from a migration until all rows have been read again: one with the current version may still lack the new column.
 const UNFILLED: &str = "unfilled";
+
+/// Has a value once the file has had an attribute or a removed ref.
+const HAS_ATTRIBUTES: &str = "has_attributes";
+
+/// Has a value only within a transaction of this program: see [`guard_against_earlier_releases`].
+const WRITER_KNOWS_ATTRIBUTES: &str = "writer_knows_attributes";
 
 /// An artifact, and what a node has said of it.
 pub(super) type Found = (String, State);
@@ -88,7 +96,7 @@ impl Database {
 
     /// Records the client that reads the store. Another client may see another tenant, whose changes were not followed.
     pub(super) fn set_reader(&mut self, reader: &str) -> Result<(), Failure> {
-        self.change(|transaction| {
+        self.change_rows(|transaction| {
             if read(transaction, READER)?.is_some_and(|known| known == reader) {
                 return Ok(());
             }
@@ -124,7 +132,7 @@ impl Database {
 
     /// Puts artifacts in the place of what they were, all at once, unless the file has something newer. Returns how many were written.
     pub(super) fn write(&mut self, found: &[Found], position: Option<&str>) -> Result<usize, Failure> {
-        self.change(|transaction| {
+        self.change_rows(|transaction| {
             let mut written = 0;
             for (artifact, state) in found {
                 written += usize::from(apply(transaction, artifact, state)?);
@@ -134,6 +142,18 @@ impl Database {
                 note(transaction, LAST_POSITION, position)?;
             }
             Ok(written)
+        })
+    }
+
+    fn change_rows<Value>(
+        &mut self,
+        work: impl FnOnce(&Transaction<'_>) -> rusqlite::Result<Value>,
+    ) -> Result<Value, Failure> {
+        self.change(|transaction| {
+            note(transaction, WRITER_KNOWS_ATTRIBUTES, Some("yes"))?;
+            let value = work(transaction)?;
+            note(transaction, WRITER_KNOWS_ATTRIBUTES, None)?;
+            Ok(value)
         })
     }
 
@@ -176,7 +196,10 @@ fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         return Ok(());
     }
     // The output of `--migration` may have been applied to the file, and SQLite cannot add a column only if it is missing.
-    let mut names = transaction.prepare("SELECT name FROM pragma_table_info('artifact_projections')")?;
+    let mut names = transaction.prepare(
+        "SELECT tables.name || '.' || columns.name FROM sqlite_schema AS tables, pragma_table_info(tables.name) AS columns
+         WHERE tables.name IN ('artifact_projections', 'artifact_produced_refs', 'artifact_attributes')",
+    )?;
     let present: Vec<String> = names.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     let mut applied = known;
     for (number, columns) in migrations::ADDED_COLUMNS {
@@ -185,9 +208,28 @@ fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         }
     }
     transaction.execute_batch(&migrations::after(applied))?;
+    guard_against_earlier_releases(transaction)?;
     note(transaction, UNFILLED, Some("yes"))?;
     note(transaction, POSITION, None)?;
     note(transaction, MIGRATIONS, Some(&migrations::LATEST.to_string()))
+}
+
+/// Releases up to 0.1.7 accept a file with later migrations, and would update its versions without its attributes.
+///
+/// Triggers stop them if the file has attributes. If it has none, they set its number back, so that [`migrate`] has all rows read again.
+fn guard_against_earlier_releases(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+    for (name, event) in [("insert", "INSERT"), ("update", "UPDATE OF committed_version")] {
+        transaction.execute_batch(&format!(
+            "CREATE TRIGGER IF NOT EXISTS plimsoll_mirror_{name} BEFORE {event} ON artifact_projections
+             WHEN (SELECT value FROM plimsoll_mirror WHERE name = '{WRITER_KNOWS_ATTRIBUTES}') IS NULL
+             BEGIN
+               SELECT RAISE(ABORT, 'the file has attributes or removed refs: update it with plimsoll 0.1.8 or later')
+               FROM plimsoll_mirror WHERE name = '{HAS_ATTRIBUTES}';
+               UPDATE plimsoll_mirror SET value = '3' WHERE name = '{MIGRATIONS}';
+             END"
+        ))?;
+    }
+    Ok(())
 }
 
 fn inode(file: &Path) -> Option<(u64, u64)> {
@@ -196,9 +238,15 @@ fn inode(file: &Path) -> Option<(u64, u64)> {
 
 fn cannot(what: &str, file: &Path, error: &rusqlite::Error) -> Failure {
     let mut detail = format!("cannot {what} {}: {error}", file.display());
-    // SQLite has no code for this error.
+    // SQLite has no code for these errors.
     if detail.contains("duplicate column name") {
-        detail.push_str(". The mirror needs that name now: rename your own column of artifact_projections");
+        detail.push_str(". The mirror needs that name now: rename your own column");
+    } else if detail.contains("artifact_attributes already exists") {
+        // The error repeats the whole migration.
+        detail = format!(
+            "{} has a table artifact_attributes. The mirror needs that name now: rename your own table",
+            file.display()
+        );
     }
     match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked | ErrorCode::DiskFull) => Failure::Passing { detail },
@@ -277,7 +325,16 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
         title,
         url
     ])?;
-    forget_refs(transaction, artifact_id)?;
+    if !projection.attributes.is_empty() || !projection.removed_refs.is_empty() {
+        note(transaction, HAS_ATTRIBUTES, Some("yes"))?;
+    }
+    forget_refs_and_attributes(transaction, artifact_id)?;
+    put_refs(transaction, projection)?;
+    put_attributes(transaction, projection)
+}
+
+fn put_refs(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
+    let artifact_id = &projection.artifact_id;
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_produced_refs (artifact_id, target_repo, idempotency_key, kind, number, url, created_at)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT DO UPDATE SET
@@ -294,6 +351,30 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
                 put.execute(params![artifact_id, target_repo, idempotency_key, "resolved", number, url, created_at])?;
             }
         }
+    }
+    let mut mark = transaction.prepare_cached(
+        "UPDATE artifact_produced_refs SET is_removed = 1
+         WHERE artifact_id = ?1 AND target_repo = ?2 AND idempotency_key = ?3",
+    )?;
+    for removed in &projection.removed_refs {
+        mark.execute([artifact_id, &removed.target_repo, &removed.idempotency_key])?;
+    }
+    Ok(())
+}
+
+fn put_attributes(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
+    let mut put = transaction.prepare_cached(
+        "INSERT INTO artifact_attributes (artifact_id, name, kind, value) VALUES (?1, ?2, ?3, ?4)
+         ON CONFLICT DO UPDATE SET kind = excluded.kind, value = excluded.value",
+    )?;
+    for (name, value) in &projection.attributes {
+        let (kind, value) = match value {
+            Json::String(text) => ("string", SqlValue::Text(text.clone())),
+            Json::Number(number) => ("number", number.as_i64().map_or(number.as_f64().into(), SqlValue::Integer)),
+            Json::Bool(truth) => ("boolean", SqlValue::from(*truth)),
+            list => ("list", SqlValue::Text(list.to_string())),
+        };
+        put.execute(params![projection.artifact_id, name, kind, value])?;
     }
     Ok(())
 }
@@ -314,14 +395,18 @@ fn retire(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<boo
          committed_version = NULL, updated_at = ?2 WHERE artifact_id = ?1",
         params![artifact, after],
     )?;
-    forget_refs(transaction, artifact)?;
+    forget_refs_and_attributes(transaction, artifact)?;
     Ok(true)
 }
 
-fn forget_refs(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<()> {
+fn forget_refs_and_attributes(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<()> {
     let mut forget = transaction.prepare_cached(
-        "UPDATE artifact_produced_refs SET kind = NULL, number = NULL, url = NULL, created_at = NULL WHERE artifact_id = ?1",
+        "UPDATE artifact_produced_refs SET kind = NULL, number = NULL, url = NULL, created_at = NULL, is_removed = 0
+         WHERE artifact_id = ?1",
     )?;
+    forget.execute([artifact])?;
+    let mut forget = transaction
+        .prepare_cached("UPDATE artifact_attributes SET kind = NULL, value = NULL WHERE artifact_id = ?1")?;
     forget.execute([artifact]).map(drop)
 }
 

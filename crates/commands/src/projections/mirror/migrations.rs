@@ -1,7 +1,7 @@
 //! The SQL that makes the tables. A migration that was released stays as it is: databases have it already.
 
 /// Each is for who has all before it.
-const MIGRATIONS: [&str; 3] = [TABLES, OCCURRED_AT, TITLES];
+const MIGRATIONS: [&str; 4] = [TABLES, OCCURRED_AT, TITLES, ATTRIBUTES];
 
 const TABLES: &str = "\
 -- An artifact that is retired has a row without a status.
@@ -37,8 +37,26 @@ ALTER TABLE artifact_projections ADD COLUMN title TEXT;
 ALTER TABLE artifact_projections ADD COLUMN url TEXT;
 ";
 
-/// The migrations that add columns to `artifact_projections`, by their numbers, each with its columns.
-pub(super) const ADDED_COLUMNS: [(usize, &[&str]); 2] = [(2, &["occurred_at"]), (3, &["since", "title", "url"])];
+const ATTRIBUTES: &str = "\
+-- The kind is 'string', 'number', 'boolean' or 'list'. An attribute that is gone has a row without a kind.
+-- The value has no declared type, so that SQLite converts neither texts nor numbers.
+CREATE TABLE artifact_attributes (
+  artifact_id TEXT NOT NULL,
+  name TEXT NOT NULL,
+  kind TEXT,
+  value,
+  PRIMARY KEY (artifact_id, name)
+);
+-- 1 if the ref no longer counts, such as a reverted pull request.
+ALTER TABLE artifact_produced_refs ADD COLUMN is_removed INTEGER NOT NULL DEFAULT 0;
+";
+
+/// The migrations that cannot be applied twice, by their numbers, each with the columns that show that a file has it.
+pub(super) const ADDED_COLUMNS: [(usize, &[&str]); 3] = [
+    (2, &["artifact_projections.occurred_at"]),
+    (3, &["artifact_projections.since", "artifact_projections.title", "artifact_projections.url"]),
+    (4, &["artifact_attributes.kind", "artifact_produced_refs.is_removed"]),
+];
 
 /// How many there are.
 pub(super) const LATEST: usize = MIGRATIONS.len();
