@@ -8,7 +8,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::changelog;
-use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
+use plimsoll_domain::projection::{Fact, Place};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::documented_problems::OfListing;
@@ -22,8 +23,9 @@ use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityStat
 
 use crate::cluster::state::Overview;
 
-/// A new title or URL is no activity. So many transitions of an artifact are searched for its latest other one.
-const HISTORY_ITEMS: usize = 8;
+/// A new title, URL or attribute is no activity, nor is the removal of a ref. So many transitions of an artifact are searched for its
+/// latest other one: first a few, and then more if such changes hide it.
+const HISTORY_ITEMS: [usize; 2] = [8, 256];
 
 parameters! {
     pub(super) struct Latest in Query {
@@ -86,10 +88,9 @@ async fn of_artifacts(
         if seen.contains(&artifact) {
             continue;
         }
-        let history = app.projections.history(tenant, &artifact, None, HISTORY_ITEMS).await?;
-        let facts = history.into_iter().flat_map(|page| page.items).map(|past| past.fact);
+        let latest = latest_activity(app, tenant, &artifact, indexed).await?;
         let summary = app.projections.summary(tenant, &artifact).await?;
-        let (kind, state, fact) = match facts.max_by_key(changelog::place_of).zip(summary.as_ref()) {
+        let (kind, state, fact) = match latest.zip(summary.as_ref()) {
             Some((fact, summary)) => (ActivityKind::Artifact, summary.winner.status.to_string(), fact),
             None => {
                 let Some(retirement) = app.projections.retirement(tenant, &artifact).await? else { continue };
@@ -116,4 +117,24 @@ async fn of_artifacts(
         }
     }
     Ok(items)
+}
+
+/// `None` if the artifact has no history, as after its retirement. `indexed` is the place at which the index has it.
+async fn latest_activity(
+    app: &App,
+    tenant: &TenantId,
+    artifact: &ArtifactId,
+    indexed: Place,
+) -> Result<Option<Fact>, ApiError> {
+    let mut latest = None;
+    for limit in HISTORY_ITEMS {
+        let Some(page) = app.projections.history(tenant, artifact, None, limit).await? else { break };
+        let may_be_hidden =
+            page.next.is_some() && page.items.iter().any(|past| changelog::place_of(&past.fact).is_none());
+        latest = page.items.into_iter().map(|past| past.fact).max_by_key(changelog::place_of);
+        if !may_be_hidden || latest.as_ref().and_then(changelog::place_of) >= Some(indexed) {
+            break;
+        }
+    }
+    Ok(latest)
 }
