@@ -66,7 +66,7 @@ test("the main search goes to the one artifact that it finds, or lists several",
   await tab.goto(`${node.url}/console/where?q=queues`);
   assert.deepEqual(await titles(tab), ["Use more queues", "Use queues"]);
   await tab.goto(`${node.url}/console/where?q=voucher`);
-  await shows(tab, "in its title or id");
+  await shows(tab, "in its title, id or attributes");
   await tab.close();
 });
 

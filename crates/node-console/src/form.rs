@@ -6,18 +6,26 @@ use percent_encoding::percent_decode_str;
 
 /// Unlike the API, the console ignores unknown fields: chat programs and mail add some to links.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Form(BTreeMap<String, String>);
+pub(crate) struct Form(BTreeMap<String, Vec<String>>);
 
 impl Form {
     pub(crate) fn parse(text: &str) -> Self {
         let decode = |text: &str| percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned();
-        let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
-        Self(pairs.map(|(name, value)| (decode(name), decode(value))).collect())
+        let mut fields: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (name, value) in text.split('&').filter_map(|pair| pair.split_once('=')) {
+            fields.entry(decode(name)).or_default().push(decode(value));
+        }
+        Self(fields)
     }
 
-    /// A field that was left empty is `None`.
+    /// The values of a field that may be repeated.
+    pub(crate) fn all(&self, name: &str) -> &[String] {
+        self.0.get(name).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The last value of a field. A field that was left empty is `None`.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        self.all(name).last().map(String::as_str).filter(|value| !value.is_empty())
     }
 
     /// The same for a field that people type or paste into.

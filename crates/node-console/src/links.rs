@@ -33,6 +33,7 @@ pub(crate) const SIGN_OUT: &str = "/console/sign-out";
 const ENCODED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'/').remove(b':').remove(b'@');
 const ENCODED_IN_SEGMENT: &AsciiSet = &ENCODED.add(b'/');
+const ENCODED_IN_QUERY: &AsciiSet = &ENCODED.remove(b'=').remove(b',');
 
 /// A path and a query at this node, of the console or of the API.
 #[derive(Debug, Clone)]
@@ -64,8 +65,12 @@ impl Url {
 
     pub(crate) fn with(mut self, name: &str, value: impl Display) -> Self {
         let separator = if self.0.contains('?') { '&' } else { '?' };
-        let _ = write!(self.0, "{separator}{name}={}", utf8_percent_encode(&value.to_string(), ENCODED));
+        let _ = write!(self.0, "{separator}{name}={}", utf8_percent_encode(&value.to_string(), ENCODED_IN_QUERY));
         self
+    }
+
+    pub(crate) fn with_each(self, name: &str, values: &[String]) -> Self {
+        values.iter().fold(self, |url, value| url.with(name, value))
     }
 
     pub(crate) fn with_some(self, name: &str, value: Option<impl Display>) -> Self {

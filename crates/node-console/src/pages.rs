@@ -2,6 +2,7 @@
 
 pub(crate) mod artifact;
 pub(crate) mod artifacts;
+mod attributes;
 pub(crate) mod build;
 mod builds;
 mod cards;

@@ -1,14 +1,16 @@
-//! One artifact: its time in each status, its conflicts, its pull requests, and its history. Of a retired one, its retirement and its history.
+//! One artifact: its time in each status, its conflicts, its attributes, its pull requests, and its history. Of a retired one, its retirement and its history.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use plimsoll_domain::changelog::ChangedRef;
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryPage, ProducedRef, Projection, Retirement};
 
 use super::history::{self, produced_ref};
-use super::stays;
+use super::{attributes, stays};
 use crate::api::Read;
 use crate::context::{Context, date};
 use crate::links::{self, Url};
@@ -31,10 +33,7 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     let history: HistoryPage = api.get(history_url(context, id)).await?;
     let conflicts: Conflicts = api.get(api_url(id).path("/conflicts")).await?;
     // The picture ends at the present, also beside an older page of the history.
-    let latest = match context.query.get("page") {
-        Some(_) => api.get(api_url(id).path("/transitions").with("limit", HISTORY_ROWS)).await?,
-        None => history.clone(),
-    };
+    let latest = history::latest_statuses(context, api_url(id).path("/transitions"), HISTORY_ROWS).await?;
     let since = artifact.since.as_ref().unwrap_or(&artifact.updated_at);
     let lead = html! {
         (status::chip(&artifact.status)) " for " (context.lasting(since)) " " span.soft.nowrap { "since " (date(since)) }
@@ -46,7 +45,8 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
         ol.rows {
             @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
             @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
-            @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, id, &artifact.produced_refs)) } }
+            @if !artifact.attributes.is_empty() { (attributes::row(&artifact.attributes)) }
+            @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, &artifact)) } }
             (history_rows(context, id, &history).await?)
             @if !context.nodes.members.is_empty() {
                 @let replicas = Url::new(links::REPLICAS).with("id", id);
@@ -142,27 +142,32 @@ fn undelete(id: &str) -> String {
     format!("plimsoll artifacts undelete -- '{}'", id.replace('\'', r"'\''"))
 }
 
-/// Pending ones first, and then the newest.
-fn refs(context: &Context, id: &str, all: &[ProducedRef]) -> Markup {
-    let mut refs: Vec<&ProducedRef> = all.iter().collect();
-    refs.sort_by_cached_key(|produced| created_at(produced).map(|time| Reverse(UnixNanos::from_rfc3339(time))));
+/// Pending ones first, then the newest, and removed ones last.
+fn refs(context: &Context, artifact: &Projection) -> Markup {
+    let Projection { artifact_id: id, produced_refs: all, removed_refs, .. } = artifact;
+    let removed: BTreeSet<(&str, &str)> =
+        removed_refs.iter().map(|name| (name.target_repo.as_str(), name.idempotency_key.as_str())).collect();
+    let is_removed = |produced: &ChangedRef<'_>| removed.contains(&(produced.repository, produced.key));
+    let mut refs: Vec<ChangedRef<'_>> = all.iter().map(ChangedRef::from).collect();
+    refs.sort_by_cached_key(|produced| {
+        (is_removed(produced), produced.created_at.map(|time| Reverse(UnixNanos::from_rfc3339(time))))
+    });
     html! {
         ol.lines {
             @for produced in refs.iter().take(REFS_MAX) {
-                li { (context.when(created_at(produced), None)) span.fact { (produced_ref((*produced).into())) } }
+                li {
+                    (context.when(produced.created_at, None))
+                    span.fact {
+                        @if is_removed(produced) { s.soft { (produced_ref(*produced)) } " " span.pill.closed { "removed" } }
+                        @else { (produced_ref(*produced)) }
+                    }
+                }
             }
             @if all.len() > REFS_MAX { li { span.fact.soft { "and " (all.len() - REFS_MAX) " more, which are in the history" } } }
-            @if all.len() > 1 && !context.has_only_projections() {
+            @if all.len() > removed.len() + 1 && !context.has_only_projections() {
                 li { span.fact { a href=(links::whereabouts(&format!("artifact:{id}"))) { "See how far each has come" } } }
             }
         }
-    }
-}
-
-fn created_at(produced: &ProducedRef) -> Option<&str> {
-    match produced {
-        ProducedRef::Pending { .. } => None,
-        ProducedRef::Resolved { created_at, .. } => Some(created_at),
     }
 }
 

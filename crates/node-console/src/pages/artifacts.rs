@@ -1,11 +1,14 @@
-//! The list of artifacts: by folder, by group of statuses, and by the time in the status.
+//! The list of artifacts: by folder, by group of statuses, by attributes, and by the time in the status.
 
 mod groups;
+mod options;
 mod selection;
 mod table;
 
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
-use plimsoll_domain::projection::REMOVED;
+use plimsoll_domain::projection::{ATTRIBUTES_MAX, REMOVED};
 use plimsoll_wire::http::v1::{ProjectionPage, ProjectionSummary, StatusGroups};
 
 use self::selection::{Order, Selection};
@@ -18,13 +21,22 @@ use crate::{parts, words};
 const ROWS: usize = 100;
 
 /// By id, a page of the API covers 10,000 artifacts at most. So a search covers 200,000 before it offers to go on.
+/// Large attributes also end a page of the API early.
 const READS_MAX: usize = 20;
 
 /// The most spellings that the form offers.
 const SPELLINGS_MAX: usize = 200;
 
+/// One page of the list. Its items have only the attributes that have a column.
+struct Rows {
+    page: ProjectionPage,
+    /// The names of their other attributes: at most as many as one artifact can be given.
+    other_names: BTreeSet<String>,
+}
+
 pub(crate) async fn page(context: &Context) -> Read<Page> {
-    list(context, Selection::of(&context.query)).await
+    let columns = selection::columns(&context.query);
+    list(context, Selection::of(&context.query, &columns)).await
 }
 
 /// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts.
@@ -38,7 +50,7 @@ pub(super) async fn search(context: &Context, text: &str) -> Read<Page> {
     list(context, Selection { search: Some(text), ..Selection::default() }).await
 }
 
-/// The first artifacts whose id or title contains each word of a text. Removed documents count only if no others match.
+/// The first artifacts whose id, title or attributes contain each word of a text. Removed documents count only if no others match.
 pub(super) async fn matching(context: &Context, text: &str) -> Read<Vec<ProjectionSummary>> {
     let selection = Selection { search: Some(text), ..Selection::default() };
     let present = first_page(context, selection).await?;
@@ -57,20 +69,22 @@ async fn first_page(context: &Context, selection: Selection<'_>) -> Read<Vec<Pro
         }
         found => found,
     };
-    Ok(found?.items)
+    Ok(found?.page.items)
 }
 
 async fn list(context: &Context, selection: Selection<'_>) -> Read<Page> {
     let groups: StatusGroups = context.api.get(selection.groups_url()).await?;
     let selection = selection.with_supported_order(&groups);
-    let page = read(&context.api, &selection, context.query.get("page")).await?;
-    Ok(render(context, selection, &groups, &page))
+    let rows = read(&context.api, &selection, context.query.get("page")).await?;
+    Ok(render(context, selection, &groups, &rows))
 }
 
-fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Page {
+fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, rows: &Rows) -> Page {
+    let Rows { page, other_names } = rows;
     let main = html! {
         header.head.with { h1.path { (path(&selection)) } (form(&selection, groups)) }
         (folders(&selection, groups))
+        (options::filters(&selection))
         @if !groups.complete {
             p.notice {
                 span.odd { (parts::icon("odd")) } " " b { "The counts are incomplete." }
@@ -78,24 +92,37 @@ fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, pa
             }
         }
         @if !groups.items.is_empty() { (groups::tiles(context, Some(&selection), groups)) }
-        @if page.items.is_empty() { (nothing(&selection, groups, page)) } @else { (table::table(context, &selection, groups, &page.items)) }
+        @if page.items.is_empty() {
+            (nothing(&selection, groups, page))
+        } @else {
+            (options::columns(&selection, other_names, context.query.get("page")))
+            (table::table(context, &selection, groups, &page.items))
+        }
         (shown(&selection, groups, page))
     };
     Page::new("Artifacts", main)
 }
 
-async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<ProjectionPage> {
+async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<Rows> {
+    let mut other_names = BTreeSet::new();
     let mut found = ProjectionPage { items: Vec::new(), next: start.map(str::to_owned) };
     for _ in 0..READS_MAX {
         let url = selection.list_url().with("limit", ROWS - found.items.len()).with_some("page", found.next);
         let page: ProjectionPage = api.get(url).await?;
-        found.items.extend(page.items);
+        for mut item in page.items {
+            for (name, _) in item.attributes.extract_if(.., |name, _| !selection.columns.contains(name)) {
+                if other_names.len() < ATTRIBUTES_MAX {
+                    other_names.insert(name);
+                }
+            }
+            found.items.push(item);
+        }
         found.next = page.next;
         if found.next.is_none() || found.items.len() == ROWS {
             break;
         }
     }
-    Ok(found)
+    Ok(Rows { page: found, other_names })
 }
 
 /// `Artifacts / web / docs / adr`, with links to all but the last.
@@ -119,13 +146,15 @@ fn form(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
             @for (name, value) in [("prefix", selection.prefix), ("group", selection.group), ("order", selection.order.parameter())] {
                 @if let Some(value) = value { input type="hidden" name=(name) value=(value); }
             }
+            @for filter in selection.attributes { input type="hidden" name="attribute" value=(filter); }
+            @if let Some(show) = selection.show() { input type="hidden" name="show" value=(show); }
             @if !spellings.is_empty() {
                 select name="status" aria-label="Status, as it is written" {
                     option value="" { "All statuses" }
                     @for status in spellings { option value=(status) selected[selection.status == Some(status)] { (status) } }
                 }
             }
-            input type="search" name="search" value=[selection.search] aria-label="Title or id" placeholder="Title or id"
+            input type="search" name="search" value=[selection.search] aria-label="Title, id or attribute" placeholder="Title, id or attribute"
                 autocomplete="off" spellcheck="false";
             button.button.quiet { "Search" }
         }
@@ -147,7 +176,7 @@ fn folders(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
 }
 
 fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Markup {
-    let is_filtered = selection.prefix.or(selection.group).or(selection.status).or(selection.search).is_some();
+    let is_filtered = selection.is_filtered();
     html! {
         div.state {
             @if groups.items.is_empty() && !is_filtered {
@@ -158,7 +187,9 @@ fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPa
                 p.lead {
                     @match selection.search {
                         _ if page.next.is_some() => "No artifact matches so far.",
-                        Some(text) if groups.items.is_empty() => { "No artifact has " q { bdi { (text) } } " in its title or id." },
+                        Some(text) if groups.items.is_empty() && selection.attributes.is_empty() => {
+                            "No artifact has " q { bdi { (text) } } " in its title, id or attributes."
+                        },
                         _ => "No artifact matches.",
                     }
                 }
@@ -183,7 +214,7 @@ fn shown(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPage
                     @if selection.group == Some(REMOVED) { ". Their files were deleted or moved. Their histories stay." }
                 }
                 @if let Some(next) = &page.next {
-                    " " a href=(selection.link().with("page", next)) rel="next" { @if page.items.len() == ROWS { "Next page" } @else { "Search further" } }
+                    " " a href=(selection.link().with("page", next)) rel="next" { @if page.items.len() < ROWS && selection.is_filtered() { "Search further" } @else { "Next page" } }
                 }
             }
         }

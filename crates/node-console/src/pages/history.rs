@@ -3,33 +3,61 @@
 use maud::{Markup, html};
 use plimsoll_domain::changelog::{self, Change, ChangedRef};
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage};
+use serde_json::Value;
 
+use super::attributes::{self, Extent};
 use crate::api::Read;
 use crate::context::Context;
 use crate::links::Url;
-use crate::parts;
+use crate::{parts, words};
 
 const REFS_IN_ROW_MAX: usize = 3;
+const ATTRIBUTES_IN_ROW_MAX: usize = 6;
 
-/// The maximum number of older transitions to search for the previous title.
+/// The maximum number of older transitions to search for a previous value, or for statuses.
 const OLDER_MAX: usize = 1_000;
 
 /// The changes of one page. `url` is the address of the history in the API.
 pub(super) async fn rows(context: &Context, url: Url, page: &HistoryPage) -> Read<Markup> {
     let mut older = Vec::new();
     if let Some(next) = &page.next
-        && page.items.iter().any(|entry| Change::from(entry).has_metadata())
+        && page.items.iter().any(|entry| entry.since.is_some() || Change::from(entry).has_metadata())
     {
         older = context.api.get::<HistoryPage>(url.with("limit", OLDER_MAX).with("page", next)).await?.items;
     }
     Ok(html! { @for change in changelog::changes(&page.items, &older) { (row(context, &change)) } })
 }
 
-/// The changes that set a status or linked a ref, the latest first.
+/// The latest `count` transitions with a status or a ref, even if changes of attributes fill the first page.
+/// The page has a `next` if there may be older ones.
+pub(super) async fn latest_statuses(context: &Context, url: Url, count: usize) -> Read<HistoryPage> {
+    let mut found = HistoryPage { items: Vec::new(), next: None, retirement: None };
+    for limit in [count, OLDER_MAX] {
+        let url = url.clone().with("limit", limit).with_some("page", found.next.as_deref());
+        let Some(page) = context.api.find::<HistoryPage>(url).await? else { break };
+        found.items.extend(page.items.into_iter().filter(|entry| has_status_or_refs(&Change::from(entry))));
+        if found.items.len() > count {
+            found.items.truncate(count);
+            break;
+        }
+        found.next = page.next;
+        if found.next.is_none() || found.items.len() == count {
+            break;
+        }
+    }
+    Ok(found)
+}
+
+/// The changes that set a status, or that linked, removed or restored a ref, the latest first.
 pub(super) fn statuses_and_links(entries: &[HistoryEntry]) -> Vec<Change<'_>> {
     let mut changes = changelog::changes(entries, None::<Change<'_>>);
-    changes.retain(|change| change.status.is_some() || !change.refs.is_empty());
+    changes.retain(has_status_or_refs);
     changes
+}
+
+fn has_status_or_refs(change: &Change<'_>) -> bool {
+    let lists = [&change.refs, &change.removed_refs, &change.restored_refs];
+    change.status.is_some() || lists.iter().any(|list| !list.is_empty())
 }
 
 pub(super) fn when(context: &Context, change: &Change<'_>) -> Markup {
@@ -37,23 +65,11 @@ pub(super) fn when(context: &Context, change: &Change<'_>) -> Markup {
 }
 
 fn row(context: &Context, change: &Change<'_>) -> Markup {
-    let has_refs = !change.refs.is_empty();
     html! {
         li data-key=(change.stamp) {
             (when(context, change))
             span.fact {
-                @match (change.status, change.title, change.url) {
-                    (Some(status), title, _) => {
-                        b { bdi { (status) } }
-                        @if change.is_undelete() { " (restored)" }
-                        @if let Some(title) = title { ", titled " q { bdi { (title) } } }
-                    },
-                    (None, Some(title), _) => { "New title " q { bdi { (title) } } },
-                    (None, None, Some(_)) => "New link to the document",
-                    (None, None, None) => "Linked ",
-                }
-                @if has_refs && (change.status.is_some() || change.has_metadata()) { ", with " }
-                (refs(&change.refs))
+                (description(change))
                 @if change.happened_at < change.posted_at { span.soft { " posted " (context.ago(&change.posted_at.to_text())) } }
                 (parts::author(change.author))
             }
@@ -61,7 +77,49 @@ fn row(context: &Context, change: &Change<'_>) -> Markup {
     }
 }
 
-pub(super) fn refs(refs: &[ChangedRef<'_>]) -> Markup {
+pub(super) fn description(change: &Change<'_>) -> Markup {
+    let mut clauses = Vec::new();
+    match (headline(change), &change.refs[..]) {
+        (headline, []) => clauses.extend(headline),
+        (Some(headline), linked) => clauses.push(html! { (headline) ", with " (refs(linked)) }),
+        (None, linked) => clauses.push(html! { "Linked " (refs(linked)) }),
+    }
+    let (cleared, set): (Vec<_>, Vec<_>) = change.attributes.iter().copied().partition(|(_, json)| json.is_null());
+    for (verb, changed) in [("Set ", set), ("Cleared ", cleared)] {
+        clauses.extend((!changed.is_empty()).then(|| html! { (verb) (changed_attributes(&changed)) }));
+    }
+    for (verb, marked) in [("Removed ", &change.removed_refs), ("Restored ", &change.restored_refs)] {
+        clauses.extend((!marked.is_empty()).then(|| html! { (verb) (refs(marked)) }));
+    }
+    html! { @for (place, clause) in clauses.iter().enumerate() { @if place > 0 { ". " } (clause) } }
+}
+
+/// The status, the title or the URL.
+fn headline(change: &Change<'_>) -> Option<Markup> {
+    match (change.status, change.title) {
+        (Some(status), title) => Some(html! {
+            b { bdi { (status) } }
+            @if let Some(since) = change.since { " since " (words::date(since)) }
+            @if change.is_undelete() { " (restored)" }
+            @if let Some(title) = title { ", titled " q { bdi { (title) } } }
+        }),
+        (None, Some(title)) => Some(html! { "New title " q { bdi { (title) } } }),
+        (None, None) => change.url.map(|_| html! { "New link to the document" }),
+    }
+}
+
+fn changed_attributes(changed: &[(&str, &Value)]) -> Markup {
+    html! {
+        @for (place, (name, json)) in changed.iter().take(ATTRIBUTES_IN_ROW_MAX).enumerate() {
+            @if place > 0 { ", " }
+            bdi { (name) }
+            @if !json.is_null() { " to " (attributes::value(name, json, Extent::Brief, &attributes::list_with)) }
+        }
+        @if changed.len() > ATTRIBUTES_IN_ROW_MAX { ", and " (words::count(changed.len() - ATTRIBUTES_IN_ROW_MAX, "other")) }
+    }
+}
+
+fn refs(refs: &[ChangedRef<'_>]) -> Markup {
     html! {
         @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() { @if place > 0 { ", " } (produced_ref(*produced)) }
         @if refs.len() > REFS_IN_ROW_MAX { " and " (refs.len() - REFS_IN_ROW_MAX) " more" }

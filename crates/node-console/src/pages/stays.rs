@@ -49,7 +49,9 @@ fn stays(history: &HistoryPage) -> Vec<Stay<'_>> {
     let mut stays: Vec<Stay<'_>> = Vec::new();
     for change in statuses_and_links(&history.items).iter().rev() {
         let Some(status) = change.status else { continue };
-        let from = change.happened_at;
+        // A `since` can be earlier than the status that it replaces.
+        let earliest = stays.last().map(|last| last.from).unwrap_or_default();
+        let from = change.since.unwrap_or(change.happened_at).max(earliest);
         let group = status_group(status);
         match stays.last_mut() {
             Some(last) if last.group == group => last.status = status,

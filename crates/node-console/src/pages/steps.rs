@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
-    DirectiveRevision, EvidenceKind, HistoryPage, Package, PullRequestState, StepKind, StepState, ValidationCommit,
-    WhereStep, Whereabouts,
+    DirectiveRevision, EvidenceKind, Package, PullRequestState, StepKind, StepState, ValidationCommit, WhereStep,
+    Whereabouts,
 };
 
 use super::{artifact, builds, changes, history};
@@ -133,9 +133,8 @@ async fn asked_for(context: &Context, found: &Whereabouts, step: &WhereStep, pla
 
 /// The name of an artifact, and its latest statuses and links with the newest first.
 async fn history(context: &Context, step: &WhereStep) -> Read<Markup> {
-    let url =
-        artifact::api_url(step.name.as_deref().unwrap_or_default()).path("/transitions").with("limit", HISTORY_ROWS);
-    let entries = context.api.find::<HistoryPage>(url).await?.map(|page| page.items).unwrap_or_default();
+    let url = artifact::api_url(step.name.as_deref().unwrap_or_default()).path("/transitions");
+    let entries = history::latest_statuses(context, url, HISTORY_ROWS).await?.items;
     let changes = history::statuses_and_links(&entries);
     let current = changes.iter().position(|change| change.status.is_some());
     Ok(html! {
@@ -143,7 +142,7 @@ async fn history(context: &Context, step: &WhereStep) -> Read<Markup> {
         @for (place, change) in changes.iter().enumerate() {
             li.this[Some(place) == current] data-key=(change.stamp) {
                 (history::when(context, change))
-                span.fact { @if let Some(status) = change.status { bdi { (status) } } @else { "Linked " (history::refs(&change.refs)) } }
+                span.fact { @if let Some(status) = change.status { bdi { (status) } } @else { (history::description(change)) } }
             }
         }
     })

@@ -8,9 +8,13 @@ use plimsoll_wire::http::v1::{ProjectionSummary, StatusGroups};
 
 use super::selection::{Order, Selection};
 use crate::context::Context;
+use crate::pages::attributes::{self, Extent};
 use crate::{links, parts, status, words};
 
 const DAY: Duration = Duration::from_hours(24);
+
+/// The title, the id, the status, its age, and the link to the document.
+const FIXED_COLUMNS: usize = 5;
 
 pub(super) fn table(
     context: &Context,
@@ -30,8 +34,8 @@ pub(super) fn table(
             // One body, so that a row keeps the focus when it moves to another period.
             tbody {
                 @for rows in items.chunk_by(|one, next| period(one) == period(next)) {
-                    @if let Some(period) = period(&rows[0]) { tr.period data-key=(period) { th colspan="5" { (period) } } }
-                    @for item in rows { (row(context, item, longest)) }
+                    @if let Some(period) = period(&rows[0]) { tr.period data-key=(period) { th colspan=(FIXED_COLUMNS + selection.columns.len()) { (period) } } }
+                    @for item in rows { (row(context, selection, item, longest)) }
                 }
             }
         }
@@ -51,6 +55,7 @@ fn head(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
             th scope="col" { "Title" }
             @if selection.order == Order::Id { th.id scope="col" aria-sort="ascending" { "Id " (parts::icon("up")) } }
             @else { th.id scope="col" { a href=(link(Order::Id)) { "Id" } } }
+            @for name in selection.columns { th.attribute scope="col" { bdi { (name) } } }
             th.is scope="col" { "Status" }
             th.since scope="col" aria-sort=[sort] {
                 @if groups.complete { a href=(link(other)) title=(hint) { "Time in status" @if let Some(arrow) = arrow { " " (parts::icon(arrow)) } } }
@@ -62,13 +67,19 @@ fn head(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
 }
 
 /// With `longest`, the row has a bar that compares its age with that.
-fn row(context: &Context, item: &ProjectionSummary, longest: Option<Duration>) -> Markup {
+fn row(context: &Context, selection: &Selection<'_>, item: &ProjectionSummary, longest: Option<Duration>) -> Markup {
     let id = &item.artifact_id;
     let url = item.url.as_ref().filter(|_| item.group.as_deref() != Some(REMOVED));
+    let narrowed = |filter: &str| selection.link_with(filter);
     html! {
         tr data-key={ "id " (id) } {
             th scope="row" { (parts::link(&links::artifact(id), item.title.as_ref().unwrap_or(id))) }
             td.id { @if item.title.is_some() { bdi { (id) } } }
+            @for name in selection.columns {
+                td.attribute data-label=(name) {
+                    @if let Some(json) = item.attributes.get(name) { (attributes::value(name, json, Extent::Brief, &narrowed)) }
+                }
+            }
             td.is { div { span { (status::chip(&item.status)) } (status::progress(&item.status)) } }
             td.since {
                 @if let Some(longest) = longest { (parts::share(context.since(since(item)).as_secs(), longest.as_secs())) }
