@@ -60,7 +60,7 @@ test("on a phone, the warning and the first row of a list are on the first scree
   await tab.close();
 });
 
-test("the buttons of plimsoll dev cut a region off, and the later write wins", async (t) => {
+test("the buttons of plimsoll dev cut a region off, the later status wins, and both attributes survive", async (t) => {
   const dev = spawn(BINARY, ["dev", "--listen", "127.0.0.1:0"], { stdio: ["ignore", "pipe", 2] });
   t.after(() => dev.kill());
   let address;
@@ -89,7 +89,7 @@ test("the buttons of plimsoll dev cut a region off, and the later write wins", a
   assert.deepEqual(await answers(), ["Accepted", "Accepted", "Rejected"]);
   await isSound(tab);
   if (process.env.README_SCREENSHOT) {
-    await tab.setViewportSize({ width: 1100, height: 850 });
+    await tab.setViewportSize({ width: 1100, height: 930 });
     await tab.evaluate(() => window.scrollTo(0, 0));
     await tab.screenshot({ path: `${process.env.README_SCREENSHOT}/partition.png` });
   }
@@ -98,6 +98,22 @@ test("the buttons of plimsoll dev cut a region off, and the later write wins", a
   await shows(tab, [/Rejected won, because it was set \d+ m?s later/, "In contact with all regions"]);
   assert.deepEqual(await answers(), ["Rejected", "Rejected", "Rejected"]);
   await isSound(tab);
+
+  for (const body of ["region=eu&attribute=owner=zoe", "region=eu&attribute=x=ann", "region=x&attribute=owner=ann"]) {
+    assert.equal((await fetch(new URL("trial", address), { method: "POST", body })).status, 400, body);
+  }
+
+  const chosen = () => tab.locator(".setting [aria-pressed]").allInnerTexts();
+  await press("ap", "Cut off");
+  await press("eu", "ben");
+  await shows(tab, "ben", ".sides [data-key=us] [aria-pressed]");
+  await press("ap", "high");
+  await shows(tab, "The regions disagree.");
+  assert.deepEqual(await chosen(), ["ben", "low", "ben", "low", "ann", "high"]);
+  await tab.getByRole("button", { name: "Reconnect ap" }).click();
+  await shows(tab, ["both sides survived", "in eu owner: ben kept", "in ap priority: high kept"], ".outcome");
+  assert.deepEqual(await chosen(), ["ben", "high", "ben", "high", "ben", "high"]);
+  assert.doesNotMatch(await tab.innerText(".outcome"), /Rejected/, "that was the first cut");
 
   // The short tour has left the data of the other pages.
   for (const [page, text] of Object.entries({ packages: "history", directives: "login-flow", trunk: "Shorten" })) {

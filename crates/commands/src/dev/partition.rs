@@ -9,7 +9,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _};
 use plimsoll_client::wire::http::v1::{ClusterStatus, HistoryEntry, MemberState, NewTransition};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, PostOptions, RetryPolicy};
-use plimsoll_node::trial::{Action, SAMPLE_ID, Side, Trial, TrialFailed};
+use plimsoll_node::trial::{Action, Choice, SAMPLE_ID, Side, Trial, TrialFailed};
 use tokio::time::{Instant, sleep};
 
 use super::nodes::{CLUSTER, SECRET};
@@ -22,8 +22,11 @@ const SETTLING_TIME_MAX: Duration = Duration::from_secs(10);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Enough for the panel to find the last write of each side.
-const HISTORY_ITEMS: u32 = 50;
+/// Enough for the panel to find the last write of the status and of each attribute.
+const HISTORY_ITEMS: u32 = 500;
+
+const CHOICES: &[Choice] =
+    &[Choice::new("owner", &["ann", "ben", "chen"]), Choice::new("priority", &["low", "medium", "high"])];
 
 pub(super) async fn cut(global: &Global, name: &str) -> Result<Done, Failure> {
     let regions = Regions::discover(global).await?;
@@ -38,8 +41,14 @@ pub(super) async fn heal(global: &Global) -> Result<Done, Failure> {
 /// The nodes of the demo, each in a region of its own.
 pub(super) struct Regions {
     all: Vec<Region>,
-    /// The region that the panel has last seen cut off, until a status is set after the cut.
-    last_cut: Mutex<Option<String>>,
+    /// The cut that the panel has last seen, until it sets something after the cut.
+    last_cut: Mutex<Option<Cut>>,
+}
+
+struct Cut {
+    region: String,
+    /// The id of the latest transition of the sample spec that all regions had.
+    shared: Option<String>,
 }
 
 struct Region {
@@ -104,11 +113,12 @@ impl Regions {
         self.settle(|nodes| are_linked_as_ordered(nodes) && are_equal(nodes)).await
     }
 
-    async fn set_status(&self, name: &str, status: &str) -> Result<(), Failure> {
+    /// Posts the transition that `with_id` makes.
+    async fn post(&self, region: &str, with_id: impl FnOnce(String) -> NewTransition) -> Result<(), Failure> {
         let id = format!("trial-{:016x}", getrandom::u64().ok().context("the system has no random numbers")?);
-        let transition = NewTransition::new(SAMPLE_ID, id, status);
-        let posted = self.find(name)?.client.post(&transition, &PostOptions::default()).await;
-        posted.map_err(Failure::request(format!("set the status in {name}")))?;
+        let transition = with_id(id);
+        let posted = self.find(region)?.client.post(&transition, &PostOptions::default()).await;
+        posted.map_err(Failure::request(format!("change the sample spec in {region}")))?;
         // While a cut lasts, the next look at the sides notes it again.
         *self.last_cut.lock().unwrap_or_else(PoisonError::into_inner) = None;
         self.settle(are_equal).await.map(drop)
@@ -117,11 +127,19 @@ impl Regions {
     async fn read_sides(&self) -> Result<Vec<Side>, Failure> {
         let mut sides = try_join_all(self.all.iter().map(Region::side)).await?;
         let mut last_cut = self.last_cut.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(cut) = sides.iter().find(|side| side.is_cut) {
-            *last_cut = Some(cut.region.clone());
+        // The first look counts: a later one may overlap the merge, and find the writes of the cut on all sides.
+        if let Some(cut) = sides.iter().find(|side| side.is_cut)
+            && last_cut.as_ref().is_none_or(|last| last.region != cut.region)
+        {
+            let shared = cut
+                .history
+                .iter()
+                .map(|entry| &entry.transition_id)
+                .find(|id| sides.iter().all(|side| side.history.iter().any(|entry| entry.transition_id == **id)));
+            *last_cut = Some(Cut { region: cut.region.clone(), shared: shared.cloned() });
         }
         for side in &mut sides {
-            side.was_cut = last_cut.as_ref() == Some(&side.region);
+            side.was_cut = last_cut.as_ref().is_some_and(|cut| cut.region == side.region);
         }
         Ok(sides)
     }
@@ -188,10 +206,30 @@ impl Trial for Regions {
             match action {
                 Action::Cut(region) => self.cut(&region).await.map(drop),
                 Action::Reconnect => self.heal().await.map(drop),
-                Action::Set { region, status } => self.set_status(&region, status).await,
+                Action::Set { region, status } => {
+                    self.post(&region, |id| NewTransition::new(SAMPLE_ID, id, status)).await
+                }
             }
         };
         acting.map_err(|failure| TrialFailed::new(failure.summary())).boxed()
+    }
+
+    fn attributes(&self) -> &[Choice] {
+        CHOICES
+    }
+
+    fn set_attribute<'a>(
+        &'a self,
+        region: &'a str,
+        name: &'a str,
+        value: &'a str,
+    ) -> BoxFuture<'a, Result<(), TrialFailed>> {
+        let with_id = move |id: String| NewTransition::without_status(SAMPLE_ID, id).with_attribute(name, value);
+        self.post(region, with_id).map_err(|failure| TrialFailed::new(failure.summary())).boxed()
+    }
+
+    fn before_cut(&self) -> Option<String> {
+        self.last_cut.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.shared.clone()
     }
 }
 

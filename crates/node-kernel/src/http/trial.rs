@@ -19,6 +19,46 @@ pub trait Trial: Send + Sync {
 
     /// Carries an action out, and returns when it has taken effect.
     fn act(&self, action: Action) -> BoxFuture<'_, Result<(), TrialFailed>>;
+
+    /// The attributes that the panel has buttons for. There are none by default.
+    fn attributes(&self) -> &[Choice] {
+        &[]
+    }
+
+    /// Sets one of [`Trial::attributes`] of the sample spec in a region, and returns when that has taken effect.
+    fn set_attribute<'a>(
+        &'a self,
+        region: &'a str,
+        name: &'a str,
+        value: &'a str,
+    ) -> BoxFuture<'a, Result<(), TrialFailed>> {
+        let reason = format!("this trial cannot set {name} to {value} in {region}");
+        Box::pin(std::future::ready(Err(TrialFailed::new(reason))))
+    }
+
+    /// The id of the latest transition that all regions had during the last cut. The panel explains how the later ones were merged.
+    /// By default, it explains all but the first.
+    fn before_cut(&self) -> Option<String> {
+        None
+    }
+}
+
+/// An attribute of the sample spec that visitors can set.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct Choice {
+    /// The name of the attribute.
+    pub name: &'static str,
+    /// Each of these has a button.
+    pub values: &'static [&'static str],
+}
+
+impl Choice {
+    /// A choice among these values.
+    #[must_use]
+    pub const fn new(name: &'static str, values: &'static [&'static str]) -> Self {
+        Self { name, values }
+    }
 }
 
 /// Why the panel cannot show the regions, or carry an action out.
@@ -45,7 +85,7 @@ pub struct Side {
     pub region: String,
     /// Whether it is cut off.
     pub is_cut: bool,
-    /// Whether it was the last region to be cut off, and no status was set since it is back.
+    /// Whether it was the last region to be cut off, and nothing was set since it is back.
     pub was_cut: bool,
     /// The latest transitions of the sample spec there, the winner first.
     pub history: Vec<HistoryEntry>,

@@ -49,6 +49,27 @@ const DOCUMENTS: [Document; 15] = [
     (trial::SAMPLE_ID, trial::SAMPLE_TITLE, &[(trial::STATUSES[0], 1)]),
 ];
 
+/// An id, an owner, a priority, and labels.
+const ATTRIBUTES: [(&str, &str, &str, &[&str]); 17] = [
+    ("api/rfcs/0007-catalogue-v1", "ben", "low", &["catalogue"]),
+    ("api/rfcs/0016-subscriptions", "chen", "low", &["checkout", "orders"]),
+    ("api/rfcs/0037-paperless-returns", "ann", "medium", &["orders", "shipping"]),
+    ("api/rfcs/0039-graphql", "ben", "low", &["catalogue"]),
+    ("api/rfcs/0041-stock-reservation", "ann", "high", &["checkout", "orders"]),
+    ("api/rfcs/0044-rate-limits", "ben", "medium", &["security"]),
+    ("api/rfcs/0046-shipment-webhooks", "ann", "medium", &["shipping"]),
+    ("payments/specs/refunds", "chen", "high", &["orders"]),
+    ("payments/specs/saved-cards", "chen", "high", &["checkout", "security"]),
+    ("payments/specs/vouchers", "chen", "medium", &["checkout"]),
+    ("web/docs/adr/0003-sessions", "ben", "low", &["login"]),
+    ("web/docs/adr/0021-sessions", "ben", "high", &["login", "security"]),
+    ("web/docs/adr/0027-email-design", "ann", "low", &["design"]),
+    ("web/docs/adr/0034-images", "ben", "medium", &["catalogue", "design"]),
+    (trial::SAMPLE_ID, "ann", "low", &["checkout", "shipping"]),
+    (ARTIFACT, "ann", "high", &["login", "security"]),
+    (super::samples::CONTESTED, "ben", "medium", &["login"]),
+];
+
 /// The trace, in which both lines of a pull request have the time of that pull request.
 pub(super) fn dated(trace: &str) -> Result<String, Failure> {
     let transitions = parse(trace)?;
@@ -72,7 +93,7 @@ pub(super) fn dated(trace: &str) -> Result<String, Failure> {
     Ok(lines)
 }
 
-/// Posts the documents, and the titles of the other artifacts. For a second demo, all are repeats.
+/// Posts the documents with their attributes, and the titles of the other artifacts. For a second demo, all are repeats.
 pub(super) async fn post(client: &Client, trace: &str) -> Result<(), Failure> {
     let now = system_time();
     let ago = |hours: u64| {
@@ -86,6 +107,14 @@ pub(super) async fn post(client: &Client, trace: &str) -> Result<(), Failure> {
             let url = format!("https://git.example/shop/{id}.md");
             transitions.push(if index == 0 { transition.with_title(title).with_url(url) } else { transition });
         }
+    }
+    // These are transitions of their own, because a kept data directory may have the others without attributes.
+    for (id, owner, priority, labels) in ATTRIBUTES {
+        let transition = NewTransition::without_status(id, format!("{id}-attributes"))
+            .with_attribute("owner", owner)
+            .with_attribute("priority", priority)
+            .with_attribute("labels", labels);
+        transitions.push(transition);
     }
     let titled = |id: &str, title: String| NewTransition::without_status(id, format!("{id}-title")).with_title(title);
     transitions.push(titled(ARTIFACT, "Log in with a code from the mail".to_owned()));
