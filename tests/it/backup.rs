@@ -1,5 +1,6 @@
 //! Backups of running nodes, and what is restored from them.
 
+mod attributes;
 mod destinations;
 mod outside;
 

@@ -67,6 +67,7 @@ impl Times {
         time
     }
 
+    /// A posted `since` stays: it is content, which a retry repeats, and readers never see it later than the new place.
     pub(super) fn pass_fact(&mut self, fact: &mut Fact) {
         let previous = fact.provenance.as_mut().and_then(|provenance| provenance.previous_tombstone.as_mut());
         let stamps = [&mut fact.first, &mut fact.last].into_iter().chain(previous);
