@@ -2,13 +2,15 @@
 //!
 //! Without that variable both versions are today's, so it only tests a rolling restart.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use plimsoll_tests::cluster::Cluster;
+use plimsoll_tests::cluster::{Cluster, until};
 use plimsoll_tests::history::History;
 use plimsoll_tests::node::{binary, old_binary};
 use plimsoll_tests::trunk::QUEUE;
+use serde_json::{Value, json};
 
 use super::builds::Builds;
 use super::ledger::{Written, all_vote, form, leader};
@@ -21,9 +23,43 @@ use crate::order::on_day;
 const ELECTIONS_MAX: usize = 30;
 
 /// The releases before 0.1.5 all report 0.1.0.
-fn knows_no_times(program: &Path) -> bool {
+const WITHOUT_TIMES: &[&str] = &["0.1.0"];
+const WITHOUT_ATTRIBUTES: &[&str] = &["0.1.0", "0.1.5", "0.1.6", "0.1.7"];
+
+fn is_among(program: &Path, releases: &[&str]) -> bool {
     let version = Command::new(program).arg("--version").output().unwrap().stdout;
-    String::from_utf8_lossy(&version).contains(" 0.1.0")
+    String::from_utf8_lossy(&version).split_whitespace().any(|word| releases.contains(&word))
+}
+
+/// A post for each of the fields that came with attributes.
+fn posts_with_new_fields() -> [Value; 3] {
+    let fields = [
+        ("attributes", json!({"owner": "ann"})),
+        ("removed_refs", json!([{"target_repo": "acme/web", "idempotency_key": "k"}])),
+        ("since", json!("2026-01-01T00:00:00Z")),
+    ];
+    fields.map(|(field, value)| {
+        json!({"artifact_id": "owned", "transition_id": field, "status": "draft", "produced_refs": [], field: value})
+    })
+}
+
+fn check_attributes_are_refused(cluster: &Cluster, old: &Path, upgraded: &BTreeSet<u8>) {
+    if !is_among(old, WITHOUT_ATTRIBUTES) {
+        return;
+    }
+    for &number in upgraded {
+        for post in posts_with_new_fields() {
+            assert_eq!(cluster.post(number, &post).problem(), "upgrade-needed", "node {number}: {post}");
+        }
+    }
+}
+
+fn check_attributes_work(cluster: &Cluster) {
+    for (number, post) in cluster.numbers().zip(posts_with_new_fields()) {
+        assert_eq!(cluster.post(number, &post).status, 201, "node {number}: {post}");
+    }
+    let has_owner = |number| cluster.get(number, "/projections/owned")["attributes"]["owner"] == "ann";
+    until("all members have the attribute", || cluster.numbers().all(has_owner));
 }
 
 /// Restarts one leader after another, until one is wanted.
@@ -64,14 +100,18 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     };
     let timed = on_day(1, "draft");
     let upgrade = |load: &Load<'_>| {
+        let mut upgraded = BTreeSet::new();
         for &(number, is_rollback) in steps {
             all_vote(&cluster);
             serves(load);
-            if number == 3 && knows_no_times(&old) {
+            if number == 3 && is_among(&old, WITHOUT_TIMES) {
                 assert_eq!(cluster.post(2, &timed).problem(), "upgrade-needed");
             }
+            check_attributes_are_refused(&cluster, &old, &upgraded);
             cluster.stop(number);
+            upgraded.remove(&number);
             serves(load);
+            check_attributes_are_refused(&cluster, &old, &upgraded);
             // 0.1.3 can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
             let has_stopped_todays = is_rollback || old == binary();
             if has_stopped_todays {
@@ -81,6 +121,7 @@ fn replacing_the_program_node_by_node_loses_nothing() {
                 start_old(number);
             } else {
                 cluster.start(number);
+                upgraded.insert(number);
             }
             // Now only node 2 has today's program. The lead goes from the old one to it, and back.
             if is_rollback {
@@ -102,4 +143,5 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     builds.check(&cluster);
     assert!(cluster.get(1, &format!("{QUEUE}?project=cart"))["warning"].is_null(), "results count after the upgrade");
     assert_eq!(cluster.post(2, &timed).status, 201, "times count after the upgrade");
+    check_attributes_work(&cluster);
 }
