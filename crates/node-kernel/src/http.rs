@@ -17,6 +17,7 @@ pub mod api_token;
 pub mod app;
 pub mod behind_mark;
 pub(crate) mod body_memory;
+pub mod client_release;
 pub mod concurrency_limits;
 mod configured_tokens;
 pub mod cors;

@@ -79,7 +79,7 @@ impl Size {
     fn plus_all_of(self, posted: &Metadata) -> Self {
         Self {
             values: self.values + posted.attributes.len(),
-            bytes: self.bytes + posted.text_bytes(),
+            bytes: self.bytes + posted.named_bytes(),
             names: self.names + posted.attributes.len(),
             marks: self.marks + posted.ref_marks.len(),
         }

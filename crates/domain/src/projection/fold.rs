@@ -94,6 +94,11 @@ impl Projection {
         self.registers.visible()
     }
 
+    /// The places of the transitions that give the status and each register, with repetitions.
+    pub fn deciding_places(&self) -> impl Iterator<Item = Place> {
+        self.winner.iter().map(|winner| winner.place).chain(self.registers.places())
+    }
+
     pub fn check(&self) {
         let winner = self.winner.as_ref().map(|winner| winner.place);
         assert!(self.seen >= winner.map(Place::stamp), "what wins was seen: {self:?}");
@@ -229,7 +234,7 @@ impl Projection {
 
     /// Gives the status and each register that has its value from one place the latest value before that.
     fn withdraw_values<H: History>(&mut self, place: Place, history: &H) -> Result<(), H::Error> {
-        let count = |projection: &Self| projection.winner.iter().len() + projection.registers.count();
+        let count = |projection: &Self| projection.deciding_places().count();
         let count_before = count(self);
         self.winner.take_if(|winner| winner.place == place);
         self.registers.withdraw(place);

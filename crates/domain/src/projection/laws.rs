@@ -103,7 +103,7 @@ fn fact(at: usize, act: &Act) -> Fact {
     let title = matches!(id, 2 | 3 | 5).then(|| format!("Title {}", id % 3 + variant));
     let metadata = Metadata::parse(title, matches!(id, 4 | 5).then(|| format!("https://forge.example/{id}"))).unwrap();
     let metadata = attributes::added_to(metadata, *id, *variant);
-    let since = (*id == 1 && status.is_some()).then(|| UnixNanos::new(START + u64::from(*variant)));
+    let since = (*id == 4 && status.is_some()).then(|| UnixNanos::new(START + u64::from(*variant)));
     let transition =
         Transition::parse_with_metadata("spec".into(), format!("t-{id}"), status, refs.collect(), metadata)
             .unwrap()

@@ -90,7 +90,12 @@ impl Metadata {
     pub fn text_bytes(&self) -> usize {
         let title = self.title.as_ref().map_or(0, |title| title.as_str().len());
         let url = self.url.as_ref().map_or(0, |url| url.as_str().len());
-        title + url + self.attributes_bytes() + self.ref_marks.keys().map(RefKey::text_bytes).sum::<usize>()
+        title + url + self.named_bytes()
+    }
+
+    /// The size of the attributes and marks.
+    pub fn named_bytes(&self) -> usize {
+        self.attributes_bytes() + self.ref_marks.keys().map(RefKey::text_bytes).sum::<usize>()
     }
 
     /// A removal is `null`.

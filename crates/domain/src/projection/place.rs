@@ -31,6 +31,14 @@ impl Place {
         self.time
     }
 
+    /// The least place after this one, for a range that is to include it.
+    #[must_use]
+    pub const fn successor(self) -> Self {
+        let (node, carry) = self.stamp.node.number().overflowing_add(1);
+        let time = UnixNanos::new(self.stamp.time.get().saturating_add(carry as u64));
+        Self { time: self.time, stamp: Timestamp { time, node: NodeId::new(node) } }
+    }
+
     /// The effective stamp.
     pub const fn stamp(self) -> Timestamp {
         self.stamp

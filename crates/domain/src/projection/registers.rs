@@ -74,9 +74,11 @@ impl Registers {
         self.ref_marks.retain(|_, placed| placed.place != place);
     }
 
-    /// How many registers have been written.
-    pub(super) fn count(&self) -> usize {
-        self.title.iter().len() + self.url.iter().len() + self.attributes.len() + self.ref_marks.len()
+    /// The place of each register that has been written.
+    pub(super) fn places(&self) -> impl Iterator<Item = Place> {
+        let of_texts = self.title.iter().map(|placed| placed.place).chain(self.url.iter().map(|placed| placed.place));
+        let of_attributes = self.attributes.values().map(|placed| placed.place);
+        of_texts.chain(of_attributes).chain(self.ref_marks.values().map(|placed| placed.place))
     }
 
     /// Adds what readers see, without copying it.

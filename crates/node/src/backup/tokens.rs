@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use http::{HeaderMap, header};
+use http::HeaderMap;
 use plimsoll_node_kernel::http::app::App;
+use plimsoll_node_kernel::http::client_release;
 use tokio::time::sleep;
 
-/// 0.1.7 is the first release that saves tokens. Some earlier ones report a version that is too low, and none a higher one.
+/// 0.1.7 is the first release that saves tokens.
 const FIRST_PATCH_WITH_TOKENS: u32 = 7;
 
 const READINESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The warning for a program that would leave out this node's tokens.
 pub(super) fn omission(app: &App, headers: &HeaderMap) -> Option<&'static str> {
-    let agent = headers.get(header::USER_AGENT)?.to_str().ok()?;
-    let patch: u32 = agent.strip_prefix("plimsoll-client/0.1.")?.parse().ok()?;
-    let omits_some = patch < FIRST_PATCH_WITH_TOKENS && !app.managed_tokens.read().set.is_empty();
+    let omits_some =
+        client_release::is_before(FIRST_PATCH_WITH_TOKENS, headers) && !app.managed_tokens.read().set.is_empty();
     omits_some.then_some("`plimsoll backup` of 0.1.6 or earlier leaves out the managed API tokens. Upgrade the program that makes the backups")
 }
 

@@ -4,6 +4,7 @@
 //! nothing for it. A page names each artifact once, at its latest place within the page.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
@@ -11,6 +12,7 @@ use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{Metadata, Token, Transition, Winner};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredIdentity};
+use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
@@ -99,8 +101,9 @@ pub struct Change {
 }
 
 /// What a page has about one artifact.
-#[derive(Clone, Copy)]
 struct Touched {
+    /// It includes all facts of the page, which were durable before it was read.
+    head: Option<StoredHead>,
     /// The sequence of its latest fact.
     sequence: u64,
     /// Whether its facts have only metadata. They make no event for a retired artifact.
@@ -150,26 +153,10 @@ impl Projections {
         if after == self.position() {
             return Ok(Changes { artifacts: Vec::new(), next: after, has_gap: false });
         }
-        // An event has all attributes of its artifact, so the size of a page is known only once its artifacts are read.
-        let mut facts_max = FEED_FACTS_MAX;
-        loop {
-            if let Some(changes) = self.changes_of_facts(&filter, after, facts_max).await? {
-                return Ok(changes);
-            }
-            facts_max = facts_max.div_ceil(6);
-        }
-    }
-
-    /// `None` if the changes of that many facts are too large for a page. Those of one fact never are.
-    async fn changes_of_facts(
-        &self,
-        filter: &impl ChangeFilter,
-        after: Position,
-        facts_max: usize,
-    ) -> Result<Option<Changes>, ReadError> {
         let mut latest: BTreeMap<(TenantId, ArtifactId), Touched> = BTreeMap::new();
         let mut reached = after.sequence;
-        let followed = self.follow(after.sequence, facts_max, |sequence, fact| {
+        let mut bytes = 0;
+        let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
             let (first, last) = v1::decode_fact_stamps(fact)?;
             let tenant = v1::decode_fact_tenant(fact)?;
@@ -183,39 +170,40 @@ impl Projections {
                     if first.node == last.node { Vec::new() } else { self.losing_contents(&tenant, &artifact)? };
                 let changed = losers.iter().map(|lost| lost.artifact().clone()).chain([artifact]);
                 for id in changed.filter(|id| filter.wants_artifact(&tenant, id)) {
-                    let touched = latest.entry((tenant.clone(), id)).or_insert(Touched { sequence, is_only_metadata });
+                    let touched = match latest.entry((tenant.clone(), id)) {
+                        Entry::Occupied(known) => known.into_mut(),
+                        Entry::Vacant(new) => {
+                            let head = self.head(&tenant, &new.key().1)?;
+                            // One large artifact alone does not fill a page, or each of its facts would become an event.
+                            let head_bytes = head.as_ref().map_or(0, |head| head.projection.registers.named_bytes());
+                            bytes += head_bytes.min(PAGE_ATTRIBUTE_BYTES_MAX / 2);
+                            new.insert(Touched { sequence, is_only_metadata, head })
+                        }
+                    };
                     touched.sequence = sequence;
                     touched.is_only_metadata &= is_only_metadata;
                 }
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(if bytes <= PAGE_ATTRIBUTE_BYTES_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })?;
         if !followed.whole {
             self.synced().await?;
         }
-        let bytes_max = if facts_max == 1 { usize::MAX } else { PAGE_ATTRIBUTE_BYTES_MAX };
-        let Some(artifacts) = self.present_states(latest, bytes_max).await? else { return Ok(None) };
+        let artifacts = self.present_states(latest).await?;
         let next = self.position_at(followed.ended_at.unwrap_or(reached));
-        Ok(Some(Changes { artifacts, next, has_gap: !followed.whole }))
+        Ok(Changes { artifacts, next, has_gap: !followed.whole })
     }
 
-    /// Reads the artifacts of a page. `None` if their attributes exceed `bytes_max`.
+    /// Turns the artifacts of a page into changes, once their states are durable.
     async fn present_states(
         &self,
         changed: BTreeMap<(TenantId, ArtifactId), Touched>,
-        bytes_max: usize,
-    ) -> Result<Option<Vec<Change>>, ReadError> {
-        let mut bytes = 0;
+    ) -> Result<Vec<Change>, ReadError> {
         let mut changes = Vec::with_capacity(changed.len());
         let mut newest = 0;
-        for ((tenant, artifact), Touched { sequence, is_only_metadata }) in changed {
+        for ((tenant, artifact), Touched { sequence, is_only_metadata, head }) in changed {
             tokio::task::coop::consume_budget().await;
-            let Some(head) = self.head(&tenant, &artifact)? else { continue };
-            // One large artifact alone does not fill a page, or each of its facts would become an event.
-            bytes += head.projection.registers.named_bytes().min(bytes_max / 2);
-            if bytes > bytes_max {
-                return Ok(None);
-            }
+            let Some(head) = head else { continue };
             newest = newest.max(head.sequence);
             let entry = head.projection.token(&artifact).map(|token| CursorEntry::of(token, &head));
             let Some(CursorEntry { token, .. }) = entry.filter(|entry| entry.presence != Presence::Incomplete) else {
@@ -237,7 +225,7 @@ impl Projections {
         for of_one_fact in changes.chunk_by_mut(|one, next| one.sequence == next.sequence) {
             of_one_fact.iter_mut().rev().skip(1).for_each(|change| change.position.sequence -= 1);
         }
-        Ok(Some(changes))
+        Ok(changes)
     }
 
     /// The sequence up to which a read has every durable change of a tenant's artifacts. It grows only when those change.
@@ -269,7 +257,7 @@ impl Projections {
         }
         let mut page = FactPage { facts: Vec::new(), up_to: after.sequence, has_gap: false };
         let mut bytes = 0;
-        let followed = self.follow(after.sequence, FEED_FACTS_MAX, |sequence, fact| {
+        let followed = self.follow(after.sequence, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
             if wanted(Stamps { first, last, is_tombstone: v1::decode_is_tombstone(fact)? }) {
                 bytes += fact.len();
@@ -290,7 +278,6 @@ impl Projections {
     fn follow(
         &self,
         after: u64,
-        facts_max: usize,
         mut show: impl FnMut(u64, &[u8]) -> Result<ControlFlow<()>, ReadError>,
     ) -> Result<LogScan, ReadError> {
         let durable = self.shared.durable();
@@ -303,7 +290,7 @@ impl Projections {
                 if sequence <= after {
                     continue;
                 }
-                if shown == facts_max {
+                if shown == FEED_FACTS_MAX {
                     return Ok(LogScan { whole, ended_at: None });
                 }
                 whole &= next == sequence.min(durable + 1);

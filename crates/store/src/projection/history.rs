@@ -1,5 +1,7 @@
 //! Reads the history of an artifact, by place, and what is left of a retired one.
 
+use std::collections::BTreeSet;
+
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{Fact, Place, Transition};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory};
@@ -8,7 +10,7 @@ use crate::engine::{Direction, Table};
 use crate::error::ReadError;
 use crate::projection::commit::staging::Staging;
 use crate::projection::layout;
-use crate::projection::pages::{PAGE_ROWS_MAX, Page, YIELD_ROWS};
+use crate::projection::pages::{PAGE_ATTRIBUTE_BYTES_MAX, PAGE_ROWS_MAX, Page, YIELD_ROWS};
 use crate::projection::projections::{Projections, retry_if_moved};
 
 /// The most bytes of refs in one read of visible facts.
@@ -114,6 +116,29 @@ impl Projections {
         .await
     }
 
+    /// The transitions before a place that still give an artifact its status or some of its metadata.
+    pub async fn deciding_facts_before(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        before: Place,
+    ) -> Result<Vec<Fact>, ReadError> {
+        retry_if_moved(|| async {
+            let Some(life) = self.present_life(tenant, artifact).await? else { return Ok(Vec::new()) };
+            let mut facts = Vec::new();
+            let mut newest = life.head.sequence;
+            for place in BTreeSet::from_iter(life.head.projection.deciding_places()).range(..before) {
+                if let Some((sequence, fact)) = life.transitions(Some(place.successor())).next().transpose()? {
+                    newest = newest.max(sequence);
+                    facts.push(fact);
+                }
+            }
+            self.wait_durable(newest).await?;
+            Ok(facts)
+        })
+        .await
+    }
+
     async fn present_life<'a>(
         &'a self,
         tenant: &'a TenantId,
@@ -185,16 +210,18 @@ impl Life<'_> {
     async fn page(&self, before: Option<Place>, limit: usize) -> Result<Page<Past, Place>, ReadError> {
         let mut facts = Vec::<Fact>::new();
         let mut refs = 0;
+        let mut bytes = 0;
         let mut next = None;
         let mut newest = self.head.sequence;
         for transition in self.transitions(before) {
-            if facts.len() == limit || refs >= PAGE_REFS {
+            if facts.len() == limit || refs >= PAGE_REFS || bytes >= PAGE_ATTRIBUTE_BYTES_MAX {
                 next = facts.last().map(Fact::place);
                 break;
             }
             let (sequence, fact) = transition?;
             newest = newest.max(sequence);
             refs += fact.refs().len();
+            bytes += fact.transition().map_or(0, |transition| transition.metadata.named_bytes());
             facts.push(fact);
             if facts.len().is_multiple_of(YIELD_ROWS) {
                 tokio::task::yield_now().await;

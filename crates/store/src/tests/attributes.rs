@@ -102,3 +102,24 @@ async fn pages_of_large_artifacts_end_early_and_leave_none_out() {
     numbers.sort_by_key(|number| time_of(*number));
     check(pages, &numbers);
 }
+
+#[tokio::test]
+async fn a_long_history_has_short_pages_and_still_gives_the_old_transitions_that_decide() {
+    let store = Fixture::memory();
+    store.accept(at(5, draft("spec", "status", "s"))).await;
+    store
+        .accept(Draft {
+            status: None,
+            attributes: [("owner".into(), "ann".into())].into(),
+            ..draft("spec", "owner", "")
+        })
+        .await;
+    for number in 0..40 {
+        store.accept(Draft { status: None, transition_id: number.to_string(), ..heavy("spec", "n") }).await;
+    }
+    let spec = artifact("spec");
+    let page = store.projections.history(&store.tenant, &spec, None, 1_000).await.unwrap().unwrap();
+    assert_eq!(page.items.len(), 33);
+    let older = store.projections.deciding_facts_before(&store.tenant, &spec, page.next.unwrap()).await.unwrap();
+    assert_eq!(Vec::from_iter(older.iter().map(|fact| fact.transition().unwrap().id.as_str())), ["status", "owner"]);
+}

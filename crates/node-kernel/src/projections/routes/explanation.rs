@@ -82,7 +82,15 @@ pub(super) async fn explanation(
 ) -> Result<Option<(Token, Explanation)>, ApiError> {
     let Some(cursor) = app.projections.cursor(tenant, artifact).await? else { return Ok(None) };
     let facts = app.projections.visible_facts(tenant, artifact, PAGE_ROWS_MAX, |_| true).await?;
-    Ok(Some((cursor.token, explain(&facts))))
+    let mut explanation = explain(&facts);
+    // A long history is read only in part, but a status or an attribute from before that part may still stand.
+    if let Some(oldest) = facts.last() {
+        let older = app.projections.deciding_facts_before(tenant, artifact, oldest.place()).await?;
+        if !older.is_empty() {
+            explanation = Explanation { refs: explanation.refs, ..explain(facts.iter().chain(&older)) };
+        }
+    }
+    Ok(Some((cursor.token, explanation)))
 }
 
 /// A transition as a caller may see it: authors are for callers with an API token.
