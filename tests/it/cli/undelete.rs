@@ -14,7 +14,7 @@ use plimsoll_tests::trace::{pending, resolved, transition};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde_json::{Value, json};
 
-use super::import::attributes::{SINCE, fill_beyond_limits, fill_with_each_kind, unstamped, with_attributes};
+use super::import::attributes::{fill_beyond_limits, fill_with_each_kind, unstamped, with_attributes};
 use super::order::{at, callback, content, in_words, named_node};
 use super::{node, post};
 
@@ -161,16 +161,24 @@ fn an_interrupted_undelete_continues_and_keeps_a_status_that_was_posted_meanwhil
     }
 }
 
+/// The age of a status begins again when its artifact comes back.
+fn ageless(node: &Node) -> Value {
+    let mut projection = unstamped(node);
+    projection["since"].take();
+    projection
+}
+
 #[test]
-fn attributes_removed_refs_and_a_posted_since_come_back() {
+fn attributes_their_removals_and_removed_refs_come_back() {
     let (node, _data) = node();
     fill_with_each_kind(&node);
-    let was = unstamped(&node);
-    assert_eq!(was["since"], SINCE);
+    let was = ageless(&node);
     for _ in 0..2 {
         retire(&node, "spec");
         assert_eq!(undelete(&node.url, &["spec"]).code, 0);
-        assert_eq!(unstamped(&node), was);
+        assert_eq!(ageless(&node), was);
+        let posted = node.get("/projections/spec/transitions").json()["items"][0]["attributes"].take();
+        assert!(posted.as_object().unwrap().values().any(Value::is_null), "{posted}");
     }
 }
 
@@ -179,14 +187,14 @@ fn a_state_beyond_the_limits_comes_back_after_an_interruption_and_keeps_newer_va
     let (node, _data) = node();
     fill_with_each_kind(&node);
     fill_beyond_limits(&node);
-    let mut expected = unstamped(&node);
+    let mut expected = ageless(&node);
     retire(&node, "spec");
     let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
     assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, &["spec"])).code, 3);
     post(&node, &with_attributes("newer", json!({"owner": "cy"})));
     expected["attributes"]["owner"] = "cy".into();
     assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec restored".to_owned()));
-    assert!(unstamped(&node) == expected);
+    assert!(ageless(&node) == expected);
 }
 
 #[test]

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_client::wire::http::v1::{Attributes, HistoryEntry, ProducedRef, RefName, Retirement, Said};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
-use plimsoll_domain::changelog::Change;
+use plimsoll_client::{Client, Error, PageQuery};
 use plimsoll_domain::projection::RefMark;
 
 use crate::failure::Failure;
@@ -30,11 +29,9 @@ pub(super) struct Life {
     pub(super) retirement: Retirement,
     pub(super) status: String,
     pub(super) status_by: Said,
-    /// What readers saw, if the status was posted with a `since`.
-    pub(super) since: Option<UnixNanos>,
     pub(super) title: Option<String>,
     pub(super) url: Option<String>,
-    /// Without the removed ones.
+    /// Removals are included, or `track` would post such an attribute again.
     pub(super) attributes: Attributes,
     /// One for each key, sorted by key.
     pub(super) refs: Vec<ProducedRef>,
@@ -71,7 +68,6 @@ impl State {
 struct Fold {
     retirement: Retirement,
     winner: Option<(String, Said)>,
-    since: Option<UnixNanos>,
     title: Option<String>,
     url: Option<String>,
     attributes: Attributes,
@@ -87,7 +83,6 @@ impl Fold {
         Self {
             retirement,
             winner: None,
-            since: None,
             title: None,
             url: None,
             attributes: Attributes::new(),
@@ -99,7 +94,6 @@ impl Fold {
 
     /// Entries come in the order of the history.
     fn add(&mut self, entry: HistoryEntry) {
-        let happened_at = Change::from(&entry).happened_at;
         let HistoryEntry { transition_id, status, produced_refs, stamp, occurred_at, author, callback, .. } = entry;
         self.title = self.title.take().or(entry.title);
         self.url = self.url.take().or(entry.url);
@@ -123,18 +117,16 @@ impl Fold {
         }
         if self.winner.is_none() && !callback {
             self.winner = Some((status, Said { transition_id, stamp, occurred_at, author }));
-            self.since = entry.since.as_deref().and_then(UnixNanos::from_rfc3339).map(|since| since.min(happened_at));
         }
     }
 
     fn finish(self) -> State {
-        let Self { retirement, winner, since, title, url, mut attributes, marks, refs, is_whole } = self;
+        let Self { retirement, winner, title, url, attributes, marks, refs, is_whole } = self;
         let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
         let refs = refs.into_values().map(|(produced, _)| produced).collect();
-        attributes.retain(|_, value| !value.is_null());
         let removed_refs =
             marks.into_iter().filter(|(_, mark)| *mark == RefMark::Removed).map(|(name, _)| name).collect();
-        let life = Life { retirement, status, status_by, since, title, url, attributes, refs, removed_refs };
+        let life = Life { retirement, status, status_by, title, url, attributes, refs, removed_refs };
         State::Retired(Box::new(life))
     }
 }

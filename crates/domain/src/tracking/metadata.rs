@@ -26,12 +26,26 @@ enum Register<'a> {
 impl Register<'_> {
     /// The value that the latest transition with one gives, and that transition.
     fn latest(self, history: &History) -> Option<(Value, &MetadataTransition)> {
-        let value = |transition: &MetadataTransition| match self {
+        history.metadata.iter().find_map(|transition| Some((self.value_in(transition)?, transition)))
+    }
+
+    /// The transition that gives the value. A writer who only repeats what `track` has posted does not take it over.
+    fn source(self, history: &History) -> Option<&MetadataTransition> {
+        let (value, latest) = self.latest(history)?;
+        let writes = history.metadata.iter().filter(|transition| self.value_in(transition).is_some());
+        let mut same = writes.take_while(|transition| self.value_in(transition).as_ref() == Some(&value));
+        Some(
+            same.find(|transition| ids::is_of_track(&transition.id) || ids::is_of_undelete(&transition.id))
+                .unwrap_or(latest),
+        )
+    }
+
+    fn value_in(self, transition: &MetadataTransition) -> Option<Value> {
+        match self {
             Self::Title => transition.title.as_deref().map(Value::from),
             Self::Url => transition.url.as_deref().map(Value::from),
             Self::Attribute(name) => transition.attributes.get(name).cloned(),
-        };
-        history.metadata.iter().find_map(|transition| Some((value(transition)?, transition)))
+        }
     }
 }
 
@@ -133,9 +147,9 @@ impl Contest<'_> {
 
     /// The transition that gives the stored value. An undelete stands for the one that it has repeated.
     fn origin(&self, register: Register<'_>) -> Option<&MetadataTransition> {
-        let (_, standing) = register.latest(&self.stored.visible)?;
+        let standing = register.source(&self.stored.visible)?;
         let retired = self.stored.retired.as_ref().filter(|_| ids::is_of_undelete(&standing.id));
-        Some(retired.and_then(|retired| register.latest(&retired.hidden)).map_or(standing, |(_, repeated)| repeated))
+        Some(retired.and_then(|retired| register.source(&retired.hidden)).unwrap_or(standing))
     }
 
     fn may_override(&self, standing: &MetadataTransition) -> bool {

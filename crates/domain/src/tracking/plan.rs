@@ -189,7 +189,7 @@ impl Settling {
         let cause = match self.stored.winner().cloned() {
             None => Cause::Retired,
             Some(winner) if winner.status == self.timeline.status() => return None,
-            Some(winner) if !winner.is_tracked() => Cause::OtherWriter(winner),
+            Some(winner) if !self.stored.is_tracked() => Cause::OtherWriter(winner),
             Some(winner) if force == Force::No && !self.only_repeats(&winner) => Cause::OtherHistory(winner),
             Some(winner) => {
                 let time = winner.time.after(NANOSECOND);

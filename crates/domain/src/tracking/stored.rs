@@ -96,7 +96,8 @@ impl Stored {
     pub fn is_tracked(&self) -> bool {
         let History { statuses, with_since, .. } = &self.visible;
         let mut same = statuses.iter().take_while(|transition| transition.status == statuses[0].status);
-        let origin = same.find(|transition| transition.is_tracked() || !with_since.contains(&transition.id));
+        let is_repeat = |id: &String| with_since.contains(id) || (ids::is_repeat_of_set(id) && *id != statuses[0].id);
+        let origin = same.find(|transition| !is_repeat(&transition.id));
         origin.is_some_and(StatusTransition::is_tracked)
     }
 

@@ -149,3 +149,23 @@ fn a_status_that_was_repeated_with_its_since_gives_way_to_a_shallow_job() {
     track_shallow(&project);
     assert_eq!(project.statuses(), ["a=final"]);
 }
+
+#[test]
+fn an_attribute_that_another_writer_has_only_repeated_still_follows_a_shallow_job() {
+    let project = tracked_project("owner: ann");
+    post_as_another_writer(&project, AFTER_FIRST_COMMIT, json!({"attributes": {"owner": "ann"}}));
+    commit(&project, "owner: bob");
+    track_shallow(&project);
+    assert_eq!(stored(&project, "a"), json!({"owner": "bob"}));
+}
+
+#[test]
+fn the_status_of_a_person_survives_a_repeat_a_link_and_a_shallow_job() {
+    let project = tracked_project("owner: ann");
+    post_as_another_writer(&project, AFTER_FIRST_COMMIT, json!({"status": "blocked"}));
+    post_as_another_writer(&project, "2020-01-01T00:00:40Z", json!({"status": "blocked", "since": AFTER_FIRST_COMMIT}));
+    assert_eq!(run(&project.node.url, &["set", "a", "--pull-request", "https://github.com/acme/web/pull/7"]).code, 0);
+    commit(&project, "owner: bob");
+    track_shallow(&project);
+    assert_eq!(project.statuses(), ["a=blocked"]);
+}

@@ -43,7 +43,6 @@ impl Plan {
                 NewTransition::new(&retirement.artifact_id, format!("{name}-{number}-of-{count}"), status)
                     .with_refs(refs.next().unwrap_or_default())
                     .occurred_at(retired_at.after(Duration::from_nanos(number)).to_text());
-            transition.since = life.since.map(UnixNanos::to_text);
             transition.attributes = attributes.next().unwrap_or_default();
             transition.removed_refs = removed_refs.next().unwrap_or_default().to_vec();
             // Even a few may exceed the limits, together with those that were posted without a status after the retirement.
@@ -65,13 +64,13 @@ impl Plan {
 
 /// Fields that the artifact lacks stay out of the digest, so that its ids are those of earlier releases.
 fn name_of(life: &Life) -> serde_json::Result<String> {
-    let Life { retirement, status, since, title, url, attributes, refs, removed_refs, .. } = life;
+    let Life { retirement, status, title, url, attributes, refs, removed_refs, .. } = life;
     let mut content = serde_json::to_vec(&(&retirement.artifact_id, &retirement.stamp, status, refs))?;
     if title.is_some() || url.is_some() {
         serde_json::to_writer(&mut content, &(title, url))?;
     }
-    if since.is_some() || !attributes.is_empty() || !removed_refs.is_empty() {
-        serde_json::to_writer(&mut content, &(since.map(UnixNanos::to_text), attributes, removed_refs))?;
+    if !attributes.is_empty() || !removed_refs.is_empty() {
+        serde_json::to_writer(&mut content, &(attributes, removed_refs))?;
     }
     let digest = blake3::hash(&content).to_hex();
     Ok(format!("{UNDELETE_PREFIX}{}", &digest[..NAME_DIGITS]))
