@@ -389,9 +389,7 @@ fn artifact_id(line: &[u8]) -> Option<String> {
 /// Whether a line cannot put an old value over a newer one: it has a time, or only resolves refs.
 fn is_safe_in_any_order(line: &[u8]) -> bool {
     let Ok(line) = serde_json::from_slice::<NewTransition>(line) else { return false };
-    let has_values = line.status.is_some() || line.title.is_some() || line.url.is_some() || !line.attributes.is_empty();
-    let has_marks = !line.removed_refs.is_empty() || !line.restored_refs.is_empty();
-    line.occurred_at.is_some() || !(has_values || has_marks)
+    line.occurred_at.is_some() || !line.has_values()
 }
 
 fn check_lines(lines: &[Bytes]) -> Result<(), Cause> {

@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use attributes::AttributeValue;
-pub use attributes::{Attributes, RefName};
+pub use attributes::{Attributes, IntoAttribute, RefName};
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 pub use cluster::{
     ClusterFormed, ClusterMember, ClusterStatus, IssuerStatus, MemberName, RefusedTokens, UnreachableSeed,

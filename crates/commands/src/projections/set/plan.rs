@@ -45,7 +45,7 @@ pub(super) fn transitions(
         (None, _) => {}
     }
     // The link comes last, so that nothing is stored if a value is refused.
-    let mut transitions = Vec::from_iter(Some(main).filter(has_values).into_iter().chain(link));
+    let mut transitions = Vec::from_iter(Some(main).filter(NewTransition::has_values).into_iter().chain(link));
     // An earlier attempt may have been stored without its acknowledgement, so the same values are written again.
     if let Some(stored) = stored
         && transitions.is_empty()
@@ -64,18 +64,12 @@ pub(super) fn transitions(
 
 /// Whether the artifact lacks one of the given values.
 pub(super) fn changes_a_value(arguments: &SetArguments, stored: &Projection) -> bool {
-    has_values(&with_values(arguments, Some(stored), Values::Changed))
+    with_values(arguments, Some(stored), Values::Changed).has_values()
 }
 
 /// Whether the artifact has one of the given values already.
 pub(super) fn repeats_a_value(arguments: &SetArguments, stored: &Projection) -> bool {
     with_values(arguments, Some(stored), Values::Changed) != with_given_values(arguments, Some(stored))
-}
-
-fn has_values(transition: &NewTransition) -> bool {
-    let NewTransition { status, title, url, attributes, removed_refs, restored_refs, .. } = transition;
-    let has_marks = !removed_refs.is_empty() || !restored_refs.is_empty();
-    status.is_some() || title.is_some() || url.is_some() || !attributes.is_empty() || has_marks
 }
 
 fn with_values(arguments: &SetArguments, stored: Option<&Projection>, values: Values) -> NewTransition {

@@ -15,6 +15,23 @@ use super::ProducedRef;
 /// Named values: each is a string, a number, a boolean, or a list of strings. In a transition, `null` removes one.
 pub type Attributes = BTreeMap<String, Value>;
 
+/// A type that an attribute can have. Floats are left out, because [`Value`] turns NaN into `null`, which is a removal: convert
+/// them with [`serde_json::Number::from_f64`].
+pub trait IntoAttribute: Into<Value> {}
+
+impl IntoAttribute for &str {}
+impl IntoAttribute for String {}
+impl IntoAttribute for bool {}
+impl IntoAttribute for i32 {}
+impl IntoAttribute for i64 {}
+impl IntoAttribute for u32 {}
+impl IntoAttribute for u64 {}
+impl IntoAttribute for serde_json::Number {}
+impl IntoAttribute for Vec<String> {}
+impl IntoAttribute for Vec<&str> {}
+impl IntoAttribute for &[&str] {}
+impl<const COUNT: usize> IntoAttribute for [&str; COUNT] {}
+
 /// The value of an attribute: at most 4 KiB as JSON. A list is merged as one value.
 #[derive(Serialize, ToSchema)]
 #[serde(untagged)]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::attributes::{AttributeChange, Attributes, RefName, read_posted};
+use super::attributes::{AttributeChange, Attributes, IntoAttribute, RefName, read_posted};
 use super::{PostTransition, ProducedRef};
 
 /// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title, a URL or attributes.
@@ -119,21 +119,29 @@ impl NewTransition {
 
     /// Sets an attribute to a string, a number, a boolean, or a list of strings.
     #[must_use]
-    pub fn with_attribute(mut self, name: impl Into<String>, value: impl Into<Value>) -> Self {
+    pub fn with_attribute(mut self, name: impl Into<String>, value: impl IntoAttribute) -> Self {
         self.attributes.insert(name.into(), value.into());
         self
     }
 
     /// Removes an attribute from the artifact.
     #[must_use]
-    pub fn removing_attribute(self, name: impl Into<String>) -> Self {
-        self.with_attribute(name, Value::Null)
+    pub fn removing_attribute(mut self, name: impl Into<String>) -> Self {
+        self.attributes.insert(name.into(), Value::Null);
+        self
     }
 
     /// Sets since when the artifact has had the status: RFC 3339.
     #[must_use]
     pub fn since(self, time: impl Into<String>) -> Self {
         Self { since: Some(time.into()), ..self }
+    }
+
+    /// Whether it sets something of which the latest value wins. Otherwise it only resolves refs.
+    #[must_use]
+    pub fn has_values(&self) -> bool {
+        let has_marks = !self.removed_refs.is_empty() || !self.restored_refs.is_empty();
+        self.status.is_some() || self.title.is_some() || self.url.is_some() || !self.attributes.is_empty() || has_marks
     }
 
     /// Sets the refs.
