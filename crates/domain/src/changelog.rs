@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::projection::{Fact, Place};
+use crate::projection::{Fact, Place, Transition};
 use crate::timestamp::UnixNanos;
 use crate::tracking::ids;
 
@@ -79,6 +79,10 @@ pub fn place_of(fact: &Fact) -> Option<Place> {
         Some(transition) if ids::is_repeat_of_set(transition.id.as_str()) => {
             let created = fact.refs().iter().filter_map(|produced| Some(&*produced.resolution.as_ref()?.created_at));
             Some(Place::new(Some(linked_at(created, fact.first.time)), fact.first))
+        }
+        // A repeated status is no news, so it stands where the status began.
+        Some(Transition { since: Some(since), .. }) if fact.refs().is_empty() => {
+            Some(Place::new(Some(*since), fact.first).min(fact.place()))
         }
         _ => Some(fact.place()),
     }
