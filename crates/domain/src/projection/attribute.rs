@@ -173,8 +173,9 @@ impl AttributeFilter {
         Ok(Self { name: AttributeName::parse(name)?, value: value.to_owned() })
     }
 
-    pub fn matches(&self, value: &AttributeValue) -> bool {
-        value.texts().any(|text| text == self.value)
+    /// Takes the name with each of the [texts](AttributeValue::texts) of an artifact's attributes.
+    pub fn matches<'a>(&self, mut texts: impl Iterator<Item = (&'a str, &'a str)>) -> bool {
+        texts.any(|(name, text)| name == self.name.as_str() && text == self.value)
     }
 }
 
@@ -199,7 +200,11 @@ mod tests {
             ("a=", json!([]), false),
         ] {
             let parsed = AttributeValue::parse(value.clone()).unwrap().unwrap();
-            assert_eq!(AttributeFilter::parse(filter).unwrap().matches(&parsed), is_match, "{filter} and {value}");
+            assert_eq!(
+                AttributeFilter::parse(filter).unwrap().matches(parsed.texts().map(|text| ("a", text))),
+                is_match,
+                "{filter} and {value}"
+            );
         }
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::attribute::{AttributeFilter, AttributeName, AttributeValue};
+use super::attribute::{AttributeName, AttributeValue};
 use super::metadata::{Metadata, RefMark, digest_attribute, digest_mark, digest_texts};
 use super::place::Place;
 use super::produced_refs::RefKey;
@@ -42,11 +42,6 @@ impl Registers {
     /// The attributes that are not removed.
     pub fn values(&self) -> impl Iterator<Item = (&AttributeName, &AttributeValue)> {
         self.attributes.iter().filter_map(|(name, placed)| Some((name, placed.value.as_ref()?)))
-    }
-
-    pub fn matches(&self, filter: &AttributeFilter) -> bool {
-        let value = self.attributes.get(&filter.name).and_then(|placed| placed.value.as_ref());
-        value.is_some_and(|value| filter.matches(value))
     }
 
     /// The size of the attributes and marks, which can be much larger than the rest of a projection.

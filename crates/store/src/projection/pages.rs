@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{AttributeFilter, Metadata, Projection, SearchTerm, Token, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::v2;
+use plimsoll_wire::record::v2::{self, ScannedHead};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
@@ -80,14 +80,14 @@ impl<'a> Selector<'a> {
     }
 
     /// Whether the list has this artifact. The prefix is not checked.
-    pub(super) fn selects(&mut self, id: &str, projection: &Projection) -> bool {
+    pub(super) fn selects(&mut self, id: &str, head: &ScannedHead<'_>) -> bool {
+        let projection = &head.base.projection;
         let Some(winner) = &projection.winner else { return false };
-        let registers = &projection.registers;
-        let title = registers.title.as_ref().map_or("", |title| title.value.as_str());
-        let values = || registers.values().flat_map(|(_, value)| value.texts());
+        let title = projection.registers.title.as_ref().map_or("", |title| title.value.as_str());
+        let values = || head.attribute_texts().map(|(_, text)| text);
         self.filter.status.is_none_or(|status| *status == winner.status)
             && self.selects_group_of(&winner.status)
-            && self.filter.attributes.iter().all(|filter| registers.matches(filter))
+            && self.filter.attributes.iter().all(|filter| filter.matches(head.attribute_texts()))
             && self.filter.text.is_none_or(|text| text.matches([id, title].into_iter().chain(values())))
     }
 
@@ -119,10 +119,8 @@ impl Projections {
         limit: usize,
     ) -> Result<Page<Summary, ArtifactId>, ReadError> {
         let mut selector = Selector::new(filter);
-        let summary = |artifact: ArtifactId, projection: Projection| {
-            if selector.selects(artifact.as_str(), &projection) { Summary::of(artifact, projection) } else { None }
-        };
-        self.page_of_heads((tenant, filter.prefix), matches, summary, after, limit).await
+        let selects = |id: &str, head: &ScannedHead<'_>| selector.selects(id, head);
+        self.page_of_heads((tenant, filter.prefix), matches, selects, Summary::of, after, limit).await
     }
 
     /// One artifact as a list has it, if it is projected here.
@@ -140,8 +138,11 @@ impl Projections {
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Retirement, ArtifactId>, ReadError> {
-        let retired = |artifact, projection: Projection| (projection.tombstone?.time >= since).then_some(artifact);
-        let Page { items: artifacts, next } = self.page_of_heads((tenant, ""), |_| true, retired, after, limit).await?;
+        let is_retired = |_: &str, head: &ScannedHead<'_>| {
+            head.base.projection.tombstone.is_some_and(|tombstone| tombstone.time >= since)
+        };
+        let Page { items: artifacts, next } =
+            self.page_of_heads((tenant, ""), |_| true, is_retired, |artifact, _| Some(artifact), after, limit).await?;
         let mut items = Vec::with_capacity(artifacts.len());
         for artifact in artifacts {
             items.extend(self.retirement(tenant, &artifact).await?);
@@ -149,12 +150,13 @@ impl Projections {
         Ok(Page { items, next })
     }
 
-    /// A page of the items that `item` makes of the artifacts whose ids begin with a prefix, and match.
+    /// A page of the items that `item` makes of the artifacts whose ids begin with a prefix and match, and whose heads are selected.
     async fn page_of_heads<Item>(
         &self,
         (tenant, prefix): (&TenantId, &str),
         matches: impl Fn(&str) -> bool,
-        mut item: impl FnMut(ArtifactId, Projection) -> Option<Item>,
+        mut selects: impl FnMut(&str, &ScannedHead<'_>) -> bool,
+        item: fn(ArtifactId, Projection) -> Option<Item>,
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Item, ArtifactId>, ReadError> {
@@ -184,13 +186,13 @@ impl Projections {
             if !matches(name) {
                 continue;
             }
-            let head = v2::decode_head(&value)?;
+            let head = v2::scan_head(&value)?;
             // Also of what is left out: an item that is hidden by a change not yet durable must not be missing.
-            newest = newest.max(head.sequence);
-            let item_bytes = head.projection.registers.named_bytes();
-            if let Some(item) = item(artifact, head.projection) {
-                page.items.push(item);
-                bytes += item_bytes;
+            newest = newest.max(head.base.sequence);
+            if selects(name, &head) {
+                let projection = head.into_whole()?.projection;
+                bytes += projection.registers.named_bytes();
+                page.items.extend(item(artifact, projection));
             }
         }
         self.wait_durable(newest).await?;

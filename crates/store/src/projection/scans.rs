@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{Projection, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::{RecordError, v2};
+use plimsoll_wire::record::RecordError;
+use plimsoll_wire::record::v2::{self, ScannedHead};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
@@ -90,11 +91,12 @@ impl Projections {
         let mut bytes = 0;
         // The rank of the first artifact that is left for the next page. Ids come in their order, so later ones of that rank follow it.
         let mut end = None;
-        let keep = |id: &str, since: UnixNanos, projection: Projection| {
+        let keep = |id: &str, since: UnixNanos, head: ScannedHead<'_>| {
             let rank = order.rank(since);
             if Some((rank, id)) <= after || end.is_some_and(|end| end <= rank) || !matches(id) {
                 return Ok(());
             }
+            let projection = head.into_whole()?.projection;
             bytes += projection.registers.named_bytes();
             first.insert((rank, ArtifactId::parse(id)?), projection);
             while first.len() > limit || (bytes > PAGE_ATTRIBUTE_BYTES_MAX && first.len() > 1) {
@@ -118,8 +120,8 @@ impl Projections {
     pub async fn census(&self, tenant: &TenantId, filter: ListFilter<'_>) -> Result<Census, ReadError> {
         let mut statuses = BTreeMap::<Status, Tally>::new();
         let mut folders = Vec::new();
-        let count = |id: &str, since: UnixNanos, projection: Projection| {
-            if let Some(winner) = projection.winner {
+        let count = |id: &str, since: UnixNanos, head: ScannedHead<'_>| {
+            if let Some(winner) = head.base.projection.winner {
                 let tally = statuses.entry(winner.status).or_insert(Tally { count: 0, oldest: since });
                 tally.count += 1;
                 tally.oldest = tally.oldest.min(since);
@@ -136,7 +138,7 @@ impl Projections {
         &self,
         tenant: &TenantId,
         filter: ListFilter<'_>,
-        mut visit: impl FnMut(&str, UnixNanos, Projection) -> Result<(), RecordError>,
+        mut visit: impl FnMut(&str, UnixNanos, ScannedHead<'_>) -> Result<(), RecordError>,
     ) -> Result<bool, ReadError> {
         let range = KeyRange::prefix(&layout::head_of_text(tenant, filter.prefix));
         let mut selector = Selector::new(filter);
@@ -147,16 +149,16 @@ impl Projections {
                 tokio::task::yield_now().await;
             }
             let (key, value) = row?;
-            let head = v2::decode_head(&value)?;
-            newest = newest.max(head.sequence);
-            let Some(since) = head.projection.winner.as_ref().map(Winner::since) else { continue };
+            let head = v2::scan_head(&value)?;
+            newest = newest.max(head.base.sequence);
+            let Some(since) = head.base.projection.winner.as_ref().map(Winner::since) else { continue };
             projected += 1;
             if projected > SCANNED_MAX {
                 break;
             }
             let id = layout::head_artifact(tenant, &key).unwrap_or_default();
-            if selector.selects(id, &head.projection) {
-                visit(id, since, head.projection)?;
+            if selector.selects(id, &head) {
+                visit(id, since, head)?;
             }
         }
         self.wait_durable(newest).await?;

@@ -134,10 +134,35 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     }
 }
 
+/// A head whose attributes and marks are still in its record. A scan looks at many heads, and copies those of only a few.
+pub struct ScannedHead<'a> {
+    /// Without attributes and marks.
+    pub base: StoredHead,
+    named: Option<HeadV5<'a>>,
+}
+
+impl ScannedHead<'_> {
+    /// The name and the text of each attribute, and of each item of a list.
+    pub fn attribute_texts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.named.iter().flat_map(HeadV5::texts)
+    }
+
+    pub fn into_whole(mut self) -> Result<StoredHead, RecordError> {
+        if let Some(named) = self.named {
+            named.add_to(&mut self.base.projection.registers)?;
+        }
+        Ok(self.base)
+    }
+}
+
 /// Reads a head, of any version.
 pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
+    scan_head(value)?.into_whole()
+}
+
+pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     if is_v1(value) {
-        return Ok(v1::decode_head(value)?.into());
+        return Ok(ScannedHead { base: v1::decode_head(value)?.into(), named: None });
     }
     let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
         Some(v5::SCHEMA) => {
@@ -171,14 +196,14 @@ pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     if let Some(metadata) = metadata {
         metadata.add_to(&mut head.projection)?;
     }
-    if let Some(named) = named {
-        named.add_to(&mut head.projection)?;
+    if let Some(named) = &named {
+        named.add_since_to(&mut head.projection)?;
     }
     let places = head.history.apart.into_iter().chain(head.history.recent.iter().map(|(place, _)| *place));
     if !places.is_sorted_by(|one, next| one < next) {
         return Err(RecordError::Order);
     }
-    Ok(head)
+    Ok(ScannedHead { base: head, named })
 }
 
 fn check_refs(refs: &[(RefKey, RefState)], counted: u64) -> Result<(), RecordError> {

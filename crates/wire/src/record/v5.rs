@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::projection::{
-    AttributeName, AttributeValue, Fact, Metadata, Number, Place, Placed, Projection, RefKey, RefMark, Transition,
+    AttributeName, AttributeValue, Fact, Metadata, Number, Place, Placed, Projection, RefKey, RefMark, Registers,
+    Transition,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
@@ -88,11 +89,28 @@ impl<'a> HeadV5<'a> {
         })
     }
 
-    pub(super) fn add_to(self, projection: &mut Projection) -> Result<(), RecordError> {
+    /// The name with each of the [texts](AttributeValue::texts) of each attribute.
+    pub(super) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.attributes.iter().flat_map(|(_, AttributeV5 { name, value })| {
+            let texts: &[&str] = match value {
+                ValueV5::Removed => &[],
+                ValueV5::Text(text) | ValueV5::Number(text) => std::slice::from_ref(text),
+                ValueV5::Boolean(true) => &["true"],
+                ValueV5::Boolean(false) => &["false"],
+                ValueV5::List(items) => items,
+            };
+            texts.iter().map(move |text| (*name, *text))
+        })
+    }
+
+    pub(super) fn add_since_to(&self, projection: &mut Projection) -> Result<(), RecordError> {
         if let Some(since) = self.since {
             projection.winner.as_mut().ok_or(RecordError::Name("since"))?.posted_since = Some(UnixNanos::new(since));
         }
-        let registers = &mut projection.registers;
+        Ok(())
+    }
+
+    pub(super) fn add_to(self, registers: &mut Registers) -> Result<(), RecordError> {
         registers.attributes =
             sorted(self.attributes.into_iter().map(|(place, attribute)| place.with(attribute.read()?)))?;
         registers.ref_marks = sorted(self.ref_marks.into_iter().map(|(place, mark)| place.with(mark.read()?)))?;

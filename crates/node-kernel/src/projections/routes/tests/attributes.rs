@@ -126,7 +126,7 @@ async fn lists_and_counts_are_filtered_by_attributes() {
     for (id, attributes) in [
         ("a", json!({"owner": "ann", "labels": ["x", "c++ & a=b,c"], "priority": 2})),
         ("b", json!({"owner": "Ann Größe", "labels": ["x"], "priority": "2"})),
-        ("c", json!({"owner": null})),
+        ("c", json!({"owner": null, "done": false})),
     ] {
         accept(&node, id, json!({"artifact_id": id, "status": "s", "attributes": attributes})).await;
     }
@@ -134,6 +134,7 @@ async fn lists_and_counts_are_filtered_by_attributes() {
         ("attribute=owner=ann", "a"),
         ("attribute=Owner=ann", ""),
         ("attribute=owner=null", ""),
+        ("attribute=done=false", "c"),
         ("attribute=priority%3D2", "ab"),
         ("attribute=labels=x&attribute=labels=c%2B%2B+%26+a=b,c", "a"),
         ("text=GR%C3%96+x", "b"),
