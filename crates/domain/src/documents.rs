@@ -18,10 +18,13 @@ mod field_choice;
 mod fields;
 mod format;
 mod header;
+mod header_lines;
+mod header_rows;
 mod languages;
 mod markup;
 mod neighbours;
 mod outline;
+mod parts;
 mod section;
 mod tables;
 mod tasks;
@@ -32,20 +35,19 @@ mod text;
 mod title;
 mod vocabulary;
 mod wording;
+mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::attributes::{Reading, Unusable};
-use self::data::Entry;
 pub use self::field_choice::FieldSurvey;
 pub use self::fields::Field;
 pub use self::format::Format;
-use self::header::Written;
-use self::outline::Outline;
-use self::tasks::TaskList;
+use self::parts::Parts;
 pub(crate) use self::tasks::{task_list_folder, title_at};
 pub use self::templates::is_template;
 pub use self::text::READ_BYTES_MAX;
+use self::written::Written;
 use crate::id::{Status, Title};
 use crate::projection::AttributeName;
 
@@ -95,46 +97,6 @@ impl Document {
         let mut header = header::read(&Parts::of(&text, format), format, &field.labels_in(&text));
         header.retain(|_, value| *value != Written::Empty);
         header.keys().filter_map(|name| AttributeName::parse(name).ok()).collect()
-    }
-}
-
-/// A file as data and prose. Either can be empty.
-struct Parts<'a> {
-    /// The front matter, or the whole of a file of data.
-    data: Vec<Entry>,
-    /// Of a task list, only the text above its tasks.
-    prose: Outline<'a>,
-    tasks: Option<TaskList>,
-}
-
-impl<'a> Parts<'a> {
-    fn of(text: &'a str, format: Format) -> Self {
-        let lines: Vec<&str> = text.lines().collect();
-        let (data, prose) = match format {
-            Format::Text | Format::TaskList | Format::AsciiDoc => data::split_front_matter(&lines),
-            _ => (data::entries(text, format), &[][..]),
-        };
-        let tasks = if format == Format::TaskList { TaskList::of(prose) } else { None };
-        let outline = Outline::of(examples::without_examples(prose, format));
-        let prose = if tasks.is_some() { tasks::preface(&outline) } else { outline };
-        Self { data, prose, tasks }
-    }
-
-    /// The status in the front matter or the header.
-    fn declared_status(&self, label: &Field) -> Option<String> {
-        let in_data = data::least_nested(&self.data, label).filter(|entry| entry.depth == 0);
-        in_data
-            .and_then(Entry::status)
-            .or_else(|| fields::status_in_header(self.prose.header(), label))
-            .or_else(|| tables::status_in_header(self.prose.header(), label))
-    }
-
-    fn status(&self, labels: &[Field]) -> Option<String> {
-        labels
-            .iter()
-            .find_map(|label| self.declared_status(label).or_else(|| section::status(&self.prose, label)))
-            .or_else(|| labels.iter().find_map(|label| body::status(&self.prose, label)))
-            .or_else(|| labels.iter().find_map(|label| data::nested_status(&self.data, label)))
     }
 }
 

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
-use super::header::{Header, Written};
+use super::header::Header;
+use super::written::Written;
 use crate::projection::{ATTRIBUTE_VALUE_BYTES_MAX, ATTRIBUTES_BYTES_MAX, AttributeName, AttributeValue};
 
 /// What a document has for one name. `Ok(None)` if the field is missing or empty.

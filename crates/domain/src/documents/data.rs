@@ -12,9 +12,10 @@ use toml::de::{DeTable, DeValue};
 
 use super::fields::{self, Field, Found};
 use super::format::Format;
-use super::header::{self, Written};
+use super::header_lines::value_of_invalid_data;
 use super::markup::{is_item, words};
 use super::outline::indent;
+use super::written::Written;
 use super::{vocabulary, wording};
 
 /// A file with one of these keys at its top level describes an API or a data model.
@@ -108,9 +109,7 @@ fn written_alone(found: &Found<'_>) -> Written {
     let mut lines = vec![found.line];
     lines.extend(found.below.iter().take_while(|line| is_inside(line)));
     let parsed = yaml(&lines.join("\n")).and_then(|entries| entries.into_iter().next());
-    parsed
-        .filter(|entry| entry.key == found.name)
-        .map_or_else(|| header::value_of_invalid_data(found), |entry| entry.written)
+    parsed.filter(|entry| entry.key == found.name).map_or_else(|| value_of_invalid_data(found), |entry| entry.written)
 }
 
 /// The entries of a parsed value, level by level.

@@ -2,59 +2,22 @@
 //!
 //! A status or a title is reduced to its words, and cut to fit. These values are neither: they can be addresses, versions or code.
 
-mod lines;
-mod rows;
-
 use std::collections::BTreeMap;
 
-pub(super) use self::lines::value_of_invalid_data;
 use super::fields::{self, Field};
-use super::{Format, Parts, data, tables};
+use super::format::Format;
+use super::parts::Parts;
+use super::written::Written;
+use super::{data, header_lines, header_rows, tables};
 
 /// By name, in lower case.
 pub(super) type Header = BTreeMap<String, Written>;
-
-/// The value of a field.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Written {
-    Empty,
-    Text(String),
-    List(Vec<String>),
-    Nested,
-    /// Aliases are not expanded, because a short file can have very many.
-    Alias,
-}
-
-impl Written {
-    /// A text with its lines joined.
-    pub(super) fn text(text: &str) -> Self {
-        Self::Text(text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" "))
-    }
-
-    /// The same for a syntax that cannot tell an empty text from no value.
-    pub(super) fn text_or_empty(text: &str) -> Self {
-        if text.trim().is_empty() { Self::Empty } else { Self::text(text) }
-    }
-
-    pub(super) fn list(items: impl IntoIterator<Item = Self>) -> Self {
-        let mut texts = Vec::new();
-        for item in items {
-            match item {
-                Self::Empty => {}
-                Self::Text(text) => texts.push(text),
-                Self::List(_) | Self::Nested => return Self::Nested,
-                Self::Alias => return Self::Alias,
-            }
-        }
-        Self::List(texts)
-    }
-}
 
 /// Of several fields with one name, the one wins that would win as a status. `labels` are the names of the status.
 pub(super) fn read(parts: &Parts<'_>, format: Format, labels: &[Field]) -> Header {
     let mut found = keys_at(&parts.data, 0, format);
     for block in [top_header(parts, labels), late_header(parts, labels).unwrap_or_default()] {
-        let in_prose = lines::fields(block).into_iter().chain(rows::fields(block));
+        let in_prose = header_lines::fields(block).into_iter().chain(header_rows::fields(block));
         found.extend(in_prose.map(|(label, value)| (Field::named(&label).to_string(), value)));
     }
     // One level down is a header such as `metadata`. Keys further down count only if the status is that deep too.

@@ -1,10 +1,10 @@
 //! Fields that are lines of a header, such as `Author: Ann`, with the lines that continue them.
 
-use super::Written;
-use crate::documents::fields::{Found, without_comment};
-use crate::documents::markup::{is_item, quoted, without_bullets};
-use crate::documents::outline::{Heading, indent, is_rule};
-use crate::documents::{neighbours, vocabulary};
+use super::fields::{Found, without_comment};
+use super::markup::{is_item, quoted, without_bullets};
+use super::outline::{Heading, indent, is_rule};
+use super::written::Written;
+use super::{neighbours, vocabulary};
 
 /// What ends a line in Markdown, HTML and AsciiDoc without being part of its text.
 const LINE_BREAKS: [&str; 6] = ["<br>", "<br/>", "<br />", "&nbsp;", "\\", " +"];
@@ -34,7 +34,7 @@ pub(super) fn fields(header: &[&str]) -> Vec<(String, Written)> {
 }
 
 /// The value of a field that no parser takes, such as `assignee: @ann`.
-pub(in crate::documents) fn value_of_invalid_data(found: &Found<'_>) -> Written {
+pub(super) fn value_of_invalid_data(found: &Found<'_>) -> Written {
     value_with_length(&Found { rest: without_comment(found.rest), ..*found }, data_value).0
 }
 

@@ -1,12 +1,12 @@
 //! Fields in the tables of a header: a row for each field, or a column for each above a single row.
 
-use super::Written;
-use super::lines::{field_at, prose_value};
-use crate::documents::languages::is_status_label;
-use crate::documents::markup::{LINE_BYTES_MAX, words};
-use crate::documents::outline::indent;
-use crate::documents::tables::{describes_data, is_column, is_head};
-use crate::documents::{neighbours, wording};
+use super::header_lines::{field_at, prose_value};
+use super::languages::is_status_label;
+use super::markup::{LINE_BYTES_MAX, words};
+use super::outline::indent;
+use super::tables::{describes_data, is_column, is_head};
+use super::written::Written;
+use super::{neighbours, wording};
 
 type Row = Vec<String>;
 
