@@ -168,9 +168,12 @@ impl Issuer {
             return Ok(());
         }
         let mut overdue_for = Duration::ZERO;
-        self.state.send_modify(|state| {
+        // A request that waits for the keys checks its token whenever it is woken, so a repeated check must wake nobody.
+        self.state.send_if_modified(|state| {
+            let was_fetching = state.is_fetching;
             state.is_fetching = true;
             overdue_for = state.overdue_since.get_or_insert_with(Instant::now).elapsed();
+            !was_fetching
         });
         if overdue_for < KEYS_WAIT_MAX { Err(Refusal::KeysPending(self.options.url.clone())) } else { Ok(()) }
     }
