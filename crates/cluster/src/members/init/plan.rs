@@ -40,7 +40,7 @@ pub enum InitError {
     NoPromise(String),
     #[error(
         "this node is its own only seed, so it cannot tell whether its cluster exists already. Put the other nodes into `seed`, or \
-         set `bootstrap = true` for a cluster of one"
+         replace `seed` with `bootstrap = true` for a cluster of one"
     )]
     OnlySeed,
     #[error(
