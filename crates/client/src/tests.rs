@@ -307,11 +307,13 @@ async fn lists_histories_and_bulk_cursors_are_read() {
 #[tokio::test(start_paused = true)]
 async fn an_answer_beyond_the_bound_is_not_read() {
     let large = "x".repeat(1024 * 1024);
-    let parts = vec![large.as_str(); 9];
-    let node = Node::new([Reply::stream("application/json", &parts)]);
-    let error = node.client().projection("a").await.unwrap_err();
-    assert!(matches!(error.cause(), Cause::AnswerTooLarge { .. }));
-    assert!(!error.is_transient());
+    let mebibytes = |count| Reply::stream("application/json", &vec![large.as_str(); count]);
+    let node = Node::new([mebibytes(9), mebibytes(65)]);
+    let client = node.client();
+    for error in [client.health().await.unwrap_err(), client.projection("a").await.unwrap_err()] {
+        assert!(matches!(error.cause(), Cause::AnswerTooLarge { .. }), "{error:?}");
+        assert!(!error.is_transient());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -133,12 +133,14 @@ async fn slow_readers_of_a_backlog_stay_far_below_the_memory_at_which_connection
         node.accept(&number.to_string(), &number.to_string(), "s").await;
     }
     let from_start = || changes().header("last-event-id", "0000000000000007-0000000000000009-0");
+    let mut open_feeds = Vec::new();
     let mut unread = Vec::new();
     for _ in 0..400 {
         let mut feed = open(&node, from_start()).await;
         unread.push(feed.body.frame().await.unwrap().unwrap().into_data().unwrap());
+        open_feeds.push(feed);
     }
-    let bytes: usize = unread.iter().map(bytes::Bytes::len).sum();
+    let bytes: usize = unread.iter().map(Bytes::len).sum();
     assert!(bytes < 20 << 20, "{bytes}");
 
     let mut feed = open(&node, from_start()).await;
