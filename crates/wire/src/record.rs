@@ -122,19 +122,20 @@ fn body_of(expected: u8, schema: u8, value: &[u8]) -> Result<&[u8], RecordError>
     Ok(body)
 }
 
-/// Reads a body whose last part borrows its texts, and so needs no limit.
-fn decode_with_tail<'a, Start: DeserializeOwned, Tail: Deserialize<'a>>(
-    schema: u8,
-    value: &'a [u8],
-) -> Result<(Start, Tail), RecordError> {
+/// Reads the start of a body, and returns the rest for [`decode_tail`].
+fn decode_start<Start: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<(Start, &[u8]), RecordError> {
     let body = body_of(FORMAT_BINCODE_2, schema, value)?;
     let (start, used) = bincode::serde::decode_from_slice(body, configuration())?;
-    let rest = &body[used..];
+    Ok((start, &body[used..]))
+}
+
+/// Reads the last part of a body. It borrows its texts, and so needs no limit.
+fn decode_tail<'a, Tail: Deserialize<'a>>(rest: &'a [u8]) -> Result<Tail, RecordError> {
     let (tail, used) = bincode::serde::borrow_decode_from_slice(rest, configuration().with_no_limit())?;
     if used < rest.len() {
         return Err(RecordError::Trailing(rest.len() - used));
     }
-    Ok((start, tail))
+    Ok(tail)
 }
 
 pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Body, RecordError> {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{AttributeFilter, Metadata, Projection, SearchTerm, Token, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, ScannedHead};
 
 use crate::engine::{Direction, KeyRange, Table};
@@ -80,15 +81,23 @@ impl<'a> Selector<'a> {
     }
 
     /// Whether the list has this artifact. The prefix is not checked.
-    pub(super) fn selects(&mut self, id: &str, head: &ScannedHead<'_>) -> bool {
+    pub(super) fn selects(&mut self, id: &str, head: &ScannedHead<'_>) -> Result<bool, RecordError> {
         let projection = &head.base.projection;
-        let Some(winner) = &projection.winner else { return false };
-        let title = projection.registers.title.as_ref().map_or("", |title| title.value.as_str());
-        let values = || head.attribute_texts().map(|(_, text)| text);
-        self.filter.status.is_none_or(|status| *status == winner.status)
+        let Some(winner) = &projection.winner else { return Ok(false) };
+        let may_match = self.filter.status.is_none_or(|status| *status == winner.status)
             && self.selects_group_of(&winner.status)
-            && self.filter.attributes.iter().all(|filter| filter.matches(head.attribute_texts()))
-            && self.filter.text.is_none_or(|text| text.matches([id, title].into_iter().chain(values())))
+            && self.filter.attributes.iter().all(|filter| head.may_have_attribute_text(&filter.value));
+        if !may_match {
+            return Ok(false);
+        }
+        if self.filter.attributes.is_empty() && self.filter.text.is_none() {
+            return Ok(true);
+        }
+        let attributes = head.attributes()?;
+        let title = projection.registers.title.as_ref().map_or("", |title| title.value.as_str());
+        let values = || attributes.texts().map(|(_, text)| text);
+        Ok(self.filter.attributes.iter().all(|filter| filter.matches(attributes.texts()))
+            && self.filter.text.is_none_or(|text| text.matches([id, title].into_iter().chain(values()))))
     }
 
     fn selects_group_of(&mut self, status: &Status) -> bool {
@@ -139,7 +148,7 @@ impl Projections {
         limit: usize,
     ) -> Result<Page<Retirement, ArtifactId>, ReadError> {
         let is_retired = |_: &str, head: &ScannedHead<'_>| {
-            head.base.projection.tombstone.is_some_and(|tombstone| tombstone.time >= since)
+            Ok(head.base.projection.tombstone.is_some_and(|tombstone| tombstone.time >= since))
         };
         let Page { items: artifacts, next } =
             self.page_of_heads((tenant, ""), |_| true, is_retired, |artifact, _| Some(artifact), after, limit).await?;
@@ -155,7 +164,7 @@ impl Projections {
         &self,
         (tenant, prefix): (&TenantId, &str),
         matches: impl Fn(&str) -> bool,
-        mut selects: impl FnMut(&str, &ScannedHead<'_>) -> bool,
+        mut selects: impl FnMut(&str, &ScannedHead<'_>) -> Result<bool, RecordError>,
         item: fn(ArtifactId, Projection) -> Option<Item>,
         after: Option<&ArtifactId>,
         limit: usize,
@@ -181,7 +190,7 @@ impl Projections {
             }
             let (key, value) = row?;
             let name = layout::head_artifact(tenant, &key).unwrap_or_default();
-            let artifact = ArtifactId::parse(name).map_err(plimsoll_wire::record::RecordError::Text)?;
+            let artifact = ArtifactId::parse(name).map_err(RecordError::Text)?;
             last = Some(artifact.clone());
             if !matches(name) {
                 continue;
@@ -189,7 +198,7 @@ impl Projections {
             let head = v2::scan_head(&value)?;
             // Also of what is left out: an item that is hidden by a change not yet durable must not be missing.
             newest = newest.max(head.base.sequence);
-            if selects(name, &head) {
+            if selects(name, &head)? {
                 let projection = head.into_whole()?.projection;
                 bytes += projection.registers.named_bytes();
                 page.items.extend(item(artifact, projection));

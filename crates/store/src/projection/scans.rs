@@ -91,9 +91,11 @@ impl Projections {
         let mut bytes = 0;
         // The rank of the first artifact that is left for the next page. Ids come in their order, so later ones of that rank follow it.
         let mut end = None;
+        let mut selector = Selector::new(filter);
         let keep = |id: &str, since: UnixNanos, head: ScannedHead<'_>| {
             let rank = order.rank(since);
-            if Some((rank, id)) <= after || end.is_some_and(|end| end <= rank) || !matches(id) {
+            let is_on_another_page = Some((rank, id)) <= after || end.is_some_and(|end| end <= rank);
+            if is_on_another_page || !selector.selects(id, &head)? || !matches(id) {
                 return Ok(());
             }
             let projection = head.into_whole()?.projection;
@@ -106,7 +108,7 @@ impl Projections {
             }
             Ok(())
         };
-        if !self.scan(tenant, filter, keep).await? {
+        if !self.scan(tenant, filter.prefix, keep).await? {
             return Ok(None);
         }
         let summaries = first.into_iter().filter_map(|((_, artifact), projection)| Summary::of(artifact, projection));
@@ -120,7 +122,11 @@ impl Projections {
     pub async fn census(&self, tenant: &TenantId, filter: ListFilter<'_>) -> Result<Census, ReadError> {
         let mut statuses = BTreeMap::<Status, Tally>::new();
         let mut folders = Vec::new();
+        let mut selector = Selector::new(filter);
         let count = |id: &str, since: UnixNanos, head: ScannedHead<'_>| {
+            if !selector.selects(id, &head)? {
+                return Ok(());
+            }
             if let Some(winner) = head.base.projection.winner {
                 let tally = statuses.entry(winner.status).or_insert(Tally { count: 0, oldest: since });
                 tally.count += 1;
@@ -129,19 +135,18 @@ impl Projections {
             note_folder(&mut folders, filter.prefix, id);
             Ok(())
         };
-        let is_complete = self.scan(tenant, filter, count).await?;
+        let is_complete = self.scan(tenant, filter.prefix, count).await?;
         Ok(Census { groups: groups(statuses).await, folders, is_complete })
     }
 
-    /// Calls `visit` for each artifact that the filter selects, by id. Returns whether it has come to the end of the prefix.
+    /// Calls `visit` for each projected artifact, by id. Returns whether it has come to the end of the prefix.
     async fn scan(
         &self,
         tenant: &TenantId,
-        filter: ListFilter<'_>,
+        prefix: &str,
         mut visit: impl FnMut(&str, UnixNanos, ScannedHead<'_>) -> Result<(), RecordError>,
     ) -> Result<bool, ReadError> {
-        let range = KeyRange::prefix(&layout::head_of_text(tenant, filter.prefix));
-        let mut selector = Selector::new(filter);
+        let range = KeyRange::prefix(&layout::head_of_text(tenant, prefix));
         let mut projected = 0;
         let mut newest = 0;
         for (looked_at, row) in self.engine.scan(Table::Head, range, Direction::Forward).enumerate() {
@@ -157,9 +162,7 @@ impl Projections {
                 break;
             }
             let id = layout::head_artifact(tenant, &key).unwrap_or_default();
-            if selector.selects(id, &head) {
-                visit(id, since, head)?;
-            }
+            visit(id, since, head)?;
         }
         self.wait_durable(newest).await?;
         Ok(projected <= SCANNED_MAX)

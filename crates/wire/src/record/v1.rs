@@ -20,7 +20,7 @@ use super::stamp::StampV1;
 use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::v5::{self, FactV5};
-use super::{RecordError, decode, decode_first, decode_with_tail, encode, schema_of};
+use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of};
 use crate::compact;
 
 pub use horizon::*;
@@ -278,10 +278,9 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     let mut since = None;
     let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
         Some(v5::SCHEMA) => {
-            let ((base, added, texts), named): ((_, FactV3<'_>, FactV4<'_>), FactV5<'_>) =
-                decode_with_tail(v5::SCHEMA, value)?;
+            let ((base, added, texts), rest): ((_, FactV3<'_>, FactV4<'_>), _) = decode_start(v5::SCHEMA, value)?;
             let mut metadata = texts.into_metadata()?;
-            since = named.add_to(&mut metadata)?;
+            since = decode_tail::<FactV5<'_>>(rest)?.add_to(&mut metadata)?;
             (base, Some(added), metadata)
         }
         Some(v4::SCHEMA) => {

@@ -16,8 +16,8 @@ use super::stamp::StampV1;
 use super::v1::{self, HeadV1, RefRowV1};
 use super::v3::{self, HeadV3};
 use super::v4::{self, HeadV4};
-use super::v5::{self, HeadV5};
-use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_with_tail, encode, is_v1, schema_of};
+use super::v5::{self, EncodedHeadV5, HeadV5};
+use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_start, encode, is_v1, schema_of};
 
 const SCHEMA: u8 = 2;
 
@@ -134,22 +134,27 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     }
 }
 
-/// A head whose attributes and marks are still in its record. A scan looks at many heads, and copies those of only a few.
+/// A head whose attributes and marks are still in its record. A scan looks at many heads, and decodes those of only a few.
 pub struct ScannedHead<'a> {
     /// Without attributes and marks.
     pub base: StoredHead,
-    named: Option<HeadV5<'a>>,
+    named: Option<EncodedHeadV5<'a>>,
 }
 
-impl ScannedHead<'_> {
-    /// The name and the text of each attribute, and of each item of a list.
-    pub fn attribute_texts(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.named.iter().flat_map(HeadV5::texts)
+impl<'a> ScannedHead<'a> {
+    /// A quick test without decoding. If it is false, no attribute and no item of a list has this text.
+    pub fn may_have_attribute_text(&self, text: &str) -> bool {
+        self.named.is_some_and(|named| named.may_have_text(text))
+    }
+
+    /// Decodes the attributes without copying them.
+    pub fn attributes(&self) -> Result<HeadV5<'a>, RecordError> {
+        self.named.map_or_else(|| Ok(HeadV5::default()), EncodedHeadV5::decode)
     }
 
     pub fn into_whole(mut self) -> Result<StoredHead, RecordError> {
         if let Some(named) = self.named {
-            named.add_to(&mut self.base.projection.registers)?;
+            named.decode()?.add_to(&mut self.base.projection.registers)?;
         }
         Ok(self.base)
     }
@@ -166,9 +171,8 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     }
     let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
         Some(v5::SCHEMA) => {
-            let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), HeadV5<'_>) =
-                decode_with_tail(v5::SCHEMA, value)?;
-            (base, Some(times), Some(metadata), Some(named))
+            let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), _) = decode_start(v5::SCHEMA, value)?;
+            (base, Some(times), Some(metadata), Some(EncodedHeadV5(named)))
         }
         Some(v4::SCHEMA) => {
             let (base, times, metadata): (_, HeadV3, HeadV4<'_>) = decode(v4::SCHEMA, value)?;
@@ -196,7 +200,7 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     if let Some(metadata) = metadata {
         metadata.add_to(&mut head.projection)?;
     }
-    if let Some(named) = &named {
+    if let Some(named) = named {
         named.add_since_to(&mut head.projection)?;
     }
     let places = head.history.apart.into_iter().chain(head.history.recent.iter().map(|(place, _)| *place));

@@ -13,8 +13,8 @@ use plimsoll_domain::projection::{
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-use super::RecordError;
 use super::stamp::{StampV1, place};
+use super::{RecordError, configuration, decode_tail};
 
 pub(crate) const SCHEMA: u8 = 5;
 
@@ -64,8 +64,8 @@ impl<'a> FactV5<'a> {
 }
 
 /// Follows a head of version 4.
-#[derive(Serialize, Deserialize)]
-pub(super) struct HeadV5<'a> {
+#[derive(Default, Serialize, Deserialize)]
+pub struct HeadV5<'a> {
     since: Option<u64>,
     #[serde(borrow)]
     attributes: Vec<(PlaceV5, AttributeV5<'a>)>,
@@ -90,7 +90,7 @@ impl<'a> HeadV5<'a> {
     }
 
     /// The name with each of the [texts](AttributeValue::texts) of each attribute.
-    pub(super) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
         self.attributes.iter().flat_map(|(_, AttributeV5 { name, value })| {
             let texts: &[&str] = match value {
                 ValueV5::Removed => &[],
@@ -103,18 +103,40 @@ impl<'a> HeadV5<'a> {
         })
     }
 
-    pub(super) fn add_since_to(&self, projection: &mut Projection) -> Result<(), RecordError> {
-        if let Some(since) = self.since {
-            projection.winner.as_mut().ok_or(RecordError::Name("since"))?.posted_since = Some(UnixNanos::new(since));
-        }
-        Ok(())
-    }
-
     pub(super) fn add_to(self, registers: &mut Registers) -> Result<(), RecordError> {
         registers.attributes =
             sorted(self.attributes.into_iter().map(|(place, attribute)| place.with(attribute.read()?)))?;
         registers.ref_marks = sorted(self.ref_marks.into_iter().map(|(place, mark)| place.with(mark.read()?)))?;
         Ok(())
+    }
+}
+
+/// The bytes of a [`HeadV5`].
+#[derive(Clone, Copy)]
+pub(super) struct EncodedHeadV5<'a>(pub(super) &'a [u8]);
+
+impl<'a> EncodedHeadV5<'a> {
+    /// Decodes only the first field.
+    pub(super) fn add_since_to(self, projection: &mut Projection) -> Result<(), RecordError> {
+        let (since, _): (Option<u64>, _) = bincode::serde::decode_from_slice(self.0, configuration())?;
+        if let Some(since) = since {
+            projection.winner.as_mut().ok_or(RecordError::Name("since"))?.posted_since = Some(UnixNanos::new(since));
+        }
+        Ok(())
+    }
+
+    /// All values but booleans are stored as their texts.
+    pub(super) fn may_have_text(self, text: &str) -> bool {
+        if matches!(text, "" | "true" | "false") {
+            return true;
+        }
+        let text = text.as_bytes();
+        // The first byte saves a call for most windows.
+        self.0.windows(text.len()).any(|window| window[0] == text[0] && window == text)
+    }
+
+    pub(super) fn decode(self) -> Result<HeadV5<'a>, RecordError> {
+        decode_tail(self.0)
     }
 }
 
