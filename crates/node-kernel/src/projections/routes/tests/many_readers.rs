@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::events::{Events, changes};
 use super::*;
+use crate::http::response_memory::{Recipient, WhenFull};
 
 async fn open(node: &Node, call: Call) -> Events {
     let mut events = Events::open(node, call).await;
@@ -136,12 +137,16 @@ async fn slow_readers_of_a_backlog_stay_far_below_the_memory_at_which_connection
     let mut open_feeds = Vec::new();
     let mut unread = Vec::new();
     for _ in 0..400 {
-        let mut feed = open(&node, from_start()).await;
-        unread.push(feed.body.frame().await.unwrap().unwrap().into_data().unwrap());
+        // This node has no middleware, which would count the response.
+        let response = node.begin(from_start()).await;
+        let recipient = || Recipient::new(None, Arc::default());
+        let mut feed = node.app.requests.response_memory.count(response, WhenFull::Send, recipient).unwrap();
+        let _heartbeat = feed.frame().await;
+        unread.push(feed.frame().await.unwrap().unwrap().into_data().unwrap());
         open_feeds.push(feed);
     }
     let bytes: usize = unread.iter().map(Bytes::len).sum();
-    assert!(bytes < 20 << 20, "{bytes}");
+    assert!((16 << 20..20 << 20).contains(&bytes), "{bytes}");
 
     let mut feed = open(&node, from_start()).await;
     for number in 0..1_000 {
