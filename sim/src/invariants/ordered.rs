@@ -71,7 +71,7 @@ fn wrong_title(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<S
     (shown.title != title).then(|| format!("with the title {:?}, and git has {title:?}", shown.title))
 }
 
-/// Each attribute comes from the latest commit that names it, whatever other attributes later commits name.
+/// Each attribute has the value of the latest commit that sets it, even when later commits set other attributes.
 fn wrong_attribute(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<String> {
     let is_due = |commit: &&Commit| {
         shown.lists(&commit.attributes_id()) || (stage == Stage::Replayed && !may_be_hidden(run, log, commit))

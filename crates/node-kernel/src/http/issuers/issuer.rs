@@ -168,7 +168,7 @@ impl Issuer {
             return Ok(());
         }
         let mut overdue_for = Duration::ZERO;
-        // A request that waits for the keys checks its token whenever it is woken, so a repeated check must wake nobody.
+        // Notify only when a fetch starts. A waiting request repeats this check on every wake-up, and would otherwise spin.
         self.state.send_if_modified(|state| {
             let was_fetching = state.is_fetching;
             state.is_fetching = true;

@@ -23,8 +23,8 @@ use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityStat
 
 use crate::cluster::state::Overview;
 
-/// A new title, URL or attribute is no activity, nor is the removal of a ref. So many transitions of an artifact are searched for its
-/// latest other one: first a few, and then more if such changes hide it.
+/// How many transitions to search for an artifact's latest activity, on the first and the second attempt. Changing a title, URL or
+/// attribute, or removing a ref, does not count as activity.
 const HISTORY_ITEMS: [usize; 2] = [8, 256];
 
 parameters! {
