@@ -98,7 +98,7 @@ pub(crate) fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
 
 /// Reads the first field of a body, or the first few as a tuple, and leaves the rest.
 fn decode_first<Field: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Field, RecordError> {
-    Ok(bincode::serde::decode_from_slice(body_of(FORMAT_BINCODE_2, schema, value)?, configuration())?.0)
+    Ok(decode_start(schema, value)?.0)
 }
 
 /// Whether a value is of version 1 of its record type; those are all bincode.
@@ -139,10 +139,9 @@ fn decode_tail<'a, Tail: Deserialize<'a>>(rest: &'a [u8]) -> Result<Tail, Record
 }
 
 pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Body, RecordError> {
-    let body = body_of(FORMAT_BINCODE_2, schema, value)?;
-    let (record, used) = bincode::serde::decode_from_slice(body, configuration())?;
-    if used < body.len() {
-        return Err(RecordError::Trailing(body.len() - used));
+    let (record, rest) = decode_start(schema, value)?;
+    if !rest.is_empty() {
+        return Err(RecordError::Trailing(rest.len()));
     }
     Ok(record)
 }

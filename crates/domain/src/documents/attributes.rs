@@ -46,7 +46,7 @@ fn reading(written: Written) -> Reading {
         Written::Nested => return Err(Unusable::Nested),
         Written::Alias => return Err(Unusable::Alias),
         Written::Text(text) => AttributeValue::Text(text.into()),
-        Written::List(items) => AttributeValue::List(items.into_iter().map(String::into_boxed_str).collect()),
+        Written::List(items) => AttributeValue::List(items.into_iter().map(Into::into).collect()),
     };
     let bytes = value.json_bytes();
     if bytes > ATTRIBUTE_VALUE_BYTES_MAX { Err(Unusable::TooLong { bytes }) } else { Ok(Some(value)) }

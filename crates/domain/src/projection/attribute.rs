@@ -1,8 +1,11 @@
 //! Attributes: the named values of an artifact, and the filter for them. [`super::metadata`] merges them.
+//!
+//! Each post decodes and copies all attributes of its artifact. Most names and values are short, and [`SmolStr`] keeps those inline.
 
 use std::fmt;
 
 use serde_json::Value;
+use smol_str::SmolStr;
 use thiserror::Error;
 
 use super::number::{LosesDigits, Number};
@@ -20,14 +23,14 @@ pub const ATTRIBUTES_BYTES_MAX: usize = 16 << 10;
 
 /// 1 to 64 bytes, without control characters or `=`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct AttributeName(Box<str>);
+pub struct AttributeName(SmolStr);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AttributeValue {
-    Text(Box<str>),
+    Text(SmolStr),
     Number(Number),
     Boolean(bool),
-    List(Box<[Box<str>]>),
+    List(Box<[SmolStr]>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -84,7 +87,7 @@ impl AttributeValue {
     /// The rule that the value breaks.
     pub fn parse(json: Value) -> Result<Option<Self>, AttributeRule> {
         let item = |item: Value| match item {
-            Value::String(text) => Ok(text.into_boxed_str()),
+            Value::String(text) => Ok(SmolStr::from(text)),
             _ => Err(AttributeRule::Item),
         };
         let value = match json {
@@ -113,7 +116,7 @@ impl AttributeValue {
 
     /// What filters and searches look at: each item of a list, and the JSON of a number or a boolean.
     pub fn texts(&self) -> impl Iterator<Item = &str> {
-        let (single, items): (_, &[Box<str>]) = match self {
+        let (single, items): (_, &[SmolStr]) = match self {
             Self::Text(text) => (Some(&**text), &[]),
             Self::Number(number) => (Some(number.as_str()), &[]),
             Self::Boolean(truth) => (Some(if *truth { "true" } else { "false" }), &[]),

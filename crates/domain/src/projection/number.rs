@@ -1,5 +1,6 @@
 //! The numbers of attributes. They are kept as their canonical JSON (RFC 8785), so `2.0` is `2` on every node.
 
+use smol_str::SmolStr;
 use thiserror::Error;
 
 /// ECMAScript writes a number without an exponent if its decimal point is this many places after the start of its digits.
@@ -7,7 +8,7 @@ const PLAIN_POINTS: std::ops::RangeInclusive<i32> = -5..=21;
 
 /// A finite 64-bit float.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Number(Box<str>);
+pub struct Number(SmolStr);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("has more digits than a JSON number can keep: send it as a string")]
@@ -19,6 +20,9 @@ impl Number {
     /// # Errors
     /// It is out of range, or is an integer that would come back with other digits.
     pub fn parse(text: &str) -> Result<Self, LosesDigits> {
+        if is_small_count(text) {
+            return Ok(Self(text.into()));
+        }
         let float = text.parse().ok().and_then(serde_json::Number::from_f64).ok_or(LosesDigits)?;
         let kept = Decimal::of(&float.to_string());
         let written = Decimal::of(text);
@@ -85,6 +89,11 @@ impl Decimal {
             format!("{digits:0<places$}")
         }
     }
+}
+
+/// The usual number, which is canonical as it is written.
+fn is_small_count(text: &str) -> bool {
+    text == "0" || (!text.starts_with(['0', '+']) && text.parse::<u32>().is_ok())
 }
 
 fn length(text: &str) -> i32 {

@@ -196,7 +196,7 @@ impl<'a> AttributeV5<'a> {
                 Some(AttributeValue::Number(Number::from_stored(text).ok_or(RecordError::Name("number"))?))
             }
             ValueV5::Boolean(truth) => Some(AttributeValue::Boolean(truth)),
-            ValueV5::List(items) => Some(AttributeValue::List(items.into_iter().map(Box::from).collect())),
+            ValueV5::List(items) => Some(AttributeValue::List(items.into_iter().map(Into::into).collect())),
         };
         Ok((name, value))
     }

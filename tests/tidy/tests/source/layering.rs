@@ -118,8 +118,7 @@ fn the_domain_crate_has_only_pure_dependencies() {
     let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();
     let names: Vec<&str> =
         section.lines().filter_map(|line| line.split(['.', ' ', '=']).next()).filter(|name| !name.is_empty()).collect();
-    let pure =
-        "blake3 percent-encoding quick-xml saphyr-parser serde_json thiserror time toml unicode-normalization uuid";
+    let pure = "blake3 percent-encoding quick-xml saphyr-parser serde_json smol_str thiserror time toml unicode-normalization uuid";
     assert_eq!(names.join(" "), pure);
 }
 
