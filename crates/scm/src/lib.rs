@@ -35,7 +35,7 @@ pub use mirror::Git;
 pub use remote::Host;
 pub use repository::{Repository, ScmError};
 pub use room::SpareBytes;
-pub use upstream::Upstream;
+pub use upstream::{DiffSource, Upstream};
 
 /// The former name of [`Git`] as an [`Upstream`].
 #[deprecated(note = "is `Git`")]

@@ -1,9 +1,10 @@
 //! A real repository, read through a bare mirror that has whole histories of commits, but neither trees nor files.
 //!
 //! The queues of a repository and the task that follows it share the mirror and its lock, so each commit is fetched once. This file
-//! follows all branches and tags; [`branch`] serves the queues.
+//! follows all branches and tags; [`branch`] serves the queues, and [`diffs`] fetches the diffs of reverts.
 
 mod branch;
+mod diffs;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,7 +24,7 @@ use crate::location::Transport;
 use crate::remote::{Host, Remote};
 use crate::repository::ScmError;
 use crate::room::{Room, SpareBytes};
-use crate::upstream::Upstream;
+use crate::upstream::{DiffSource, Upstream};
 
 const REFSPECS: [&str; 2] = ["refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*"];
 
@@ -39,6 +40,8 @@ const FILTER: &str = "--filter=tree:0";
 pub struct Git {
     remote: Remote,
     mirror: GitDir,
+    /// Holds trees and files while their diffs are computed.
+    scratch: GitDir,
     room: Room,
     /// For a path, which may be an ordinary clone: the prefix of the branches of its remote.
     remote_branches: &'static str,
@@ -56,10 +59,12 @@ struct Mirrored {
 
 impl Git {
     /// Touches neither the network nor the disk. The folder `mirror` belongs to this value alone, which may empty it at any time.
+    /// So does the folder with `.diffs` after that name.
     /// `token_file` contains `token` or `user:token` for an https URL, and is read at each call.
     pub fn new(location: &str, mirror: PathBuf, token_file: Option<PathBuf>) -> Self {
         Self {
             remote: Remote::new(location, token_file),
+            scratch: GitDir::new(mirror.with_added_extension("diffs")),
             mirror: GitDir::new(mirror),
             room: Room::default(),
             remote_branches: OF_ORIGIN,
@@ -227,6 +232,10 @@ impl Upstream for Git {
         // The remote does not tell that a tag is of a blob or a tree, but a fetch has.
         let is_no_commit = |last: &Mirrored| last.listing.tagged(name) == target && !last.refs.tags.contains_key(name);
         Ok(target.filter(|_| !self.last().as_ref().is_some_and(is_no_commit)).cloned())
+    }
+
+    fn diffs(&self) -> Option<&dyn DiffSource> {
+        Some(self)
     }
 }
 

@@ -110,12 +110,13 @@ impl Remote {
         options: &[&str],
         refspecs: &[&str],
     ) -> Result<(), ScmError> {
-        // A malformed commit that the server has accepted must not stop validation.
-        let fetch = into.git("fetch").setting("fetch.fsckObjects=false").setting("fetch.unpackLimit=1");
-        // The directory is a cache, which is rebuilt if a power cut has damaged it.
-        let fetch = fetch.setting("core.fsync=none");
-        let fetch = fetch.args(["--progress", "--force", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
-        self.run(fetch.args(options).args([NAME]).args(refspecs).silence_max(TRANSFER_SILENCE_MAX)).await.map(drop)
+        self.run(fetch_command(into).args(options).args([NAME]).args(refspecs)).await.map(drop)
+    }
+
+    /// Fetches blobs, or trees without their blobs, in the way in which git fills a partial clone.
+    pub(crate) async fn fetch_objects(&self, into: &LocalRepository, ids: &BTreeSet<String>) -> Result<(), ScmError> {
+        let fetch = fetch_command(into).args(["--filter=blob:none", "--no-write-fetch-head", "--stdin", NAME]);
+        self.run(fetch.input(ids)).await.map(drop)
     }
 
     /// Compare-and-swap of a ref to a commit that the server has already.
@@ -180,4 +181,12 @@ impl Remote {
         };
         command.setting(&format!("remote.{NAME}.url={}", self.location)).output().await
     }
+}
+
+fn fetch_command(into: &LocalRepository) -> GitCommand {
+    // A malformed commit that the server has accepted must not stop validation.
+    let fetch = into.git("fetch").setting("fetch.fsckObjects=false").setting("fetch.unpackLimit=1");
+    // The directory is a cache, which is rebuilt if a power cut has damaged it.
+    let fetch = fetch.setting("core.fsync=none").silence_max(TRANSFER_SILENCE_MAX);
+    fetch.args(["--progress", "--force", "--no-tags", "--no-prune", "--no-recurse-submodules"])
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_domain::history::{Commits, Edit, FileChange, Lines, Refs};
 use plimsoll_domain::ledger::validation::CommitId;
 
 use crate::repository::ScmError;
@@ -22,4 +22,18 @@ pub trait Upstream: fmt::Debug + Send + Sync {
 
     /// The commit of a tag such as `v1.2.0`. Tags move, so the remote itself is asked.
     async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError>;
+
+    /// `None` if its commits have no files, as in a simulation.
+    fn diffs(&self) -> Option<&dyn DiffSource> {
+        None
+    }
+}
+
+/// Fetches the diffs of chosen commits. Each call returns one result for each item, in their order, and keeps nothing.
+#[async_trait]
+pub trait DiffSource: Send + Sync {
+    /// Takes commits that [`Upstream::fetch`] has returned, each with a parent.
+    async fn changed_files(&self, commits: &[(CommitId, CommitId)]) -> Result<Vec<Vec<FileChange>>, ScmError>;
+
+    async fn changed_lines(&self, edits: &[Edit]) -> Result<Vec<Lines>, ScmError>;
 }

@@ -59,8 +59,18 @@ pub(super) enum Link {
     /// The title says `Partially revert #7`, or only the body says `This reverts commit 4f1c2e9`. That is a doubt, unless the target is a
     /// revert itself and is not named by a number.
     MayRevert,
-    /// The target is near a word for a revert: `This reverts the cache of #7`. That is a doubt if the commit reverts nothing else.
+    /// Any other target in the message of a revert, or near a word for one: `This reverts the cache of #7`. That is a doubt too.
     Mentions,
+}
+
+/// Whether a message calls its commit a revert. The diff of such a commit is examined, and replaces the doubts of the message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RevertClaim {
+    None,
+    /// It has a word for it, which may mean something else: `Add rollback support`.
+    Possible,
+    /// The word begins a clause, or stands before a number or an id: `fix: roll back the cache`, `Emergency rollback of #7`.
+    Declared,
 }
 
 /// How a revert or a reapplication names its target, from the most reliable way to the least.

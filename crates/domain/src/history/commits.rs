@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use super::clue::{Clue, Key};
+use super::clue::{Clue, Key, RevertClaim};
 use super::message::{read, title_in_body};
 use super::object_id::ObjectId;
 use super::title::authorship_key;
@@ -66,6 +66,7 @@ pub(super) struct Record {
     pub(super) id: ObjectId,
     /// Only its id is known: the ledger lists it as merged by a commit of a line.
     pub(super) is_stub: bool,
+    pub(super) revert_claim: RevertClaim,
     committed_at_s: u32,
     /// Equal for commits with the same author, author date and title.
     pub(super) authorship: Option<Key>,
@@ -224,7 +225,7 @@ impl Appender {
         let Some(id) = whole_id(commit.id).filter(|id| self.commits.starting_with(*id).next().is_none()) else {
             return;
         };
-        let (title, clues) = read(commit.message, self.commits.repository());
+        let (title, clues, revert_claim) = read(commit.message, self.commits.repository());
         let parents = self.parents.entry(self.commits.len() / CHUNK_COMMITS).or_default();
         let parents_before = parents.len();
         parents.extend(commit.parents.split(' ').filter_map(whole_id));
@@ -241,6 +242,7 @@ impl Appender {
         chunk.records.push(Record {
             id,
             is_stub,
+            revert_claim,
             committed_at_s: commit.committed_at_s.try_into().unwrap_or(0),
             authorship: (!commit.authorship.is_empty()).then(|| authorship_key(commit.authorship, title)),
             ends: [small(chunk.titles.len()), parents_end, small(chunk.clues.len())],

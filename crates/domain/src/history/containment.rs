@@ -89,6 +89,9 @@ pub struct ChangeStatus {
 pub struct Containment {
     /// The commit of the change.
     pub origin: Vertex,
+    /// The events that add parts of the change, and those that may remove some.
+    pub(super) added_by: Vec<Vertex>,
+    pub(super) doubted_by: Vec<Vertex>,
     /// The first event. No earlier commit has anything of the change.
     start: usize,
     /// By vertex from `start` on: an index into `stretches`.
@@ -190,6 +193,8 @@ impl Containment {
         let is_namesake = |one: &Vertex| links.namesakes.contains(one) && *one != origin && Some(*one) != head;
         let mut containment = Self {
             origin,
+            added_by: events.iter().filter(|(_, event)| event.adds != 0).map(|(at, _)| *at).collect(),
+            doubted_by: events.iter().filter(|(_, event)| event.doubts != 0).map(|(at, _)| *at).collect(),
             start,
             stretch_of: Vec::with_capacity(graph.len() - start),
             stretches: vec![Stretch { region: 0, first: Vertex(0), before: 0 }],

@@ -1,8 +1,8 @@
 //! The habits of forges and people in the messages of commits. A new habit is one row.
 
 use self::Form::{
-    BackportWord, BareOrigin, ChangeId, Closing, CopiedId, DoubtBefore, DoubtWord, Group, Origin, OtherWord,
-    ReapplyWord, RevertLine, RevertWord, RevertedId, Trailer, Wrapper,
+    BackportWord, BareOrigin, ChangeId, Closing, CopiedId, DoubtWord, Group, Origin, OtherWord, ReapplyWord,
+    RevertLine, RevertWord, RevertedId, Trailer, Wrapper,
 };
 use super::clue::Sign::{self, Bang, Hash};
 
@@ -37,8 +37,6 @@ pub(super) enum Form {
     RevertLine(&'static str),
     /// Right before or after the word for a revert, or in its scope, it makes a revert a doubt.
     DoubtWord(&'static str),
-    /// Like `DoubtWord`, but only right before the word.
-    DoubtBefore(&'static str),
     /// Begins like a word for a revert, and is none.
     OtherWord(&'static str),
 }
@@ -96,13 +94,16 @@ static FORMS: &[(Form, &str, &str)] = &[
     (BackportWord("backport"), "[backport 1.2] A, from #7 (#9)", "Merges #9, Backports #7"),
     (BackportWord("mergify/bp/"), "Merge pull request #9 from acme/mergify/bp/1.2/pr-7", "Merges #9, Backports 7"),
     (RevertWord("revert"), "Revert \"A (#7)\" (#9)", "Merges #9, Reverts(QuotedTitle) 'A (#7)', Reverts(QuotedNumber) #7"),
-    (RevertWord("undo"), "chore: undo PR 7", "Reverts(Reference) 7, Reverts(Title) 'PR 7'"),
-    (RevertWord("back out \""), "Back out \"A\"", "Reverts(QuotedTitle) 'A'"),
-    (RevertWord("roll back \""), "Roll back \"A\"", "Reverts(QuotedTitle) 'A'"),
-    (RevertWord("rollback \""), "Rollback \"A\"", "Reverts(QuotedTitle) 'A'"),
-    (RevertWord("back out #"), "Back out #7", "Reverts(Reference) #7, Reverts(Title) '#7'"),
-    (RevertWord("roll back #"), "Roll back #7", "Reverts(Reference) #7, Reverts(Title) '#7'"),
-    (RevertWord("rollback #"), "Rollback #7", "Reverts(Reference) #7, Reverts(Title) '#7'"),
+    (RevertWord("undo"), "chore: undo PR 7", "Reverts(Reference) 7, MayRevert 'PR 7'"),
+    (RevertWord("rollback"), "Rollback \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("roll back"), "Roll back \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("roll-back"), "Roll-back \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("rolls back"), "Rolls back \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("rolled back"), "Rolled back \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("rolling back"), "Rolling back \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("backout"), "Backout \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("back out"), "Back out \"A\"", "Reverts(QuotedTitle) 'A'"),
+    (RevertWord("backed out"), "Backed out \"A\"", "Reverts(QuotedTitle) 'A'"),
     (OtherWord("undoc"), "Drop the undocumented \"A\"\n\nBackport of #7", "Backports #7"),
     (OtherWord("undoable"), "Add an undoable \"A\"", ""),
     (ReapplyWord("reapply"), "Reapply \"A\"\n\nThis reverts commit 4f1c2e9a.", "Reverts(Id) 4f1c2e9a, Reapplies(QuotedTitle) 'A'"),
@@ -114,12 +115,6 @@ static FORMS: &[(Form, &str, &str)] = &[
     (RevertLine("reverts "), "Revert\n\nReverts acme/web#7", "Reverts(BodyNumber) #7"),
     (RevertLine("this reverts "), "Revert\n\nThis reverts CL 7.\nThis reverts merge request !8", "Reverts(BodyNumber) 7, Reverts(BodyNumber) !8"),
     (DoubtWord("partial"), "Partially revert \"A (#7)\"", "MayRevert 'A (#7)', MayRevert #7"),
-    (DoubtBefore("not"), "Do not revert \"A\"", "MayRevert 'A'"),
-    (DoubtBefore("don't"), "Don't revert \"A\"", "MayRevert 'A'"),
-    (DoubtBefore("without"), "Fix without reverting \"A\"", "MayRevert 'A'"),
-    (DoubtBefore("before"), "Test before reverting \"A\"", "MayRevert 'A'"),
-    (DoubtBefore("after"), "Fix after reverting \"A\"", "MayRevert 'A'"),
-    (DoubtBefore("for"), "Prepare for revert of #7", "MayRevert #7, MayRevert 'of #7'"),
 ];
 
 #[cfg(test)]
@@ -146,12 +141,16 @@ mod tests {
         ("Merge branch 'backport-18-11' into 'main'\n\nBackport 3 fixes, cherry-pick-3.1", ""),
         ("A\n\nSee merge request https://gitlab.com/acme/web/-/merge_requests/7", "Merges !7"),
         ("A\n\nThis reverts commit 4f1c2e9a, which broke #7.", "MayRevert 4f1c2e9a, Mentions #7"),
-        ("A (#9)\n\n* Revert \"B\"\n\nThis reverts commit 4f1c2e9a.", "Merges #9, Reverts(Id) 4f1c2e9a"),
-        ("A (#9)\n\n* Revert \"B\"\n\nThis reverts commit 4f1c2e9a.\n\n* Redo B", "Merges #9, MayRevert 4f1c2e9a"),
-        ("Squashed commit of the following:\n\ncommit 9a9a9a9a\n\n    Revert \"B\"\n\n    This reverts commit 4f1c2e9a.", "Reverts(Id) 4f1c2e9a"),
+        ("A (#9)\n\n* Revert \"B\"\n\nThis reverts commit 4f1c2e9a.", "Merges #9, MayRevert 4f1c2e9a, Mentions 'B'"),
+        ("Do not revert \"A\"", "MayRevert 'A'"),
+        ("Prepare for revert of #7", "MayRevert #7, MayRevert 'of #7'"),
+        ("WEB-12 Temporarily revert \"A\"", "Reverts(QuotedTitle) 'A'"),
+        ("fix(revert): A", "Reverts(Title) 'A'"),
+        ("feat(rollback): A", "MayRevert 'A'"),
+        ("A\n\nThis rolls back the work of #7:\n- B", "Mentions #7, Mentions 'B'"),
         ("A\n\n> Revert #7\n<li>Revert #8</li>", ""),
-        ("Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts(QuotedTitle) 'A'"),
-        ("Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts(Reference) 8"),
+        ("Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts(QuotedTitle) 'A', Mentions #7"),
+        ("Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts(Reference) 8, Mentions #7"),
         ("Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts(QuotedTitle) 'A'"),
         ("A\n\nWe cannot backport #17", ""),
         ("A (#9)\n\nCloses #7", "Merges #9"),

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BinaryHeap};
 use std::iter::successors;
 
-use super::clue::{Clue, Link};
+use super::clue::{Clue, Link, RevertClaim};
 use super::commits::{Commits, Record, Slot, small};
 use super::message::plain_summary;
 use super::object_id::ObjectId;
@@ -181,6 +181,15 @@ impl Graph {
 
     pub(super) fn is_revert(&self, vertex: Vertex) -> bool {
         self.clues(vertex).iter().any(|clue| matches!(clue.link, Link::Reverts(_)))
+    }
+
+    pub(super) fn may_be_revert(&self, vertex: Vertex) -> bool {
+        self.record(vertex).revert_claim != RevertClaim::None
+    }
+
+    /// The greatest ancestor that the default branch has, plus one.
+    pub(super) fn trunk_end(&self, vertex: Vertex) -> u32 {
+        self.places[vertex.index()].trunk_end
     }
 
     pub(super) fn is_merge(&self, vertex: Vertex) -> bool {

@@ -2,11 +2,13 @@
 //!
 //! A link to a merge is also a link to each of its parts. So a commit can be followed without knowing which merges it was in.
 
+mod doubts;
 mod duplicates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clue::{Clue, Key, Link, Number, Rank, Target};
+use super::finding::Findings;
 use super::graph::{Graph, Vertex};
 use super::message::title_keys;
 use super::numbers::Numbers;
@@ -37,6 +39,10 @@ pub(super) struct Links {
     /// The other way round: what each revert takes out.
     pub(super) reverted: Relation,
     pub(super) doubts: Relation,
+    /// The other way round: what each commit may take out.
+    doubted: Relation,
+    /// The reverts whose messages raise doubts that no diff has replaced.
+    pub(super) awaiting_diff: BTreeSet<Vertex>,
     /// The reverts that undo a whole merge, but keep those of its commits that the branch already had.
     pub(super) reverts_keeping_duplicates: Relation,
     /// The copies that nothing but their title links to an original.
@@ -77,11 +83,16 @@ impl Relation {
 
 impl Links {
     /// Reverts come first: a copy on the same branch counts only after a revert.
-    pub(super) fn new(graph: &Graph, numbers: &Numbers) -> Self {
+    pub(super) fn new(graph: &Graph, numbers: &Numbers, findings: &Findings) -> Self {
         let (links, all_reverts) = Default::default();
         let mut linker =
             Linker { graph, numbers, by_title: quoted_titles(graph), links, all_reverts, links_to_parts: 0 };
-        graph.vertices().for_each(|vertex| linker.link_reverts(vertex));
+        let findings: BTreeMap<_, _> =
+            findings.iter().filter_map(|(id, finding)| Some((graph.vertex_of(id)?, finding))).collect();
+        for vertex in graph.vertices() {
+            linker.link_reverts(vertex);
+            linker.link_doubts(vertex, findings.get(&vertex).copied());
+        }
         graph.vertices().for_each(|vertex| linker.link_copies(vertex));
         linker.link_twins(|vertex| graph.record(vertex).authorship);
         linker.link_twins(|vertex| texts(graph, vertex, |link| link == Link::SameChange).next());
@@ -121,6 +132,7 @@ impl Links {
         let effect = |vertex: Vertex, clue: &Clue| match clue.link {
             Link::Reverts(_) => Some(Effect::Reverts),
             Link::MayRevert => Some(Effect::Doubts),
+            Link::Mentions => self.awaiting_diff.contains(&vertex).then_some(Effect::Doubts),
             Link::Reapplies(_) => Some(Effect::Copies),
             link => {
                 (!numbers.is_imported(vertex) && self.is_backport(graph, link, merge, vertex)).then_some(Effect::Copies)
@@ -157,7 +169,7 @@ impl Links {
     /// A revert often repeats the number or the trailers of its target, as in `revert: Log in (#7) (#9)`. It can only be the copy of
     /// another revert.
     fn is_revert_instead_of_copy(&self, graph: &Graph, link: Link, original: Vertex, copy: Vertex) -> bool {
-        if !graph.is_revert(copy) || plain_title(graph.summary(copy)) == plain_title(graph.summary(original)) {
+        if !graph.may_be_revert(copy) || plain_title(graph.summary(copy)) == plain_title(graph.summary(original)) {
             return false;
         }
         let has_target = |commit: Vertex| {
@@ -167,7 +179,7 @@ impl Links {
             return !has_target(original);
         }
         // `Fix the undo stack` looks like a revert too. So without a target, only a bare number is distrusted.
-        matches!(link, Link::Merges | Link::Follows) && !graph.is_revert(original)
+        matches!(link, Link::Merges | Link::Follows) && !graph.may_be_revert(original)
     }
 
     /// Whether a commit is unreverted at `at`: each of its reverts before `at` was reverted in turn.
@@ -182,8 +194,7 @@ impl Linker<'_> {
     fn link_reverts(&mut self, vertex: Vertex) {
         let graph = self.graph;
         let clues = graph.clues(vertex);
-        let is_of_revert =
-            |clue: &Clue| matches!(clue.link, Link::Reverts(_) | Link::Reapplies(_) | Link::MayRevert | Link::Mentions);
+        let is_of_revert = |clue: &Clue| matches!(clue.link, Link::Reverts(_) | Link::Reapplies(_) | Link::MayRevert);
         if !clues.iter().any(is_of_revert) {
             return;
         }
@@ -191,13 +202,10 @@ impl Linker<'_> {
         if graph.brought_in(vertex).iter().any(|part| self.all_reverts.contains_key(part)) {
             return;
         }
-        let (mut named, is_reapplication) = match self.named_by_title_and_number(vertex) {
+        let (named, is_reapplication) = match self.named_by_title_and_number(vertex) {
             Some(merges) => (merges.into_iter().map(|merge| (merge, true)).collect(), false),
             None => self.named_by_title(vertex),
         };
-        if named.is_empty() {
-            named.extend(self.named_at_end_of_title(vertex).map(|merge| (merge, true)));
-        }
         for &(target, by_number) in &named {
             if !is_reapplication {
                 self.link(Effect::Reverts, target, vertex, by_number);
@@ -215,13 +223,13 @@ impl Linker<'_> {
             }
             self.link(Effect::Copies, target, vertex, by_number);
         }
-        let is_doubt = |clue: &&Clue| clue.link == Link::MayRevert || (clue.link == Link::Mentions && named.is_empty());
-        for clue in clues.iter().filter(is_doubt) {
-            let Some(target) = self.resolve(vertex, clue) else { continue };
-            let by_number = matches!(clue.target, Target::Number { .. });
-            // A commit that brings a change back often keeps its title, and says only in the body that it reverts the revert.
-            let is_fact = clue.link == Link::MayRevert && !by_number && self.all_reverts.contains_key(&target);
-            self.link(if is_fact { Effect::Reverts } else { Effect::Doubts }, target, vertex, by_number);
+        // A commit that brings a change back often keeps its title, and says only in the body that it reverts the revert.
+        for clue in
+            clues.iter().filter(|clue| matches!((clue.link, clue.target), (Link::MayRevert, Target::Commit { .. })))
+        {
+            if let Some(revert) = self.resolve(vertex, clue).filter(|target| self.all_reverts.contains_key(target)) {
+                self.link(Effect::Reverts, revert, vertex, false);
+            }
         }
     }
 
@@ -253,17 +261,6 @@ impl Linker<'_> {
         })?;
         // In a merge of several commits, the other numbers belong to the other commits.
         Some(if outer.is_none() || is_merged_alone() { numbered } else { vec![titled] })
-    }
-
-    /// #7 for `Revert the new login (#7) (#9)`. If #7 is a revert itself, that is the title of its backport.
-    fn named_at_end_of_title(&self, vertex: Vertex) -> Option<Vertex> {
-        let graph = self.graph;
-        if !graph.is_revert(vertex) || !graph.title(vertex).to_ascii_lowercase().starts_with("revert") {
-            return None;
-        }
-        let numbers = graph.clues(vertex).iter().filter(|clue| clue.link == Link::Follows);
-        let mut merges = numbers.filter_map(|clue| self.resolve(vertex, clue));
-        merges.find(|merge| graph.is_ancestor(*merge, vertex) && !graph.is_revert(*merge))
     }
 
     /// The commits that a revert names in `This reverts commit`.
@@ -437,7 +434,10 @@ impl Linker<'_> {
                     self.links.reverted.0.insert((by, target));
                     *self.all_reverts.entry(by).or_default() += usize::from(is_new);
                 }
-                Effect::Doubts => drop(self.links.doubts.0.insert((target, by))),
+                Effect::Doubts => {
+                    self.links.doubts.0.insert((target, by));
+                    self.links.doubted.0.insert((by, target));
+                }
                 Effect::Copies if self.links.reverts.0.contains(&(target, by)) => {}
                 Effect::Copies => {
                     self.links.copies.0.insert((target, by));

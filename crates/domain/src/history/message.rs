@@ -1,9 +1,11 @@
 //! Reads the message of a commit, in the forms of [`super::forms`].
 
 mod revert_body;
+mod undoing;
 
-use self::revert_body::{reverted_ids, squashes_only_reverts};
-use super::clue::{Clue, Key, Link, Rank, Sign, Target};
+use self::revert_body::{declares_revert, references_in, reverted_ids, titles_in};
+use self::undoing::Undoing;
+use super::clue::{Clue, Key, Link, Rank, RevertClaim, Sign, Target};
 use super::forms::{Form, forms};
 use super::references::{References, clip, commit, digits, number, places, split_word};
 use super::title::{groups, without_groups, without_tag};
@@ -16,8 +18,8 @@ const TITLE_MAX: usize = 4096;
 /// The greatest distance in bytes from "revert" to a reference that counts as a mention.
 const NEAR: usize = 90;
 
-/// The title of a message, and its clues.
-pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) -> (&'a str, Vec<Clue>) {
+/// The title of a message, its clues, and whether it calls its commit a revert.
+pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) -> (&'a str, Vec<Clue>, RevertClaim) {
     let (title, body) = first_line(message);
     let mut reader = Reader { references: References(repository), clues: Vec::new() };
     let wrapper = Wrapper::of(title, reader.references);
@@ -30,14 +32,15 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     reader.closes(&body);
     let in_text = Undoing::of(&text).filter(Undoing::counts_in_title);
     let in_branch = Undoing::of(&branch);
-    reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply));
+    reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply && undoing.is_leading));
     reader.backports(&text, in_text.as_ref(), in_branch.as_ref().map_or(&branch, |undoing| undoing.before));
     reader.reverts(in_text.as_ref(), in_branch.as_ref(), &body);
-    if in_text.is_none() && in_branch.is_none() && squashes_only_reverts(&body) {
-        reader.add(Link::Reverts(Rank::Id), reverted_ids(&body, reader.references));
+    reader.doubts(&body);
+    let claim = reader.claim([in_text, in_branch], &body);
+    if claim != RevertClaim::None {
+        reader.mentions(&text, if claim == RevertClaim::Declared { &body } else { "" });
     }
-    reader.doubts(in_text.map(|_| text.as_str()), &body);
-    (title, reader.clues)
+    (title, reader.clues, claim)
 }
 
 /// The title of a pull request whose merge has it in the body, as at GitHub and GitLab.
@@ -158,82 +161,6 @@ impl<'a> Wrapper<'a> {
             rest = after.strip_prefix(literal)?;
         }
         rest.is_empty().then_some(wrapper)
-    }
-}
-
-/// A title or the name of a branch, around its first word for a revert or a reapply.
-///
-/// In `ui: revert "log in"`, `before` is `ui: ` and `after` is ` "log in"`.
-struct Undoing<'a> {
-    before: &'a str,
-    after: &'a str,
-    is_reapply: bool,
-    /// Whether a word beside it weakens it: `Partially revert`, `Do not revert`, `revert(ui, partial):`.
-    is_doubtful: bool,
-}
-
-impl<'a> Undoing<'a> {
-    fn of(text: &'a str) -> Option<Self> {
-        // `undocumented` begins like `undo`.
-        let is_meant = |(before, _): &(&str, &str)| {
-            !forms().any(|form| matches!(form, Form::OtherWord(word) if text[before.len()..].starts_with(word)))
-        };
-        let found = forms().filter_map(|form| match form {
-            Form::RevertWord(word) => Some((places(text, word).find(is_meant)?, false)),
-            Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
-            _ => None,
-        });
-        // The first word counts, and of two words at one place the longer: `revert^2` is a reapply.
-        let ((before, after), is_reapply) = found.min_by_key(|((before, after), _)| (before.len(), after.len()))?;
-        // The form `back out "` ends in the quote that opens the title, and `roll back #` in the sign of the number.
-        let opens_target = text[..text.len() - after.len()].ends_with(['"', '#']);
-        let after = if opens_target { &text[text.len() - after.len() - 1..] } else { after };
-        // This drops the ending of `reverted` or `reverting`.
-        let after = after.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
-        let previous = before.trim_end_matches([' ', '-', '_']).rsplit([' ', '-', '_', '/', '(', '[', ':']).next();
-        let last = before.rsplit(|letter: char| !letter.is_alphanumeric()).find(|word| !word.is_empty());
-        let next = after.trim_start_matches([' ', '-', '_', '/', '(', '[', ']', '!', ':']);
-        let scope = after.strip_prefix('(').and_then(|rest| rest.split_once(')')).map_or("", |(scope, _)| scope);
-        let is_doubtful = forms().any(|form| match form {
-            Form::DoubtBefore(word) => previous == Some(word),
-            Form::DoubtWord(word) => {
-                last.is_some_and(|last| last.starts_with(word)) || next.starts_with(word) || scope.contains(word)
-            }
-            _ => false,
-        });
-        Some(Self { before, after, is_reapply, is_doubtful })
-    }
-
-    /// Only a `[tag]` and a `scope:` may be before a word for a reapply: `[1.2] fix(ui): Reland "A"` counts, and `Soon we reland "A"` does not.
-    fn counts_in_title(&self) -> bool {
-        let tagged = self.before.strip_prefix('[').and_then(|rest| rest.split_once(']'));
-        let rest = tagged.map_or(self.before, |(_, rest)| rest).trim();
-        let is_scope = |scope: &str| !scope.split_once('(').map_or(scope, |(kind, _)| kind).contains([' ', '"']);
-        !self.is_reapply || rest.is_empty() || rest.strip_suffix(':').is_some_and(is_scope)
-    }
-
-    /// The text after the word, without the `(scope)!: ` of a conventional commit: `log in` for `revert(ui)!: log in`.
-    fn rest(&self) -> &'a str {
-        let scoped = self.after.strip_prefix('(').and_then(|rest| rest.split_once(':')).map(|(_, rest)| rest);
-        scoped.unwrap_or(self.after).trim_start_matches(['!', ':', ']', ' '])
-    }
-
-    /// The text before, inside and after the outermost quotes. A forge may have cut off the closing quote.
-    fn quoted(&self) -> Option<(&'a str, &'a str, &'a str)> {
-        let rest = self.rest();
-        let other = [('\'', '\''), ('`', '`'), ('“', '”')].into_iter().find(|(open, _)| rest.starts_with(*open));
-        let (open, close) = other.unwrap_or(('"', '"'));
-        let (before, inside) = rest.split_once(open)?;
-        let (inside, after) = inside.rsplit_once(close).unwrap_or((inside, ""));
-        Some((before, inside, after))
-    }
-
-    fn outside_quotes(&self) -> [&'a str; 2] {
-        self.quoted().map_or([self.after, ""], |(before, _, after)| [before, after])
-    }
-
-    const fn link(&self, rank: Rank) -> Link {
-        if self.is_reapply { Link::Reapplies(rank) } else { Link::Reverts(rank) }
     }
 }
 
@@ -378,9 +305,15 @@ impl Reader<'_> {
     fn reverts(&mut self, title: Option<&Undoing<'_>>, branch: Option<&Undoing<'_>>, body: &str) {
         let Some(first) = title.or(branch) else { return };
         let references = self.references;
-        // `Partially revert "A"` gives only doubts, and `Partially reland "A"` gives nothing.
+        let is_certain = |link| match link {
+            _ if first.is_partial => false,
+            Link::Reverts(Rank::Id) | Link::Reapplies(_) => true,
+            Link::Reverts(Rank::Title | Rank::PlainTitle) => first.is_leading && !first.may_be_topic,
+            _ => first.is_leading,
+        };
+        // `Partially revert "A"` and `Do not revert "A"` give only doubts, and `Partially reland "A"` gives nothing.
         let mut add = |link: Link, targets: Vec<Target>| match link {
-            _ if !first.is_doubtful => self.add(link, targets),
+            _ if is_certain(link) => self.add(link, targets),
             Link::Reverts(_) => self.add(Link::MayRevert, targets),
             _ => {}
         };
@@ -418,7 +351,7 @@ impl Reader<'_> {
     }
 
     /// Reads the references near "revert" in any body. `This reverts commit 4f1c2e9, which broke #7` may revert the commit, and mentions #7.
-    fn doubts(&mut self, title_of_revert: Option<&str>, body: &str) {
+    fn doubts(&mut self, body: &str) {
         let rests = places(body, "revert").take(CLUES_MAX).map(|(_, rest)| split_word(rest).1).collect::<Vec<_>>();
         for rest in &rests {
             self.add(Link::MayRevert, self.references.leading(rest, false));
@@ -428,9 +361,29 @@ impl Reader<'_> {
             let end = clip(rest, NEAR).find("reversing").unwrap_or(NEAR);
             self.add(Link::Mentions, self.references.within(rest, end));
         }
-        if let Some(title) = title_of_revert {
-            self.add(Link::Mentions, self.references.within(title, TITLE_MAX));
-        }
+    }
+
+    /// `words` are those of the title and of the merged branch. The clues must have been read.
+    fn claim(&self, words: [Option<Undoing<'_>>; 2], body: &str) -> RevertClaim {
+        let of_word = |word: Undoing<'_>| match word {
+            Undoing { is_reapply: true, .. } => RevertClaim::None,
+            Undoing { is_leading: true, .. } => RevertClaim::Declared,
+            _ => RevertClaim::Possible,
+        };
+        let of_clue = |clue: &Clue| match (clue.link, clue.target) {
+            (Link::MayRevert, Target::Text(_)) | (Link::Mentions, _) => RevertClaim::Possible,
+            (Link::Reverts(_) | Link::MayRevert, _) => RevertClaim::Declared,
+            _ => RevertClaim::None,
+        };
+        let of_body = if declares_revert(body) { RevertClaim::Declared } else { RevertClaim::None };
+        words.into_iter().flatten().map(of_word).chain(self.clues.iter().map(of_clue)).fold(of_body, Ord::max)
+    }
+
+    /// Reads everything else that the message of a revert names.
+    fn mentions(&mut self, title: &str, body: &str) {
+        self.add(Link::Mentions, self.references.within(title, TITLE_MAX));
+        self.add(Link::Mentions, references_in(body, self.references));
+        self.add(Link::Mentions, titles_in(title).chain(titles_in(body)));
     }
 }
 

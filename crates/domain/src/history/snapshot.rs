@@ -1,11 +1,13 @@
 //! The history of a repository at one time, with everything that a question needs.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::successors;
 
 use super::clue::{Link, Number};
 use super::commits::Commits;
 use super::containment::{ChangeCommits, Containment, Doubt};
+use super::finding::Findings;
 use super::graph::{Graph, Vertex};
 use super::links::{Effect, Links, in_a_row};
 use super::numbers::Numbers;
@@ -32,6 +34,8 @@ pub struct History {
     pub(super) graph: Graph,
     pub(super) numbers: Numbers,
     pub(super) links: Links,
+    /// The commits whose diffs are to be examined, newest first.
+    pub(super) reverts: Vec<Vertex>,
     releases: Releases,
     default_branch: Option<String>,
     branches: BTreeMap<String, Vertex>,
@@ -46,6 +50,17 @@ pub struct History {
 impl History {
     /// Takes the commits that the refs or the heads of queues lead to.
     pub fn new(commits: Commits, refs: &Refs, queue_heads: &[CommitId], release_patterns: &[String]) -> Self {
+        Self::with_findings(commits, refs, queue_heads, release_patterns, &Findings::new())
+    }
+
+    /// The same, with what the diffs of reverts have shown.
+    pub fn with_findings(
+        commits: Commits,
+        refs: &Refs,
+        queue_heads: &[CommitId],
+        release_patterns: &[String],
+        findings: &Findings,
+    ) -> Self {
         let mut graph = Graph::new(commits);
         refs.tips().for_each(|tip| graph.add_tip(tip));
         let loose_heads: Vec<_> = queue_heads.iter().filter(|head| graph.vertex_of(head).is_none()).cloned().collect();
@@ -54,8 +69,11 @@ impl History {
         let heads = branches.values().copied().chain(loose_heads.iter().filter_map(|head| graph.vertex_of(head)));
         let numbers = Numbers::new(&graph, heads);
         let tags = || refs.tags.iter().filter_map(|(name, tag)| Some((name, tag, graph.vertex_of(&tag.commit)?)));
+        let mut reverts: Vec<_> = graph.vertices().filter(|commit| graph.may_be_revert(*commit)).collect();
+        reverts.sort_unstable_by_key(|revert| Reverse((graph.record(*revert).committed_at(), *revert)));
         Self {
-            links: Links::new(&graph, &numbers),
+            links: Links::new(&graph, &numbers, findings),
+            reverts,
             releases: Releases::new(tags().map(|(name, _, commit)| (name, commit)), release_patterns),
             default_branch: refs.default_branch.clone(),
             tags: tags().map(|(name, _, commit)| (name.clone(), commit)).collect(),

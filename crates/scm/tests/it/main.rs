@@ -7,6 +7,7 @@ mod contract;
 mod environment;
 mod https;
 mod mirror;
+mod reverts;
 mod source;
 mod ssh;
 mod upstream;

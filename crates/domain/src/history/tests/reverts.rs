@@ -127,7 +127,7 @@ fn a_revert_with_one_title_and_two_numbers_takes_out_both() {
 #[test]
 fn a_revert_in_the_words_of_its_author_is_found_by_its_number() {
     for (title, expected) in [
-        ("Revert the longer life of carts (#7) (#9)", Reverted),
+        ("Rollback of PR #7 (#9)", Reverted),
         ("Roll back #7 (#9)", Reverted),
         ("Fix the undo button of carts (#7) (#9)", Present),
         ("Add a rollback (#7) (#9)", Present),

@@ -1,0 +1,268 @@
+//! Finds what a commit that calls itself a revert has undone, by its diff.
+//!
+//! The diff is first compared with the commits that the message names. If those do not account for all of it, it is compared with the
+//! commits before the revert. Nothing here runs git: an examination says which diffs it lacks, and is repeated once they are fetched.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::attribution::{Attribution, RevertedFile, WHOLE};
+use super::clue::RevertClaim;
+use super::containment::Containment;
+use super::diffs::{Diffs, Edit, FileChange};
+use super::finding::{Extent, Finding, Findings};
+use super::graph::Vertex;
+use super::snapshot::History;
+use crate::ledger::validation::CommitId;
+
+/// How many commits of the default branch before a revert are searched for changes that it does not name.
+pub(super) const SEARCHED_COMMITS: u32 = 3_000;
+
+/// With how many earlier edits of a file the lines of a revert are compared.
+const DEPTH_IF_DECLARED: usize = 200;
+
+/// Most of these commits, such as `Add rollback support`, undo nothing.
+const DEPTH_IF_POSSIBLE: usize = 20;
+
+/// If the named commits have more files, their lines are not fetched to clear them of a doubt.
+const NAMED_FILES_MAX: usize = 1_000;
+
+/// What has to be fetched before an examination can go on.
+#[derive(Debug)]
+pub struct MissingDiffs {
+    /// The commits whose files are needed, each with its first parent.
+    pub commits: Vec<(CommitId, CommitId)>,
+    /// The edits whose lines are needed.
+    pub edits: Vec<Edit>,
+}
+
+enum Need {
+    Files(Vec<Vertex>),
+    Lines(Vec<Edit>),
+}
+
+struct Examination<'a> {
+    history: &'a History,
+    diffs: &'a Diffs,
+    revert: Vertex,
+    /// Whether the message says that it is a revert, and does not just contain the word.
+    is_declared: bool,
+    named: BTreeSet<Vertex>,
+}
+
+/// How much of one commit a revert reverses.
+#[derive(Default)]
+struct Tally {
+    /// The sum over the commit's files.
+    shares: usize,
+    lines: usize,
+    has_restored_file: bool,
+    /// Whether the revert writes new lines into one of the files. They may be the change in another form.
+    is_rewritten: bool,
+}
+
+impl History {
+    /// The commits that call themselves a revert or may do so, newest first.
+    pub fn reverts(&self) -> &[Vertex] {
+        &self.reverts
+    }
+
+    /// Those of them whose diff can alter what is said of a change.
+    pub fn reverts_after(&self, change: &Containment) -> BTreeSet<Vertex> {
+        let mut reverts = BTreeSet::from_iter(change.doubted_by.iter().copied());
+        for &commit in &change.added_by {
+            let may_undo = |revert: &&Vertex| {
+                commit < **revert && self.oldest_searched(**revert) <= commit && self.is_ancestor(commit, **revert)
+            };
+            reverts.extend(self.reverts.iter().filter(may_undo));
+        }
+        reverts
+    }
+
+    /// Those of them that exactly one of two commits has.
+    pub fn reverts_between(&self, one: Vertex, other: Vertex) -> impl Iterator<Item = Vertex> {
+        self.reverts
+            .iter()
+            .copied()
+            .filter(move |revert| self.is_ancestor(*revert, one) != self.is_ancestor(*revert, other))
+    }
+
+    /// Returns a finding for each of the reverts.
+    ///
+    /// # Errors
+    /// What is missing from `diffs`. More may be missing once that is there.
+    pub fn examine(&self, reverts: &[Vertex], diffs: &Diffs) -> Result<Findings, MissingDiffs> {
+        let mut findings = Findings::new();
+        let mut commits = BTreeSet::new();
+        let mut edits = BTreeSet::new();
+        for &revert in reverts {
+            match Examination::new(self, diffs, revert).run() {
+                Ok(finding) => drop(findings.insert(self.id(revert), finding)),
+                Err(Need::Files(more)) => commits.extend(more),
+                Err(Need::Lines(more)) => edits.extend(more),
+            }
+        }
+        if commits.is_empty() && edits.is_empty() {
+            return Ok(findings);
+        }
+        let with_parent = |commit| (self.id(commit), self.id(self.graph.parents(commit)[0]));
+        Err(MissingDiffs { commits: commits.into_iter().map(with_parent).collect(), edits: Vec::from_iter(edits) })
+    }
+
+    /// Whether a history with this finding would give other answers. Most findings only confirm the message.
+    pub fn is_changed_by(&self, revert: &CommitId, finding: &Finding) -> bool {
+        let (Some(revert), Finding::Undoes(commits)) = (self.graph.vertex_of(revert), finding) else { return false };
+        !commits.is_empty() || self.links.awaiting_diff.contains(&revert)
+    }
+
+    fn oldest_searched(&self, revert: Vertex) -> Vertex {
+        Vertex(self.graph.trunk_end(revert).saturating_sub(SEARCHED_COMMITS + 1))
+    }
+}
+
+impl<'a> Examination<'a> {
+    fn new(history: &'a History, diffs: &'a Diffs, revert: Vertex) -> Self {
+        let History { graph, links, .. } = history;
+        let is_declared = graph.record(revert).revert_claim == RevertClaim::Declared;
+        Self { history, diffs, revert, is_declared, named: links.named_by_revert(graph, revert) }
+    }
+
+    fn run(&self) -> Result<Finding, Need> {
+        self.require_files(self.named.iter().chain([&self.revert]))?;
+        if self.files_of(self.revert).is_empty() {
+            return Ok(Finding::EmptyDiff);
+        }
+        let mut attribution = self.attribute_to(&self.named)?;
+        if !attribution.is_complete() {
+            attribution = self.attribute_to(&(&self.searched_commits() | &self.named))?;
+        }
+        let tallies = self.tally(&attribution);
+        let mut undone = BTreeMap::new();
+        if self.is_declared {
+            undone.extend(self.named_and_touched(&attribution, &tallies)?.into_iter().map(|one| (one, Extent::Part)));
+        }
+        for (&commit, tally) in &tallies {
+            undone.extend(self.extent(commit, tally, &attribution).map(|extent| (commit, extent)));
+        }
+        undone.retain(|commit, _| !self.is_settled(*commit));
+        Ok(Finding::Undoes(undone.into_iter().map(|(commit, extent)| (self.history.id(commit), extent)).collect()))
+    }
+
+    /// The latest ancestors of the revert, without merges. On another branch, its own commits come on top of [`SEARCHED_COMMITS`].
+    fn searched_commits(&self) -> BTreeSet<Vertex> {
+        let graph = &self.history.graph;
+        let oldest = self.history.oldest_searched(self.revert);
+        let mut pending = BTreeSet::from([graph.parents(self.revert)[0]]);
+        let mut commits = BTreeSet::new();
+        while let Some(commit) = pending.pop_last()
+            && commit >= oldest
+            && commits.len() < 2 * SEARCHED_COMMITS as usize
+        {
+            pending.extend(graph.parents(commit));
+            if !graph.is_merge(commit) {
+                commits.insert(commit);
+            }
+        }
+        commits
+    }
+
+    fn attribute_to(&self, commits: &BTreeSet<Vertex>) -> Result<Attribution<'a>, Need> {
+        self.require_files(commits.iter())?;
+        let earlier: Vec<_> = commits.iter().rev().map(|commit| (*commit, self.files_of(*commit))).collect();
+        let depth = if self.is_declared { DEPTH_IF_DECLARED } else { DEPTH_IF_POSSIBLE };
+        Attribution::of(self.files_of(self.revert), &earlier, depth, self.diffs).map_err(Need::Lines)
+    }
+
+    /// Any edit replaces lines of earlier commits, and that alone undoes nothing. So in a commit that is mostly new work, a file counts
+    /// only if it gets no new line, and the commit is a declared revert.
+    fn tally(&self, attribution: &Attribution<'_>) -> BTreeMap<Vertex, Tally> {
+        let new_lines_max = if self.is_declared { attribution.reversed_lines } else { attribution.reversed_lines / 2 };
+        let is_mostly_new = attribution.new_lines > new_lines_max;
+        let mut tallies = BTreeMap::<Vertex, Tally>::new();
+        for file in &attribution.files {
+            let is_rewritten = file.unexplained.added() > 0;
+            if is_mostly_new && (is_rewritten || !self.is_declared) {
+                continue;
+            }
+            for edit in &file.undone {
+                let tally = tallies.entry(edit.commit).or_default();
+                tally.shares += edit.share;
+                tally.lines += edit.lines.unwrap_or(0);
+                tally.has_restored_file |= edit.lines.is_none();
+                tally.is_rewritten |= is_rewritten;
+            }
+        }
+        tallies
+    }
+
+    /// `None` if the revert only has a few lines in common with the commit.
+    fn extent(&self, commit: Vertex, tally: &Tally, attribution: &Attribution<'_>) -> Option<Extent> {
+        let share = self.share(commit, tally);
+        if share >= WHOLE && !tally.is_rewritten {
+            return Some(Extent::Whole);
+        }
+        let is_much_of_revert = tally.has_restored_file || tally.lines * 4 >= attribution.reversed_lines;
+        let is_part = share >= WHOLE / 2 || self.named.contains(&commit) || (self.is_declared && is_much_of_revert);
+        is_part.then_some(Extent::Part)
+    }
+
+    /// The named commits that the revert may undo in another form: their code has moved or changed since, or it was reverted by hand.
+    fn named_and_touched(
+        &self,
+        attribution: &Attribution<'_>,
+        tallies: &BTreeMap<Vertex, Tally>,
+    ) -> Result<Vec<Vertex>, Need> {
+        let is_undone = |commit| tallies.get(&commit).is_some_and(|tally| self.share(commit, tally) >= WHOLE);
+        let is_clear = |file: &RevertedFile<'_>| {
+            let only_adds = file.unexplained.added() == file.unexplained.total();
+            only_adds && !file.undone.is_empty() && file.undone.iter().all(|edit| is_undone(edit.commit))
+        };
+        let unclear: Vec<_> = attribution.files.iter().filter(|file| !is_clear(file)).collect();
+        let is_open = |commit: &Vertex| !tallies.contains_key(commit) && !self.is_settled(*commit);
+        let mut open: Vec<_> = self.named.iter().copied().filter(is_open).collect();
+        if unclear.is_empty() || open.is_empty() {
+            return Ok(Vec::new());
+        }
+        let compared =
+            open.iter().flat_map(|commit| self.files_of(*commit)).chain(unclear.iter().map(|file| file.change));
+        let mut edits: Vec<_> = compared.map(|change| change.edit).collect();
+        if edits.len() > NAMED_FILES_MAX {
+            return Ok(open);
+        }
+        let lines = &self.diffs.lines;
+        edits.retain(|edit| !lines.contains_key(edit));
+        if !edits.is_empty() {
+            return Err(Need::Lines(edits));
+        }
+        let is_touched = |earlier: &FileChange| {
+            unclear.iter().any(|file| {
+                let is_rewritten = file.change.path == earlier.path && file.unexplained.added() > 0;
+                is_rewritten || lines[&file.change.edit].overlap(&lines[&earlier.edit]) > 0
+            })
+        };
+        open.retain(|commit| self.files_of(*commit).iter().any(is_touched));
+        Ok(open)
+    }
+
+    fn share(&self, commit: Vertex, tally: &Tally) -> usize {
+        tally.shares / self.files_of(commit).len()
+    }
+
+    /// Whether the message already makes it certain that this revert takes the commit out.
+    fn is_settled(&self, commit: Vertex) -> bool {
+        self.history.links.is_reverted_by(&self.history.graph, commit, self.revert)
+    }
+
+    /// A commit without parents may be the start of a shallow history. Its changes are unknown, and count as none.
+    fn require_files<'c>(&self, commits: impl Iterator<Item = &'c Vertex>) -> Result<(), Need> {
+        let graph = &self.history.graph;
+        let is_missing = |commit: &Vertex| {
+            !graph.parents(*commit).is_empty() && !self.diffs.files.contains_key(&graph.record(*commit).id)
+        };
+        let missing: Vec<_> = commits.copied().filter(is_missing).collect();
+        if missing.is_empty() { Ok(()) } else { Err(Need::Files(missing)) }
+    }
+
+    fn files_of(&self, commit: Vertex) -> &'a [FileChange] {
+        self.diffs.files.get(&self.history.graph.record(commit).id).map_or(&[], Vec::as_slice)
+    }
+}

@@ -1,0 +1,93 @@
+//! Finds the word with which a text calls its commit a revert or a reapplication. The text is in lower case.
+
+use crate::history::clue::{Link, Rank};
+use crate::history::forms::{Form, forms};
+use crate::history::references::places;
+
+/// Words that can open a clause before its verb, as in `This commit reverts`. So can adverbs.
+const OPENING_WORDS: [&str; 9] = ["this", "commit", "pr", "change", "patch", "we", "also", "partial", "hotfix"];
+
+/// A title or the name of a branch, around its first word for a revert or a reapply.
+///
+/// In `ui: revert "log in"`, `before` is `ui: ` and `after` is ` "log in"`.
+pub(super) struct Undoing<'a> {
+    pub(super) before: &'a str,
+    pub(super) after: &'a str,
+    pub(super) is_reapply: bool,
+    /// Whether the word begins a clause, unlike in `Add rollback support` and `Do not revert`.
+    pub(super) is_leading: bool,
+    /// `Partially revert`, `revert(ui, partial):`.
+    pub(super) is_partial: bool,
+    /// Whether the word is also a common name of a feature, as in `feat(rollback): Add a button`.
+    pub(super) may_be_topic: bool,
+}
+
+impl<'a> Undoing<'a> {
+    pub(super) fn of(text: &'a str) -> Option<Self> {
+        // `undocumented` begins like `undo`.
+        let is_meant = |(before, _): &(&str, &str)| {
+            !forms().any(|form| matches!(form, Form::OtherWord(word) if text[before.len()..].starts_with(word)))
+        };
+        let found = forms().filter_map(|form| match form {
+            Form::RevertWord(word) => Some((places(text, word).find(is_meant)?, false)),
+            Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
+            _ => None,
+        });
+        // The first word counts, and of two words at one place the longer: `revert^2` is a reapply.
+        let ((before, after), is_reapply) = found.min_by_key(|((before, after), _)| (before.len(), after.len()))?;
+        let may_be_topic = !is_reapply && !text[before.len()..].starts_with("revert");
+        // This drops the ending of `reverted` or `reverting`.
+        let after = after.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
+        let last = before.rsplit(|letter: char| !letter.is_alphanumeric()).find(|word| !word.is_empty());
+        let next = after.trim_start_matches([' ', '-', '_', '/', '(', '[', ']', '!', ':']);
+        let scope = after.strip_prefix('(').and_then(|rest| rest.split_once(')')).map_or("", |(scope, _)| scope);
+        let is_partial = forms().any(|form| match form {
+            Form::DoubtWord(word) => {
+                last.is_some_and(|last| last.starts_with(word)) || next.starts_with(word) || scope.contains(word)
+            }
+            _ => false,
+        });
+        Some(Self { before, after, is_reapply, is_leading: begins_clause(before), is_partial, may_be_topic })
+    }
+
+    /// Only a `[tag]` and a `scope:` may be before a word for a reapply: `[1.2] fix(ui): Reland "A"` counts, and `Soon we reland "A"` does not.
+    pub(super) fn counts_in_title(&self) -> bool {
+        let tagged = self.before.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+        let rest = tagged.map_or(self.before, |(_, rest)| rest).trim();
+        let is_scope = |scope: &str| !scope.split_once('(').map_or(scope, |(kind, _)| kind).contains([' ', '"']);
+        !self.is_reapply || rest.is_empty() || rest.strip_suffix(':').is_some_and(is_scope)
+    }
+
+    /// The text after the word, without the `(scope)!: ` of a conventional commit: `log in` for `revert(ui)!: log in`.
+    pub(super) fn rest(&self) -> &'a str {
+        let scoped = self.after.strip_prefix('(').and_then(|rest| rest.split_once(':')).map(|(_, rest)| rest);
+        scoped.unwrap_or(self.after).trim_start_matches(['!', ':', ']', ')', ' '])
+    }
+
+    /// The text before, inside and after the outermost quotes. A forge may have cut off the closing quote.
+    pub(super) fn quoted(&self) -> Option<(&'a str, &'a str, &'a str)> {
+        let rest = self.rest();
+        let other = [('\'', '\''), ('`', '`'), ('“', '”')].into_iter().find(|(open, _)| rest.starts_with(*open));
+        let (open, close) = other.unwrap_or(('"', '"'));
+        let (before, inside) = rest.split_once(open)?;
+        let (inside, after) = inside.rsplit_once(close).unwrap_or((inside, ""));
+        Some((before, inside, after))
+    }
+
+    pub(super) fn outside_quotes(&self) -> [&'a str; 2] {
+        self.quoted().map_or([self.after, ""], |(before, _, after)| [before, after])
+    }
+
+    pub(super) const fn link(&self, rank: Rank) -> Link {
+        if self.is_reapply { Link::Reapplies(rank) } else { Link::Reverts(rank) }
+    }
+}
+
+/// Whether the word after this text begins a clause. Tags, scopes, tickets and emoji may come first: `[1.2] WEB-12 ui: `.
+fn begins_clause(before: &str) -> bool {
+    let clause = before.rsplit([':', ',', ';', '(', ')', '[', ']', '/', '|']).next().unwrap_or_default();
+    let words =
+        clause.split_whitespace().rev().take_while(|word| !matches!(*word, "and" | "-") && !word.ends_with('.'));
+    let mut words = words.filter(|word| word.contains(char::is_alphabetic) && !word.contains(char::is_numeric));
+    words.all(|word| word.ends_with("ly") || OPENING_WORDS.contains(&word))
+}
