@@ -9,6 +9,7 @@ mod local;
 mod projects;
 mod repositories;
 mod repositories_tags;
+mod reverts;
 mod specs;
 mod team;
 mod verdicts;

@@ -15,7 +15,11 @@ pub(crate) async fn list(client: &Client, pages: &PageArguments, printer: &mut P
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
 }
 
-fn row(Repository { name, state, error, commits, tags, fetched_at }: &Repository) -> [String; 6] {
+fn row(Repository { name, state, error, commits, tags, fetched_at, missing_diffs }: &Repository) -> [String; 6] {
+    let missing = missing_diffs.first().map(|newest| {
+        let others = if missing_diffs.len() > 1 { " and of older ones" } else { "" };
+        format!("cannot fetch the diff of the revert {:.7}{others}: {}", newest.commit, newest.error)
+    });
     let or_nothing = |text: Option<String>| text.unwrap_or_else(|| NOTHING.to_owned());
     [
         or_nothing(name.clone()),
@@ -23,6 +27,6 @@ fn row(Repository { name, state, error, commits, tags, fetched_at }: &Repository
         commits.to_string(),
         tags.to_string(),
         or_nothing(fetched_at.as_deref().map(to_the_second)),
-        or_nothing(error.clone()),
+        or_nothing(error.clone().or(missing)),
     ]
 }

@@ -80,7 +80,14 @@ pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &m
     let WhereArguments { of, wait, timeout, consistency, .. } = arguments;
     let of = &document::from_root(client, resolved(of).await?).await;
     let answer = match wait {
-        None => arguments.ask(client, of, (*consistency).into()).await.map_err(|error| arguments.failure(of, error))?,
+        None => loop {
+            let answer =
+                arguments.ask(client, of, (*consistency).into()).await.map_err(|error| arguments.failure(of, error))?;
+            // The node of `--local` ends with the command, so a second run would get no further. Each request waits for the diffs.
+            if !arguments.local || answer.steps.iter().all(|step| !step.provisional) {
+                break answer;
+            }
+        },
         Some(goal) => {
             match gate::wait(*timeout, &printer.notices(), async || check(client, of, arguments, goal).await).await? {
                 Gate::Open(answer) => {
@@ -204,6 +211,8 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
         None => waiting_for.as_ref().map(|next| &next.message),
     };
     lines.extend(awaited.map(|awaited| one_line(&format!("→ waiting for  {awaited}"))));
+    let doubt = answer.artifact.as_ref().and_then(|artifact| artifact.doubt.as_ref());
+    lines.extend(doubt.map(|doubt| one_line(&format!("The artifact has a doubt: {doubt}."))));
     if *cut_off {
         let age = staleness_ms.map_or_else(|| "of any age".to_owned(), |age| format!("{} s old", age.div_ceil(1_000)));
         lines.push(format!("This node is cut off from the quorum: what it shows may be {age}."));

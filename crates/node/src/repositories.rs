@@ -4,9 +4,11 @@
 //!   brings its own. `settings` reads the table of the configuration file, and `forge_table` its keys that connect a forge.
 //! - `joining` makes one entry of all setups and queues of a repository. `all` has a `Followed` for each, and finds it by its name.
 //! - `followed` is what requests use. `schedule` says when to fetch, `fetching` does it, and `graph` builds the history.
+//!   `examining` fetches the diffs of reverts.
 //! - `routes` is the HTTP API, `tags` serves the routes of validation, and `metrics` has the metrics.
 
 pub(crate) mod all;
+mod examining;
 pub(crate) mod fetching;
 pub(crate) mod followed;
 mod forge_table;

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::thread;
 
 use plimsoll_tests::cli::{Run, command, finish, run, text};
+use plimsoll_tests::cluster::until;
 use plimsoll_tests::trunk::Trunk;
 use serde_json::{Value, json};
 
@@ -152,6 +153,32 @@ fn issues_and_closed_pull_requests_do_not_count_and_a_spec_without_others_never_
         assert_ends(&wait(&team, &[spec]), code, &advice);
         assert!(team.show(spec).contains(&advice), "{spec}");
     }
+}
+
+#[test]
+fn issues_beyond_the_last_row_do_not_block_the_wait() {
+    let team = with_commits(&["Queue jobs (#7)"]);
+    let issues: Vec<_> = (100..210).map(|number| format!("web/issues/{number}")).collect();
+    link(&team, "queue", &issues.iter().map(String::as_str).chain(["web/pull/7"]).collect::<Vec<_>>());
+    deploy(&team, "web", "HEAD", "production");
+    assert_eq!(wait(&team, &["queue", "--strict"]).code, 0);
+}
+
+#[test]
+fn a_spec_has_a_doubt_while_the_writes_of_a_member_are_missing() {
+    let mut trunk = Trunk::empty();
+    trunk.commit("Queue jobs (#7)");
+    trunk.serve(3, &entry(&trunk, "acme", "acme/web", "web"));
+    let mut team = Team { trunk };
+    until_step(&team, "acme/web#7", "merged merged main");
+    link(&team, "queue", &["web/pull/7"]);
+    deploy(&team, "web", "HEAD", "production");
+    until("the strict wait passes", || wait(&team, &["queue", "--strict"]).code == 0);
+
+    team.trunk.kill_node(2);
+    until("the strict wait fails", || wait(&team, &["queue", "--strict"]).code == 4);
+    assert_ends(&wait(&team, &["queue"]), 0, "its status and links may be stale");
+    assert_eq!(wait(&team, &["acme/web#7", "--strict"]).code, 0);
 }
 
 #[test]

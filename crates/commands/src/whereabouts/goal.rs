@@ -43,6 +43,9 @@ impl Goal {
 
     /// `None` if one change has reached the goal.
     pub(super) fn shortfall(&self, answer: &Whereabouts) -> Option<Shortfall> {
+        if let Some(step) = self.steps(answer).find(|step| step.provisional && is_done(step)) {
+            return Some(Shortfall { reason: step.doubt.clone().unwrap_or_default(), ..Shortfall::default() });
+        }
         // A release that has the change can still be deployed, although its branch has reverted it since.
         let is_deployable = matches!(self, Self::Running(_)) && Self::Released.is_reached(answer);
         (!self.is_reached(answer)).then(|| Shortfall {

@@ -82,15 +82,21 @@ impl Context {
         environment: &Environment,
     ) -> Result<Option<(Comparer, Vertex)>, LedgerError> {
         let began = Instant::now();
-        loop {
+        'search: loop {
             let mut unfetched = Vec::new();
             for repository in candidates {
                 // Read before the history, as a fetch may end in between.
                 let is_fresh = repository.status().age.is_some_and(|age| age < began.elapsed());
-                let comparer =
-                    Comparer { repository: Arc::clone(repository), history: repository.view(began).await?.history };
+                let view = repository.view(began).await?;
+                let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(&view.history) };
                 if let Some(commit) = comparer.commit_of(&self.all.repositories, &environment.current.subject) {
-                    return Ok(Some((comparer, commit)));
+                    // An announcement cannot be taken back, so it waits for the diffs of reverts.
+                    let reverts = repository.newest_unexamined(&view);
+                    if reverts.is_empty() || began.elapsed() >= FETCH_WAIT_MAX {
+                        return Ok(Some((comparer, commit)));
+                    }
+                    repository.examine(&view.history, &reverts, began + FETCH_WAIT_MAX).await;
+                    continue 'search;
                 }
                 if !is_fresh && repository.upstream.is_some() && self.may_have(repository, environment) {
                     unfetched.push(repository);

@@ -13,6 +13,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
 
 use super::all::Repositories;
+use super::examining;
 use super::followed::Followed;
 use super::graph::{Fetched, head_of};
 use crate::validation::queue_handle::QueueHandle;
@@ -22,13 +23,20 @@ pub(crate) const REPOSITORIES: Product = "repositories";
 /// How many fetches from one host a node runs at a time. So a host that hangs delays only its own repositories.
 const FETCHES_MAX: usize = 8;
 
+/// The same for the diffs of reverts, which also take memory and processor time.
+const EXAMINATIONS_MAX: usize = 2;
+
 /// Starts a task for each repository that has an upstream. They need no ledger.
 pub(crate) fn start(supervisor: &mut Supervisor, repositories: &Repositories, wall_clock: &WallClock) {
     let mut by_host = BTreeMap::new();
     for followed in repositories.all().cloned() {
         let Some(upstream) = followed.upstream.clone() else { continue };
         let host = host_of(upstream.location()).to_ascii_lowercase();
-        let permits = by_host.entry(host).or_insert_with(|| Arc::new(Semaphore::new(FETCHES_MAX)));
+        let limits = || [FETCHES_MAX, EXAMINATIONS_MAX].map(|count| Arc::new(Semaphore::new(count)));
+        let [permits, examinations] = by_host.entry(host).or_insert_with(limits);
+        if upstream.diffs().is_some() {
+            supervisor.spawn(REPOSITORIES, (Arc::clone(&followed), Arc::clone(examinations)), examining::run);
+        }
         let fetcher = Fetcher { followed, upstream, permits: Arc::clone(permits), wall_clock: Arc::clone(wall_clock) };
         supervisor.spawn(REPOSITORIES, fetcher, Fetcher::run);
     }

@@ -1,9 +1,11 @@
 //! A node's handle to one repository: gives its history, and asks for fetches.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::history::History;
+use plimsoll_domain::history::{Finding, History, Vertex};
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_node_kernel::http::passive_reads;
@@ -23,6 +25,12 @@ use crate::validation::queue_handle::QueueHandle;
 /// How long a request waits for fetches in all.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// How long a request waits for the diffs of reverts. `where --wait` gives its last check five seconds.
+pub(crate) const DIFFS_WAIT_MAX: Duration = Duration::from_secs(4);
+
+/// How many of the newest reverts are examined before any request needs them.
+const NEWEST_REVERTS: usize = 256;
+
 /// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
 const REPORT_LEAD: Duration = Duration::from_secs(5);
 
@@ -37,6 +45,8 @@ pub(crate) struct Followed {
     pub(super) label: String,
     pub(super) graph: Graph,
     pub(super) schedule: watch::Sender<Schedule>,
+    /// The reverts whose diffs requests are waiting for.
+    pub(super) wanted_reverts: watch::Sender<BTreeSet<CommitId>>,
 }
 
 /// How the fetches of a repository go.
@@ -53,7 +63,16 @@ pub(crate) struct Status {
 impl Followed {
     pub(super) fn new(label: String, Entry { settings, name, upstream, queues, .. }: Entry) -> Self {
         let graph = Graph::new(name.clone(), queues.clone(), &settings.tags);
-        Self { settings, name, queues, upstream, label, graph, schedule: watch::Sender::default() }
+        Self {
+            settings,
+            name,
+            queues,
+            upstream,
+            label,
+            graph,
+            schedule: watch::Sender::default(),
+            wanted_reverts: watch::Sender::default(),
+        }
     }
 
     /// The history, with the current heads of the queues in it. Until `deadline`, it waits for the first reading, and for the fetch of a
@@ -98,6 +117,51 @@ impl Followed {
         let Some(number) = number.filter(|_| self.upstream.is_some()) else { return false };
         self.wait_for(number, deadline).await;
         true
+    }
+
+    /// Those of these reverts whose diffs are still to come.
+    pub(crate) fn unexamined(&self, view: &View, reverts: impl IntoIterator<Item = Vertex>) -> Vec<Vertex> {
+        if self.upstream.as_ref().is_none_or(|upstream| upstream.diffs().is_none()) {
+            return Vec::new();
+        }
+        reverts.into_iter().filter(|revert| !view.findings.contains_key(&view.history.id(*revert))).collect()
+    }
+
+    /// The newest reverts whose diffs are still to come. No request has to ask for them.
+    pub(crate) fn newest_unexamined(&self, view: &View) -> Vec<Vertex> {
+        self.unexamined(view, view.history.reverts().iter().copied().take(NEWEST_REVERTS))
+    }
+
+    /// Has these reverts examined before any others.
+    pub(crate) fn examine_soon(&self, history: &History, reverts: &[Vertex]) {
+        if !reverts.is_empty() {
+            self.wanted_reverts.send_modify(|wanted| wanted.extend(reverts.iter().map(|revert| history.id(*revert))));
+        }
+    }
+
+    /// The same, and waits for that until `deadline`.
+    pub(crate) async fn examine(&self, history: &History, reverts: &[Vertex], deadline: Instant) {
+        self.examine_soon(history, reverts);
+        if !passive_reads::is_passive() {
+            let ids: Vec<_> = reverts.iter().map(|revert| history.id(*revert)).collect();
+            let is_done = |view: &View| ids.iter().all(|id| !view.is_unexamined(id));
+            drop(timeout_at(deadline, self.graph.watch().wait_for(is_done)).await);
+        }
+    }
+
+    /// The reverts whose diffs could not be fetched, newest first, each with the cause.
+    pub(super) fn missing_diffs(&self) -> Vec<(CommitId, String)> {
+        let View { history, findings, .. } = self.graph.snapshot();
+        let mut missing = Vec::new();
+        for (id, finding) in findings.iter() {
+            if let Finding::Unavailable(cause) = finding
+                && let Some(revert) = history.find(id.as_str())
+            {
+                missing.push((history.committed_at(revert), id.clone(), cause.clone()));
+            }
+        }
+        missing.sort_unstable();
+        missing.into_iter().rev().map(|(_, id, cause)| (id, cause)).collect()
     }
 
     /// Whether a fetch is worth waiting for.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 
-use plimsoll_domain::history::{Commits, History, Refs};
+use plimsoll_domain::history::{Commits, Findings, History, Refs};
 use plimsoll_domain::ledger::validation::{Commit, CommitId, LinePosition};
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_store::ledger::LedgerError;
@@ -27,6 +27,8 @@ pub(crate) struct View {
     pub(crate) history: Arc<History>,
     /// In the order of the queues.
     pub(crate) heads: Heads,
+    /// The reverts that were examined. The history reflects all of these.
+    pub(crate) findings: Arc<Findings>,
 }
 
 /// What git has given.
@@ -53,6 +55,13 @@ struct NewLine {
     parent_of_oldest: Option<CommitId>,
 }
 
+impl View {
+    /// A revert that a force push has dropped needs no examination.
+    pub(super) fn is_unexamined(&self, revert: &CommitId) -> bool {
+        !self.findings.contains_key(revert) && self.history.find(revert.as_str()).is_some()
+    }
+}
+
 impl Graph {
     pub(super) fn new(
         name: Option<RepositoryName>,
@@ -62,7 +71,11 @@ impl Graph {
         Self {
             release_patterns: release_patterns.into(),
             fetched: Arc::new(Mutex::new(Fetched { refs: Refs::default(), commits: Commits::new(name) })),
-            snapshot: watch::Sender::new(View { history: Arc::default(), heads: vec![None; queues.len()] }),
+            snapshot: watch::Sender::new(View {
+                history: Arc::default(),
+                heads: vec![None; queues.len()],
+                findings: Arc::default(),
+            }),
             queues,
         }
     }
@@ -101,23 +114,50 @@ impl Graph {
     /// A view that has the current heads of the queues. `settled` are the heads for which no further fetch is needed.
     pub(super) async fn catch_up(&self, settled: &Heads) -> Result<View, LedgerError> {
         let fetched = Arc::clone(&self.fetched).lock_owned().await;
-        let (history, heads) = (self.history(), self.heads().await?);
+        let View { history, findings, .. } = self.snapshot();
+        let heads = self.heads().await?;
         if history.covers(&present(&heads)) {
-            self.snapshot.send_replace(View { history: Arc::clone(&history), heads: unmoved(&heads, settled) });
-            return Ok(View { history, heads });
+            self.snapshot.send_modify(|view| view.heads = unmoved(&heads, settled));
+            return Ok(View { history, heads, findings });
         }
         let lines = self.new_lines(&fetched.commits).await?;
-        self.build(fetched, lines, settled).await
+        self.build(fetched, lines, settled, findings).await
     }
 
     /// Publishes the result of a fetch. `settled` are the heads from before it.
     pub(super) async fn replace(&self, news: Fetched, settled: &Heads) -> Result<View, LedgerError> {
         let mut fetched = Arc::clone(&self.fetched).lock_owned().await;
+        // In a history that was deepened, a revert may undo commits that were missing.
+        let findings =
+            if news.refs.shallow == fetched.refs.shallow { self.snapshot().findings } else { Arc::default() };
         *fetched = news;
+        self.rebuild(fetched, settled, findings).await
+    }
+
+    /// Publishes what the diffs of some reverts have shown.
+    pub(super) async fn add_findings(&self, new: Findings) {
+        let fetched = Arc::clone(&self.fetched).lock_owned().await;
+        let View { history, heads, mut findings } = self.snapshot();
+        let is_changed = new.iter().any(|(revert, finding)| history.is_changed_by(revert, finding));
+        Arc::make_mut(&mut findings).extend(new);
+        if is_changed {
+            // It fails only while the node stops.
+            drop(self.rebuild(fetched, &heads, findings).await);
+        } else {
+            self.snapshot.send_modify(|view| view.findings = findings);
+        }
+    }
+
+    async fn rebuild(
+        &self,
+        fetched: OwnedMutexGuard<Fetched>,
+        settled: &Heads,
+        findings: Arc<Findings>,
+    ) -> Result<View, LedgerError> {
         // Git's part needs no ledger. The next view reads the lines again, and reports the error.
         let without_lines = |_| self.queues.iter().map(|_| NewLine::default()).collect();
         let lines = self.new_lines(&fetched.commits).await.unwrap_or_else(without_lines);
-        self.build(fetched, lines, settled).await
+        self.build(fetched, lines, settled, findings).await
     }
 
     /// In the order of the queues.
@@ -146,6 +186,7 @@ impl Graph {
         fetched: OwnedMutexGuard<Fetched>,
         lines: Vec<NewLine>,
         settled: &Heads,
+        findings: Arc<Findings>,
     ) -> Result<View, LedgerError> {
         let size = fetched.commits.len() + lines.iter().map(|line| line.newest_first.len()).sum::<usize>();
         let heads: Heads = lines.iter().map(|line| line.head.clone()).collect();
@@ -156,9 +197,11 @@ impl Graph {
             for line in lines.iter().filter(|line| !line.newest_first.is_empty()) {
                 appender.add_line(&line.newest_first, line.parent_of_oldest.as_ref());
             }
-            let history = Arc::new(History::new(appender.finish(), &fetched.refs, &present(&heads), &patterns));
-            snapshot.send_replace(View { history: Arc::clone(&history), heads: settled });
-            View { history, heads }
+            let history =
+                History::with_findings(appender.finish(), &fetched.refs, &present(&heads), &patterns, &findings);
+            let view = View { history: Arc::new(history), heads, findings };
+            snapshot.send_replace(View { heads: settled, ..view.clone() });
+            view
         };
         run_over(size, build).await
     }

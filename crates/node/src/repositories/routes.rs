@@ -21,6 +21,8 @@ use super::followed::{Followed, Status};
 
 const REPOSITORIES_LIST: List = List::with_letter(b'g');
 
+const MISSING_DIFFS_MAX: usize = 20;
+
 pub(crate) fn router() -> OpenApiRouter<Mounted<Repositories>> {
     OpenApiRouter::new().routes(routes!(list_repositories))
 }
@@ -63,6 +65,7 @@ async fn describe(followed: &Followed) -> Result<v1::Repository, ApiError> {
         // No task keeps it up to date.
         None => followed.view(Instant::now()).await?.history,
     };
+    let missing = followed.missing_diffs().into_iter().take(MISSING_DIFFS_MAX);
     Ok(v1::Repository {
         name: followed.name.as_ref().map(|name| name.as_str().to_owned()),
         state: state.name().to_owned(),
@@ -70,5 +73,6 @@ async fn describe(followed: &Followed) -> Result<v1::Repository, ApiError> {
         commits: history.commit_count() as u64,
         tags: history.tag_count() as u64,
         fetched_at: fetched_at.map(UnixNanos::to_text),
+        missing_diffs: missing.map(|(commit, error)| v1::MissingDiff { commit: commit.to_string(), error }).collect(),
     })
 }

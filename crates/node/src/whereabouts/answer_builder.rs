@@ -28,6 +28,8 @@ pub(super) enum Need {
 pub(super) struct AnswerBuilder {
     pub(super) title: Option<String>,
     pub(super) stale_history: Option<StaleHistory>,
+    /// Whether each branch that had the change has reverted it.
+    pub(super) is_reverted: bool,
     steps: Vec<WhereStep>,
     needs: Vec<(Need, WaitingFor)>,
 }
@@ -69,7 +71,7 @@ impl AnswerBuilder {
 
     /// The answer; `None` if it has no step.
     pub(super) fn finish(self, of: String, url: Option<PullRequestUrl>) -> Option<Whereabouts> {
-        let Self { title, stale_history, steps, mut needs } = self;
+        let Self { title, stale_history, steps, mut needs, .. } = self;
         let has = |kind, state| steps.iter().any(|step| step.kind() == kind && step.state() == state);
         let runs = has(StepKind::Running, StepState::Running);
         let is_out = runs || has(StepKind::Released, StepState::Released);

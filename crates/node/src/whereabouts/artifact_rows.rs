@@ -46,9 +46,10 @@ pub(super) async fn add(
             // A pull request waits for its merge only if an earlier step shows that it exists.
             add_artifact(id, artifact, &mut builder);
             row.followed |= add_steps_from_merge(lookup, &change, &mut builder).await?;
+            let is_reverted = builder.is_reverted;
             let own = builder.finish(row.name.clone(), None).unwrap_or_default();
             row.counts = own.steps.iter().all(|step| step.state() != StepState::Closed);
-            row.message = row_summary::progress(&own);
+            row.message = row_summary::progress(&own, is_reverted);
             row.title = own.title;
             row.waiting_for = own.waiting_for;
             row.steps = own.steps.into_iter().filter(|step| step.kind() != StepKind::Tracked).collect();
@@ -62,7 +63,7 @@ pub(super) async fn add(
         }
         rows.push(row);
     }
-    let unlisted = links.len() - rows.len();
+    let unlisted = links[rows.len()..].iter().filter(|link| link.kind() != RefKind::Issue).count();
     let waiting_for = if unlisted > 0 || rows.iter().any(|row| row.counts) {
         let has_revert = rows.iter().any(row_summary::is_blocked_by_revert);
         let advice = if has_revert { format!(". {}", how_to_remove(id)) } else { String::new() };
@@ -79,6 +80,7 @@ pub(super) async fn add(
         since: artifact.winner.since().to_text(),
         truncated: unlisted > 0,
         waiting_for,
+        doubt: None,
     });
     answer.refs = Some(rows);
     Ok(())

@@ -161,6 +161,7 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
             let is_last = place == turns.len();
             located.explain(step, ChangeStatus { doubt: at_head.doubt.filter(|_| is_last), ..status });
             if is_last && is_reverted_everywhere {
+                answer.is_reverted = true;
                 answer.wait_for(Need::Merge, None, &format!("{} reverted it on {name}", id.short()));
             }
         }

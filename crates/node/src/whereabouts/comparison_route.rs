@@ -20,13 +20,13 @@ use tokio::time::Instant;
 use super::answer_builder::stale;
 use super::comparison::Comparer;
 use super::comparisons_in_progress::Differences;
-use super::explanation::objection;
+use super::explanation::{objection, pending_diff};
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
 use crate::environments::view::Environments;
 use crate::ledger::documented_problems::OfLedgerRead;
 use crate::ledger::requests::Reading;
-use crate::repositories::followed::{Followed, WAIT_MAX};
+use crate::repositories::followed::{DIFFS_WAIT_MAX, Followed, WAIT_MAX};
 use crate::whereabouts::state::WhereState;
 
 const COMPARISON_LIST: List = List::with_letter(b'm');
@@ -71,12 +71,17 @@ pub(super) async fn get_comparison(
     let search = Search { environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
     let candidates = state.selected(&reading.tenant, asked.repository.as_deref())?;
     let resumed = paging.after(COMPARISON_LIST, Resumption::parse)?;
-    let (mut comparer, mut sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+    let (mut comparer, mut sides, mut unexamined) =
+        search.run(candidates).await.map_err(|error| reading.aged(error))?;
+    if !unexamined.is_empty() {
+        comparer.repository.examine(&comparer.history, &unexamined, Instant::now() + DIFFS_WAIT_MAX).await;
+        (comparer, sides, unexamined) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+    }
     if let Some(resumed) = &resumed {
         if resumed.sides_in(&comparer.history).is_none() {
             // The first page may be from a member that has fetched later.
             comparer.repository.fetch_missing(Instant::now() + WAIT_MAX).await;
-            (comparer, sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+            (comparer, sides, unexamined) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
         }
         // An environment may have moved on since the first page.
         [sides[0].commit, sides[1].commit] = resumed.sides_in(&comparer.history).ok_or_else(list_has_changed)?;
@@ -104,6 +109,7 @@ pub(super) async fn get_comparison(
             let containment = difference.change.follow(history);
             item.doubt = objected.iter().find_map(|(side, all)| objection(history, all, &containment, side.commit));
         }
+        item.doubt = item.doubt.or_else(|| pending_diff(history, &unexamined));
         items.push(item);
     }
     let [from, to] =
@@ -165,7 +171,8 @@ struct Search<'a> {
     asked: &'a Compared,
 }
 
-type Found = (Comparer, [Side; 2]);
+/// The repository, the two sides, and the reverts between them that are not examined yet.
+type Found = (Comparer, [Side; 2], Vec<Vertex>);
 
 impl Search<'_> {
     async fn run(&self, candidates: &[Arc<Followed>]) -> Result<Found, ApiError> {
@@ -197,8 +204,8 @@ impl Search<'_> {
         let mut found = None;
         let mut cause = None;
         for repository in candidates {
-            let comparer =
-                Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
+            let view = repository.view(deadline).await?;
+            let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(&view.history) };
             let sides = Sides { comparer: &comparer, environments: &self.environments };
             let Some(from) = sides.find(&self.asked.from).await? else {
                 cause.get_or_insert(why_unknown(&sides, &self.asked.from)?);
@@ -217,7 +224,10 @@ impl Search<'_> {
                 Ok(_) if found.is_some() => {
                     return Err(invalid("repository", "must be given, as several have both sides"));
                 }
-                Ok(to) => found = Some((comparer, [from, to])),
+                Ok(to) => {
+                    let unexamined = repository.unexamined(&view, view.history.reverts_between(from.commit, to.commit));
+                    found = Some((comparer, [from, to], unexamined));
+                }
                 Err(unknown) => cause = Some(unknown),
             }
         }

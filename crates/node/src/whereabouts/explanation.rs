@@ -50,6 +50,11 @@ pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
     })
 }
 
+/// The doubt of a change while these later reverts are not examined.
+pub(super) fn pending_diff(history: &History, reverts: &[Vertex]) -> Option<String> {
+    reverts.first().map(|revert| format!("the diff of the revert {} is being fetched", name(history, *revert)))
+}
+
 /// Why an environment may not be as its commit `running` says. A record that may be a deployment matters only if it differs in the change.
 pub(crate) fn objection(
     history: &History,

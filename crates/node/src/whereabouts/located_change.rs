@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, History, Number, Sign};
+use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, History, Number, Presence, Sign, Vertex};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -10,7 +10,7 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
 use super::asked_change::{AskedChange, number_of};
-use super::explanation::{doubt, evidence};
+use super::explanation::{doubt, evidence, pending_diff};
 use super::lookup::Lookup;
 use super::stack::carriers;
 use crate::repositories::followed::{Followed, View};
@@ -24,6 +24,8 @@ pub(super) struct LocatedChange<'a> {
     pub(super) containment: Containment,
     /// How it was found, if its commit does not show that: `with #1`.
     pub(super) remark: Option<String>,
+    /// The later reverts whose diffs are still being fetched.
+    unexamined: Vec<Vertex>,
 }
 
 impl<'a> LocatedChange<'a> {
@@ -39,15 +41,12 @@ impl<'a> LocatedChange<'a> {
         };
         let mut locations = Vec::new();
         for repository in &repositories {
-            let View { history, heads } = lookup.view(repository).await?;
-            let found = follow(lookup, &history, change, own.map(Arc::as_ref))?;
-            locations.extend(found.map(|(containment, remark)| Self {
-                repository,
-                history,
-                heads,
-                containment,
-                remark,
-            }));
+            let mut found = Self::find(lookup, repository, change, own).await?;
+            if let Some(early) = found.as_ref().filter(|found| !found.unexamined.is_empty()) {
+                repository.examine(&early.history, &early.unexamined, lookup.diffs_deadline).await;
+                found = Self::find(lookup, repository, change, own).await?;
+            }
+            locations.extend(found);
         }
         if locations.is_empty() {
             match (&change.asked_commit, &change.merge, &change.record) {
@@ -60,6 +59,21 @@ impl<'a> LocatedChange<'a> {
             }
         }
         Ok(locations)
+    }
+
+    async fn find(
+        lookup: &Lookup<'a>,
+        repository: &'a Arc<Followed>,
+        change: &AskedChange,
+        own: Option<&Arc<Followed>>,
+    ) -> Result<Option<Self>, LedgerError> {
+        let view = lookup.view(repository).await?;
+        let Some((containment, remark)) = follow(lookup, &view.history, change, own.map(Arc::as_ref))? else {
+            return Ok(None);
+        };
+        let unexamined = repository.unexamined(&view, view.history.reverts_after(&containment));
+        let View { history, heads, .. } = view;
+        Ok(Some(Self { repository, history, heads, containment, remark, unexamined }))
     }
 
     /// Gives a step the evidence and the doubt of a status, in its fields and in its message.
@@ -79,6 +93,10 @@ impl<'a> LocatedChange<'a> {
 
     pub(super) fn add_doubt(&self, step: &mut WhereStep, status: ChangeStatus) {
         add_doubt(step, doubt(&self.history, status));
+        if status.presence == Presence::Present && !self.unexamined.is_empty() {
+            add_doubt(step, pending_diff(&self.history, &self.unexamined));
+            step.provisional = true;
+        }
     }
 
     /// The copy or revert that decides a status; `None` if the change itself does.

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 use crate::environments::view::Environments;
 use crate::packages::package_index::PackageIndex;
-use crate::repositories::followed::{Followed, View, WAIT_MAX};
+use crate::repositories::followed::{DIFFS_WAIT_MAX, Followed, View, WAIT_MAX};
 
 /// How long a request waits for the index of artifacts, which is rebuilt after each start.
 const INDEX_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -46,6 +46,7 @@ pub(crate) struct Lookup<'a> {
     deployed: OnceCell<Vec<Environment>>,
     /// Until when the request may wait for git.
     deadline: Instant,
+    pub(super) diffs_deadline: Instant,
     /// The repositories that lack something that the request has looked for.
     pub(super) lacking: Mutex<Vec<&'a Arc<Followed>>>,
 }
@@ -67,6 +68,7 @@ impl<'a> Lookup<'a> {
             environments,
             deployed: OnceCell::new(),
             deadline,
+            diffs_deadline: Instant::now() + DIFFS_WAIT_MAX,
             lacking: Mutex::default(),
         }
     }

@@ -6,15 +6,18 @@ use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
+use plimsoll_cluster::status::Freshness;
+use plimsoll_domain::id::Region;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_node_kernel::http::access::Scope;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::{Query, any_text, wants_latest};
+use plimsoll_node_kernel::http::freshness;
 use plimsoll_node_kernel::http::mounted::Mounted;
 use plimsoll_node_kernel::parameters;
 use plimsoll_wire::http::v1;
-use plimsoll_wire::http::v1::StepKind;
+use plimsoll_wire::http::v1::{FreshnessState, StepKind};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -73,11 +76,16 @@ async fn get_where(app: App, State(state): State<Arc<WhereState>>, head: Parts) 
     let (tenant, consensus) = (&reading.tenant, &reading.ledger);
     let environments = state.environments.of(consensus, tenant)?;
     let lookup = Lookup::new(tenant, consensus, &app.projections, &state.indexes, environments);
+    // Taken first, because what arrives later may not be in the answer.
+    let freshness = freshness::of_node(&app);
     let Some(mut found) = answer(&lookup, text, repository.as_deref()).await? else {
         return Err(reading.aged(not_found::explain(&lookup, text).await?));
     };
     if repository.is_some() && found.artifact.is_none() && found.matches.is_empty() {
         return Err(ApiError::bad_request("repository", "is only for an artifact, such as a spec"));
+    }
+    if let Some(artifact) = &mut found.artifact {
+        artifact.doubt = doubt_about_refs(&freshness);
     }
     found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
     found.cut_off = !matches!(consensus.state(), LedgerState::Ready | LedgerState::None);
@@ -86,6 +94,17 @@ async fn get_where(app: App, State(state): State<Arc<WhereState>>, head: Parts) 
         step.staleness_ms = found.staleness_ms;
     }
     Ok(reading.answer(&found))
+}
+
+/// Refs replicate without a quorum, so even the majority may lack a pull request that another region has linked.
+fn doubt_about_refs(freshness: &Freshness) -> Option<String> {
+    if freshness.state == FreshnessState::Current {
+        return None;
+    }
+    let regions: Vec<_> =
+        freshness.regions_missing.iter().chain(&freshness.regions_degraded).map(Region::as_str).collect();
+    let source = if regions.is_empty() { "other nodes".to_owned() } else { regions.join(", ") };
+    Some(format!("its status and links may be stale, because this node lacks recent writes from {source}"))
 }
 
 /// A cluster that has no ledger still has artifacts.

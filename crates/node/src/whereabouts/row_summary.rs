@@ -8,14 +8,11 @@ use plimsoll_wire::http::v1::{RefKind, StepKind, StepState, WaitKind, WhereRef, 
 const NAMED_MAX: usize = 5;
 
 /// The furthest step of a pull request, the environments that lack it, and its doubts.
-pub(super) fn progress(answer: &Whereabouts) -> String {
+pub(super) fn progress(answer: &Whereabouts, is_reverted: bool) -> String {
     let of_kind = |kind: StepKind| answer.steps.iter().filter(move |step| step.kind() == kind);
     let (running, lacking): (Vec<_>, Vec<_>) =
         of_kind(StepKind::Running).partition(|step| step.state() == StepState::Running);
     let releases: Vec<_> = answer.lasting_releases().collect();
-    // A branch has one more merge than reverts for as long as it has the change.
-    let count = |state: StepState| of_kind(StepKind::Merged).filter(|step| step.state() == state).count();
-    let is_reverted = count(StepState::Reverted) > 0 && count(StepState::Reverted) == count(StepState::Merged);
     let verdict = of_kind(StepKind::Validated).min_by_key(|step| step.state() != StepState::Green);
     let mut text = match (of_kind(StepKind::Merged).next().map(WhereStep::state), verdict) {
         (Some(StepState::Closed), _) => return "closed without a merge".to_owned(),
@@ -37,7 +34,7 @@ pub(super) fn progress(answer: &Whereabouts) -> String {
     text
 }
 
-/// What the rows that count still lack. `unlisted` is the number of refs without a row.
+/// What the rows that count still lack. `unlisted` is the number of refs without a row, apart from issues.
 pub(super) fn waiting_for(rows: &[WhereRef], unlisted: usize) -> Option<String> {
     let has_environment = |row: &WhereRef| row.steps.iter().any(|step| step.kind() == StepKind::Running);
     let is_deployed_elsewhere = rows.iter().any(has_environment);

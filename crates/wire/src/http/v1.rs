@@ -60,7 +60,7 @@ pub use packages::{
 };
 pub use projects::{AttemptResults, BuildResults, ProjectVerdict, ProjectVerdictPage, ResultsSummary};
 pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
-pub use repositories::{Repository, RepositoryPage};
+pub use repositories::{MissingDiff, Repository, RepositoryPage};
 pub use rollout::{
     RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutGap, RolloutPresence,
 };

@@ -19,7 +19,7 @@ use crate::ledger::requests::Reading;
 use crate::repositories::followed::{Followed, View};
 use crate::whereabouts::answer_builder::stale;
 use crate::whereabouts::comparison::Comparer;
-use crate::whereabouts::explanation::{doubt, evidence, objection};
+use crate::whereabouts::explanation::{doubt, evidence, objection, pending_diff};
 use crate::whereabouts::sides::{Side, Sides};
 use crate::whereabouts::state::WhereState;
 use crate::whereabouts::verdict::Validation;
@@ -65,7 +65,7 @@ pub(crate) async fn list_rollout_changes(
             if !matches(&title) {
                 continue;
             }
-            items.push(describe(&comparer, &trunk, (&linked, &objected), change, title).await?);
+            items.push(describe(&comparer, &view, &trunk, (&linked, &objected), change, title).await?);
             if items.len() == filter.limit() {
                 break;
             }
@@ -88,7 +88,7 @@ struct Trunk<'a> {
 
 impl<'a> Trunk<'a> {
     /// The default branch, unless the repository is followed only for queues of other branches.
-    fn of(repository: &'a Followed, View { history, heads }: &'a View) -> Option<Self> {
+    fn of(repository: &'a Followed, View { history, heads, .. }: &'a View) -> Option<Self> {
         let is_followed = |name: &&str| {
             repository.settings.shows_default_branch
                 || repository.queues.iter().any(|queue| queue.settings.branch == *name)
@@ -104,6 +104,7 @@ impl<'a> Trunk<'a> {
 
 async fn describe(
     comparer: &Comparer,
+    view: &View,
     trunk: &Trunk<'_>,
     (environments, objected): (&[Side], &[(&Side, Objections)]),
     change: Change,
@@ -111,6 +112,8 @@ async fn describe(
 ) -> Result<RolloutChange, LedgerError> {
     let history = &comparer.history;
     let containment = change.follow(history);
+    let unexamined = comparer.repository.unexamined(view, history.reverts_after(&containment));
+    comparer.repository.examine_soon(history, &unexamined);
     let validation = comparer.validation(change.commit).await?;
     let running = environments.iter().filter_map(|environment| {
         let status = containment.at(environment.commit);
@@ -119,7 +122,7 @@ async fn describe(
         (status.presence == Presence::Present).then(|| RolloutPresence {
             environment: environment.name.clone(),
             evidence: evidence(history, change.commit, status),
-            doubt: doubt(history, status).or(objection),
+            doubt: doubt(history, status).or(objection).or_else(|| pending_diff(history, &unexamined)),
         })
     });
     let at_head = containment.at(trunk.head);

@@ -24,6 +24,19 @@ pub struct Repository {
     /// When the last fetch that succeeded began; `null` if none has.
     #[schema(required = true)]
     pub fetched_at: Option<String>,
+    /// The newest 20 reverts whose diffs cannot be fetched. Changes that they undo without naming them are not found. Absent if there
+    /// are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_diffs: Vec<MissingDiff>,
+}
+
+/// A revert whose diff cannot be fetched. The node keeps trying.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MissingDiff {
+    /// The id of the revert.
+    pub commit: String,
+    /// Why the last attempt failed.
+    pub error: String,
 }
 
 /// A page of repositories, by name.

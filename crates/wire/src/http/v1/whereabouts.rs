@@ -56,11 +56,15 @@ pub struct WhereArtifact {
     pub status: String,
     /// Since when it has this status.
     pub since: String,
-    /// Whether it has more refs than `refs` lists. A gate must not pass then.
+    /// Whether it has pull requests or pending refs that `refs` does not list. A gate must not pass then.
     pub truncated: bool,
     /// One line for people on what it still waits for; `null` if nothing is known to be missing.
     #[schema(required = true, example = "acme/web#8 (its merge: the pull request is open)")]
     pub waiting_for: Option<String>,
+    /// Why `refs` may be out of date, for people: the node lacks recent writes of other members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub doubt: Option<String>,
 }
 
 /// One produced ref of an artifact, and how far it has come.
@@ -193,6 +197,9 @@ pub struct WhereStep {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(example = "may be reverted by #9")]
     pub doubt: Option<String>,
+    /// Whether the node is still fetching the diff of a later revert. The step has a doubt until then, and a gate should ask again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub provisional: bool,
 }
 
 /// A commit other than the change itself that decides the state of a step.
