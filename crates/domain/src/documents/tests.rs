@@ -470,3 +470,13 @@ fn a_status_below_the_word_title_is_no_title() {
     check_title("a.md", Some("Title 7"), &["# Title 7\n\nStatus: Draft\n"]);
     check_title("a.md", None, &["# Title\n\nStatus: Draft\n"]);
 }
+
+#[test]
+fn a_title_may_have_any_underline_that_no_section_has() {
+    check_title(
+        "a.md",
+        Some("4. Carts"),
+        &["4. Carts\n********\n\n## Status\n", "4. Carts\n~~~~~~~~\n\nStatus\n======\n"],
+    );
+    check_title("a.md", None, &["Carts\n*****\n\nMail\n****\n"]);
+}

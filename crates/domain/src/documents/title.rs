@@ -3,7 +3,7 @@
 use super::data::{self, Entry};
 use super::fields::{self, Field};
 use super::markup::{quoted, words, words_of_plain_text};
-use super::outline::Outline;
+use super::outline::{Outline, is_rule};
 use super::tables;
 
 /// Below this depth, a key `title` is that of a part. XML has its fields in a header.
@@ -41,12 +41,22 @@ fn opening_heading(prose: &Outline<'_>) -> Option<String> {
         let text = lines.find(|text| text.contains(char::is_alphabetic))?;
         return Some(text).filter(|text| !text.to_lowercase().starts_with("status:"));
     }
-    let is_highest = first.level == 1 || others.iter().all(|(_, other)| other.level > first.level);
+    // Only `=` and `-` have fixed levels. In reStructuredText, the first kind of underline is the highest.
+    let own_underline = underline(prose, *line).filter(|mark| *mark != '-');
+    let has_own_style =
+        own_underline.is_some() && others.iter().all(|(other, _)| underline(prose, *other) != own_underline);
+    let is_highest = first.level == 1 || has_own_style || others.iter().all(|(_, other)| other.level > first.level);
     let opens_document = first.level == 1 || *line < prose.header().len();
     if !is_highest || !opens_document || first.begins_section() || first.introduces_header() {
         return None;
     }
     Some(words(first.text.split("{#").next()?)).filter(|title| !title.is_empty())
+}
+
+/// The mark that a heading is underlined with.
+fn underline(prose: &Outline<'_>, line: usize) -> Option<char> {
+    let below = prose.lines.get(line + 1)?.trim();
+    below.chars().next().filter(|_| is_rule(below) && !prose.lines[line].starts_with('#'))
 }
 
 /// `pod-security-admission`.
