@@ -12,6 +12,7 @@
 
 mod attributes;
 mod body;
+mod checkboxes;
 mod data;
 mod examples;
 mod field_choice;
@@ -27,6 +28,7 @@ mod outline;
 mod parts;
 mod section;
 mod tables;
+mod task_examples;
 mod tasks;
 mod templates;
 #[cfg(test)]

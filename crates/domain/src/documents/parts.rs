@@ -4,7 +4,7 @@ use super::data::{self, Entry};
 use super::fields::{self, Field};
 use super::format::Format;
 use super::outline::Outline;
-use super::tasks::{self, TaskList};
+use super::tasks::TaskList;
 use super::{body, examples, section, tables};
 
 /// The data or the prose can be empty.
@@ -25,7 +25,7 @@ impl<'a> Parts<'a> {
         };
         let tasks = if format == Format::TaskList { TaskList::of(prose) } else { None };
         let outline = Outline::of(examples::without_examples(prose, format));
-        let prose = if tasks.is_some() { tasks::preface(&outline) } else { outline };
+        let prose = if let Some(tasks) = &tasks { tasks.preface(&outline) } else { outline };
         Self { data, prose, tasks }
     }
 

@@ -1,13 +1,15 @@
 //! The progress of a `tasks.md`, as Kiro, OpenSpec and spec-kit write it.
 //!
-//! An open task that is overlooked gives a false *Done*. So an unknown symbol counts as open, and a fence or a comment that is never closed
-//! hides nothing. `examples` does not serve here: it keeps a fence below the title, and knows the markup of other formats.
+//! An open task that is overlooked gives a false *Done*. So a list is done only if nothing in it looks open.
 
+use super::checkboxes::{Checkbox, Context, Mark, is_legend_label};
 use super::format::Format;
 use super::languages;
-use super::markup::{is_item, without_bullets};
+use super::markup::is_item;
 use super::outline::{Heading, Outline, indent};
+use super::task_examples::without_fences_and_comments;
 use super::vocabulary::{has, lower_words};
+use super::wording;
 use crate::id::Title;
 
 /// A heading with only these words does not say what the tasks are for.
@@ -20,153 +22,121 @@ const NESTED_INDENT: usize = 2;
 /// Outside a list, a block with this indent is code.
 const CODE_INDENT: usize = 4;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Checkbox {
-    Ticked,
-    Open,
-    /// Kiro's `- [ ]*`.
-    Optional,
-    /// It has boxes below it, which count in its place.
-    Parent,
-    /// It is open, and all boxes below it are optional.
-    OpenParent,
+struct Task {
+    mark: Mark,
+    /// Whether it has boxes below it, which count in its place.
+    is_parent: bool,
 }
 
 /// The checkboxes of a file.
-pub(super) struct TaskList(Vec<Checkbox>);
+pub(super) struct TaskList {
+    tasks: Vec<Task>,
+    /// The first line that begins with a box.
+    first_line: Option<usize>,
+}
 
 /// An item of a list that later lines can be nested in.
 struct Item {
     indent: usize,
-    /// The index of its checkbox.
-    checkbox: Option<usize>,
+    /// The index of its task.
+    task: Option<usize>,
+}
+
+/// Where a line is, relative to a list that explains the marks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Legend {
+    Outside,
+    BelowLabel,
+    Inside,
+}
+
+impl Legend {
+    fn at(self, line: &str) -> Self {
+        let is_empty = line.trim().is_empty();
+        match self {
+            _ if !line.contains('[') && is_legend_label(line) => Self::BelowLabel,
+            Self::BelowLabel if is_empty => self,
+            Self::BelowLabel | Self::Inside if !is_empty && !line.starts_with('#') => Self::Inside,
+            _ => Self::Outside,
+        }
+    }
+
+    /// `[B] = blocked` anywhere, and `[B] Blocked` in a legend. A section *Legend* may also have the tasks for that of a chart.
+    fn explains(self, checkbox: &Checkbox<'_>) -> bool {
+        let text = checkbox.after.trim_start_matches(['*', ' ']);
+        let is_meaning = || wording::is_known_status(text) || lower_words(text).len() <= 1;
+        text.starts_with("= ") || text.starts_with("means ") || (self == Self::Inside && is_meaning())
+    }
 }
 
 impl TaskList {
     /// `None` if there is no checkbox.
     pub(super) fn of(lines: &[&str]) -> Option<Self> {
-        let mut boxes: Vec<Checkbox> = Vec::new();
+        let lines = without_fences_and_comments(lines);
+        let context = Context::of(&lines);
+        let mut list = Self { tasks: Vec::new(), first_line: None };
         let mut items: Vec<Item> = Vec::new();
+        let mut legend = Legend::Outside;
         let mut is_in_paragraph = false;
-        for line in without_fences_and_comments(lines) {
+        let mut follows_prose = false;
+        for (index, line) in lines.iter().enumerate() {
             let line = line.trim_start_matches('>');
             let indent = indent(line);
-            let is_code = items.is_empty() && !is_in_paragraph && indent >= CODE_INDENT;
+            legend = legend.at(line);
+            let is_code = items.is_empty() && follows_prose && !is_in_paragraph && indent >= CODE_INDENT;
             if line.trim().is_empty() || is_code {
                 is_in_paragraph = false;
                 continue;
             }
-            let checkbox = checkbox(line);
-            let begins_item = checkbox.is_some() || is_item(line);
+            let mut boxes = context.checkboxes(line);
+            boxes.retain(|checkbox| !legend.explains(checkbox));
             let is_heading = line.starts_with('#');
+            let begins_item = !is_heading && (!boxes.is_empty() || is_item(line));
             if begins_item || is_heading || !is_in_paragraph {
                 items.retain(|item| item.indent + NESTED_INDENT <= indent);
             }
             is_in_paragraph = !is_heading;
-            if let Some(child) = checkbox
-                && let Some(parent) = items.iter().rev().find_map(|item| item.checkbox)
-            {
-                boxes[parent] = match (boxes[parent], child) {
-                    (Checkbox::Open | Checkbox::OpenParent, Checkbox::Optional) => Checkbox::OpenParent,
-                    _ => Checkbox::Parent,
-                };
+            follows_prose = !is_heading;
+            if boxes.iter().any(|checkbox| checkbox.before.is_empty()) && !line.starts_with(['|', '#']) {
+                list.first_line.get_or_insert(index);
+                if let Some(parent) = items.iter().rev().find_map(|item| item.task) {
+                    list.tasks[parent].is_parent = true;
+                }
             }
             if begins_item {
-                items.push(Item { indent, checkbox: checkbox.map(|_| boxes.len()) });
+                items.push(Item { indent, task: boxes.first().map(|_| list.tasks.len()) });
             }
-            boxes.extend(checkbox);
+            list.tasks.extend(boxes.iter().map(|checkbox| Task { mark: checkbox.mark, is_parent: false }));
         }
-        (!boxes.is_empty()).then_some(Self(boxes))
+        list.tasks.iter().any(|task| task.mark != Mark::Unknown).then_some(list)
     }
 
     /// `None` if no box counts.
     pub(super) fn progress(&self) -> Option<String> {
-        let count = |kind: Checkbox| self.0.iter().filter(|checkbox| **checkbox == kind).count();
-        let ticked = count(Checkbox::Ticked);
-        let mut open = count(Checkbox::Open);
+        let leaves = || self.tasks.iter().filter(|task| !task.is_parent);
+        let is_open = |task: &&Task| !matches!(task.mark, Mark::Ticked | Mark::Optional);
+        let ticked = leaves().filter(|task| task.mark == Mark::Ticked).count();
+        let mut open = leaves().filter(is_open).count();
         if open == 0 {
-            // No box stands for these tasks, but the list is not done without them.
-            open = count(Checkbox::OpenParent);
+            // No subtask stands for an open parent now, but the list is not done without it.
+            open = self.tasks.iter().filter(is_open).count();
         }
+        let is_started = self.tasks.iter().any(|task| matches!(task.mark, Mark::Ticked | Mark::Started));
         let state = match (ticked, open) {
             (0, 0) => return None,
-            (0, _) => "Not started",
             (_, 0) => "Done",
-            _ => "In progress",
+            _ if is_started => "In progress",
+            _ => "Not started",
         };
         Some(format!("{state} ({ticked}/{})", ticked + open))
     }
-}
 
-/// The box that an item of a list begins with. spec-kit's `[P]` is none, and neither is the link `[x](x.md)`.
-fn checkbox(line: &str) -> Option<Checkbox> {
-    let text = if is_item(line) { without_bullets(line) } else { line.trim_start().strip_prefix(['-', '*', '+'])? };
-    let (mark, after) = text.strip_prefix('[')?.split_once(']')?;
-    let is_link = after.starts_with('(') && !mark.trim().is_empty();
-    // Formatters escape the star.
-    let after_star = after.trim_start_matches('\\').strip_prefix('*');
-    let is_optional =
-        after_star.is_some_and(|rest| !rest.starts_with(|next: char| next == '*' || next.is_alphabetic()));
-    match mark.trim().trim_end_matches('\u{fe0f}') {
-        _ if is_link => None,
-        "x" | "X" | "✓" | "✔" | "✅" => Some(Checkbox::Ticked),
-        "o" | "WIP" | "wip" => Some(Checkbox::Open),
-        other if other.chars().count() > 1 || other.contains(char::is_alphanumeric) => None,
-        _ if is_optional => Some(Checkbox::Optional),
-        _ => Some(Checkbox::Open),
+    /// The text above the first task and the first group of tasks. A status or a heading further down is not that of the whole list.
+    pub(super) fn preface<'a>(&self, outline: &Outline<'a>) -> Outline<'a> {
+        let first_group = outline.headings.iter().find(|(_, heading)| begins_group(heading)).map(|(index, _)| *index);
+        let end = self.first_line.into_iter().chain(first_group).min().unwrap_or(outline.lines.len());
+        Outline::of(outline.lines[..end].to_vec())
     }
-}
-
-/// Keeps the first line of each such block, which can be a task with a comment at its end.
-fn without_fences_and_comments<'a>(lines: &[&'a str]) -> Vec<&'a str> {
-    let mut kept = Vec::new();
-    // So that the rest of the file is searched only once for each of them.
-    let mut missing_ends = Vec::new();
-    let mut rest = lines;
-    while let Some((line, below)) = rest.split_first() {
-        kept.push(*line);
-        rest = below;
-        let Some(end) = end_of_block(line).filter(|end| !missing_ends.contains(end)) else { continue };
-        match below.iter().position(|line| closes(line, end)) {
-            Some(last) => rest = &below[last + 1..],
-            None => missing_ends.push(end),
-        }
-    }
-    kept
-}
-
-/// If the line opens a fence, a comment or `<pre>`, the text that closes it.
-fn end_of_block(line: &str) -> Option<&str> {
-    let text = without_bullets(line);
-    for mark in ['`', '~'] {
-        let language = text.trim_start_matches(mark);
-        let fence = &text[..text.len() - language.len()];
-        if fence.len() >= 3 && !language.contains(mark) {
-            return Some(fence);
-        }
-    }
-    if text.starts_with("<pre") && !text.contains("</pre>") {
-        return Some("</pre>");
-    }
-    let (before, inside) = text.rsplit_once("<!--")?;
-    let is_in_code = before.matches('`').count() % 2 == 1;
-    (!is_in_code && !inside.contains("-->")).then_some("-->")
-}
-
-fn closes(line: &str, end: &str) -> bool {
-    if !end.starts_with(['`', '~']) {
-        return line.contains(end);
-    }
-    let text = line.trim_start_matches(['>', ' ', '\t']).trim_end();
-    text.starts_with(end) && text.trim_start_matches(['`', '~']).is_empty()
-}
-
-/// The text above the first task and the first group of tasks. A status or a heading further down is not that of the whole list.
-pub(super) fn preface<'a>(outline: &Outline<'a>) -> Outline<'a> {
-    let first_task = outline.lines.iter().position(|line| checkbox(line).is_some());
-    let first_group = outline.headings.iter().find(|(_, heading)| begins_group(heading)).map(|(index, _)| *index);
-    let end = first_task.into_iter().chain(first_group).min().unwrap_or(outline.lines.len());
-    Outline::of(outline.lines[..end].to_vec())
 }
 
 fn begins_group(heading: &Heading<'_>) -> bool {
@@ -175,7 +145,7 @@ fn begins_group(heading: &Heading<'_>) -> bool {
     is_numbered || !is_of_whole_list
 }
 
-fn is_generic(title: &str) -> bool {
+pub(super) fn is_generic(title: &str) -> bool {
     lower_words(title).iter().all(|word| has(GENERIC_WORDS, word) || has(languages::TASK_LIST_WORDS, word))
 }
 

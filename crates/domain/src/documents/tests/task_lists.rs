@@ -101,3 +101,52 @@ fn the_folder_is_the_title_unless_the_heading_says_more() {
     assert_eq!(title(PATH, "# Tasks: Queue jobs"), "Tasks: Queue jobs");
     assert_eq!(title("tasks.md", "# Tasks"), "Tasks");
 }
+
+#[test]
+fn any_box_without_a_tick_is_open_wherever_it_stands() {
+    for mark in [" ", "B", "DEFERRED", "needs access", "⏸️", "50%", "保留", "x?", "N/A"] {
+        for form in
+            ["- @ b", "> 1. @ b", "### @ b", "## 2. @ b", "| b | @ |", "- **@** b", "- T2 @ b", "@ T2 b", "- @[P] b"]
+        {
+            check("In progress (1/2)", &[&format!("- [x] a\n\n{}\n", form.replace('@', &format!("[{mark}]")))]);
+        }
+    }
+    for open in
+        ["- ☐ b", "## Phase 2 [BLOCKED]", "- \\[ \\] b", "- [B](no access) b", "- [P] T2 b", "## b\n\n    - [ ] c"]
+    {
+        check("In progress (1/2)", &[&format!("- [x] T1 a\n\n{open}\n")]);
+    }
+    check("In progress (1/2)", &["- [ ] a\n  - [x] b\n", "- [x] a\n## Legend\n- [ ] Draw its frame\n"]);
+}
+
+#[test]
+fn links_labels_and_legends_are_no_tasks() {
+    for other in [
+        "- [Story] names a story\n- [US1] comes first\n- [P] T1 can run early\n- [API] marks the server",
+        "- [Plan][p]\n- [p]\n- [[Notes]]\n- ![open](a.png)\n\n[p]: plan.md",
+        "- [^1] A note\n- [1] A book\n- [2024-05-01] Began\n\n> [!NOTE]\n\n[TOC]",
+        "## Format: `[ID] [P?] [Story] Text`\n\n- **[P]**: parallel",
+        "## Legend\n\n- [ ] Not started\n- [-] In progress\n- [x] Done",
+        "## Phase 1 [COMPLETE]\n\nOpen tasks begin with [ ].",
+        "Legend: [ ] open, [x] done\n\n- [B] = blocked",
+        "- Returns `[ ]`, string[] or []\n\nChange [ ] to [x].",
+    ] {
+        check("Done (1/1)", &[&format!("# [Shop] Tasks\n\n{other}\n\n- [x] T1 [API] a\n")]);
+    }
+}
+
+#[test]
+fn a_block_that_was_left_open_does_not_end_with_the_next_one() {
+    for (open, next) in [("```sh", "```sh\nls\n```"), ("```", "```\nls\n```"), ("<!-- note", "<!-- another -->")] {
+        check("In progress (1/2)", &[&format!("- [x] a\n{open}\n- [ ] b\n{next}\n")]);
+    }
+}
+
+#[test]
+fn a_started_task_starts_the_list() {
+    check(
+        "In progress (0/2)",
+        &["- [-] a\n- [ ] b\n", "- [In progress] a\n- [ ] b\n", "- [-] a\n  - [ ] b\n  - [ ] c\n"],
+    );
+    check("Not started (0/2)", &["- [todo] a\n- [not started] b\n"]);
+}

@@ -1,0 +1,205 @@
+//! Finds the boxes in a line of a task list.
+//!
+//! People put anything into a box. So brackets at the start of a task are a box, unless they are known to be a link or a label.
+
+use std::collections::BTreeSet;
+
+use super::markup::{LINE_BYTES_MAX, is_item, without_bullets};
+use super::vocabulary::{self, Opening, has, lower_words};
+
+const TICKS: &str = "x х ｘ ✓ ✔ ✅ ☑ √";
+
+/// Marks, or words in a mark, that say that work has begun.
+const STARTED: &str = "- ~ / > … ... 🔄 🚧 ⏳ active doing ongoing partial progress review running started wip";
+
+/// In place of a tick, these count as started. After a name, as in `## Phase 1 [done]`, they are only a remark.
+const FINISHED: &str = "complete completed done finished implemented resolved";
+
+/// Words for work that is put off, beside the usual statuses.
+const PUT_OFF: &str = "failed hold later skip skipped tbd";
+
+/// Empty boxes that need no brackets.
+const DRAWN_BOXES: [&str; 6] = ["☐", "□", "⬜", "◻", "🔲", ":white_large_square:"];
+
+/// The labels that spec-kit explains in each list, without their numbers: `[P]`, `[US1]`.
+const LABELS: &str = "id p story us usn usx";
+
+const EMPHASIS: [char; 5] = ['*', '_', '~', '\\', ' '];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mark {
+    Ticked,
+    Empty,
+    Started,
+    /// Kiro's `- [ ]*`.
+    Optional,
+    /// A symbol or a status, such as `[!]` or `[blocked]`.
+    Flagged,
+    /// It may be no task at all. It counts as open, but does not make a file a task list.
+    Unknown,
+}
+
+pub(super) struct Checkbox<'a> {
+    pub(super) mark: Mark,
+    /// The text before it in its item, heading or cell.
+    pub(super) before: &'a str,
+    pub(super) after: &'a str,
+}
+
+/// What the whole file tells about its brackets, in lower case.
+#[derive(Default)]
+pub(super) struct Context {
+    /// `plan` for `[plan]: plan.md`.
+    links: BTreeSet<String>,
+    /// `t001` and `api` for `- [x] T001 [API] Add the route`.
+    labels: BTreeSet<String>,
+}
+
+impl Context {
+    pub(super) fn of(lines: &[&str]) -> Self {
+        let mut context = Self::default();
+        for line in lines {
+            let Some((inside, after)) = brackets(without_bullets(line)) else { continue };
+            if after.starts_with(':') && !is_item(line) {
+                context.links.insert(inside.to_lowercase());
+            } else if matches!(mark(inside, ""), Mark::Ticked | Mark::Empty) {
+                let words = after.split_whitespace().skip_while(|word| task_id(word).is_some());
+                let labels = words.map_while(brackets).map(|(label, _)| label);
+                context.labels.extend(labels.chain(task_id(after)).map(str::to_lowercase));
+            }
+        }
+        context
+    }
+
+    /// A row of a table can have one box in each cell.
+    pub(super) fn checkboxes<'a>(&self, line: &'a str) -> Vec<Checkbox<'a>> {
+        let line = &line[..line.floor_char_boundary(LINE_BYTES_MAX)];
+        let text = without_bullets(line.split("<!--").next().unwrap_or_default());
+        let is_task = is_item(line) || text.starts_with(['-', '+']) || text.starts_with("*[") || text.starts_with("##");
+        if !is_task && text.contains('|') {
+            return text.split('|').filter_map(|cell| self.first_in(without_bullets(cell))).collect();
+        }
+        let found = self.first_in(without_bullets(text.trim_start_matches(['#', '-', '+'])));
+        // Prose and titles have brackets for many reasons: `[TOC]`, `# [Shop] Tasks`, `Open tasks have [ ]`.
+        let counts = |found: &Checkbox<'_>| match found.mark {
+            _ if is_task || drawn_box(text).is_some() => true,
+            Mark::Unknown => found.before.is_empty() && task_id(found.after).is_some(),
+            _ => found.before.split_whitespace().count() <= 2,
+        };
+        found.into_iter().filter(counts).collect()
+    }
+
+    fn first_in<'a>(&self, text: &'a str) -> Option<Checkbox<'a>> {
+        let text = text.trim_start_matches(EMPHASIS);
+        drawn_box(text).or_else(|| text.match_indices(['[', '［']).find_map(|(at, _)| self.at(text, at)))
+    }
+
+    fn at<'a>(&self, text: &'a str, at: usize) -> Option<Checkbox<'a>> {
+        let (before, rest) = text.split_at(at);
+        let (inside, after) = brackets(rest)?;
+        let mark = mark(inside, after);
+        let is_code = before.matches('`').count() % 2 == 1 || before.ends_with(char::is_alphanumeric);
+        let is_image_or_wiki_link = before.ends_with(['!', '[']) || inside.starts_with('[');
+        if is_code || is_image_or_wiki_link || self.is_link(inside, after) {
+            return None;
+        }
+        let is_first = before.is_empty() || task_id(before) == Some(before.trim_end_matches(['*', ':', '.', ' ']));
+        let is_box = match mark {
+            Mark::Unknown => (is_first || is_numbered_name(before)) && !self.is_label(inside, after),
+            _ if is_first => true,
+            _ if lower_words(inside).first().is_some_and(|word| has(FINISHED, word)) => false,
+            _ => !matches!(inside, "" | "..." | "…") && is_beside_task(mark, before, after),
+        };
+        is_box.then_some(Checkbox { mark, before, after })
+    }
+
+    fn is_link(&self, inside: &str, after: &str) -> bool {
+        let target = after.strip_prefix('(').and_then(|rest| rest.split(')').next());
+        // `[B](needs access)` is a box with a remark.
+        let is_inline = target.is_some_and(|target| !target.contains(' ') || target.contains(['/', '.', '"']));
+        let reference = brackets(after).map(|(name, _)| name).filter(|name| !name.is_empty()).unwrap_or(inside);
+        let is_footnote_or_alert = inside.starts_with(['^', '!']) && inside.contains(char::is_alphanumeric);
+        let is_defined = self.links.contains(&reference.to_lowercase());
+        !inside.trim().is_empty() && (is_inline || is_defined || is_footnote_or_alert)
+    }
+
+    /// `- [P] T002 Add the page` is a task after all, if T002 has no box elsewhere.
+    fn is_label(&self, inside: &str, after: &str) -> bool {
+        let inside = inside.to_lowercase();
+        let is_usual = has(LABELS, inside.trim_end_matches(|character: char| !character.is_alphabetic()));
+        let is_citation_or_date = inside.parse::<u32>().is_ok() || vocabulary::date_in(&inside) == Some(&inside);
+        let is_new_task = task_id(after).is_some_and(|id| !self.labels.contains(&id.to_lowercase()));
+        (is_usual || is_citation_or_date || self.labels.contains(&inside)) && !is_new_task
+    }
+}
+
+/// `Task 2:`.
+fn is_numbered_name(text: &str) -> bool {
+    text.split_whitespace().count() <= 2 && text.trim_end_matches(['*', ':', '.', ' ']).ends_with(char::is_numeric)
+}
+
+/// `Task 2: [ ] Add the page` and `Add the page [ ]`, but not `Write [ ] before each task`.
+fn is_beside_task(mark: Mark, before: &str, after: &str) -> bool {
+    let name = before.trim_end_matches(EMPHASIS);
+    let is_short = name.split_whitespace().count() <= 2;
+    let follows_name = is_short && !name.ends_with(char::is_alphabetic) && !is_legend_label(name);
+    let is_last = !after.contains(char::is_alphanumeric) && !before.contains("[ ]");
+    follows_name || (is_last && mark != Mark::Ticked)
+}
+
+/// `## Legend`, or `**Status key:**`.
+pub(super) fn is_legend_label(text: &str) -> bool {
+    let words = lower_words(text);
+    let names_legend = |word: &String| {
+        has("conventions format key legend legende leyenda légende markers marks notation 凡例 图例", word)
+    };
+    words.iter().any(names_legend) && words.iter().all(|word| names_legend(word) || has("status task", word))
+}
+
+fn drawn_box(text: &str) -> Option<Checkbox<'_>> {
+    let after = DRAWN_BOXES.iter().find_map(|drawn| text.strip_prefix(drawn))?;
+    Some(Checkbox { mark: Mark::Unknown, before: "", after })
+}
+
+/// If the text begins with brackets: what is inside, and what follows.
+fn brackets(text: &str) -> Option<(&str, &str)> {
+    let (inside, after) = text.strip_prefix(['[', '［'])?.split_once([']', '］'])?;
+    Some((inside.trim_end_matches('\\'), after))
+}
+
+/// The `T001` or `2.1` that a text begins with.
+fn task_id(text: &str) -> Option<&str> {
+    let ends_id = |character: char| !character.is_ascii_alphanumeric() && character != '.';
+    let word = text.trim_start_matches(EMPHASIS).split(ends_id).next()?;
+    let is_id = word.trim_start_matches('T').starts_with(char::is_numeric) && word.contains(['T', '.']);
+    is_id.then(|| word.trim_end_matches('.'))
+}
+
+fn mark(inside: &str, after: &str) -> Mark {
+    let inside = inside.trim().trim_end_matches('\u{fe0f}').to_lowercase();
+    let words = lower_words(&inside);
+    let is_negated = words.iter().any(|word| word == "not");
+    if inside.is_empty() {
+        if is_optional(after) { Mark::Optional } else { Mark::Empty }
+    } else if has(TICKS, &inside) {
+        Mark::Ticked
+    } else if has(STARTED, &inside)
+        || has(FINISHED, &inside)
+        || (!is_negated && words.last().is_some_and(|word| has(STARTED, word)))
+    {
+        Mark::Started
+    } else if !inside.contains(char::is_alphanumeric)
+        || has(PUT_OFF, &inside)
+        || vocabulary::opening(&inside) == Opening::Status
+    {
+        Mark::Flagged
+    } else {
+        Mark::Unknown
+    }
+}
+
+fn is_optional(after: &str) -> bool {
+    // Formatters escape the star.
+    let after_star = after.trim_start_matches('\\').strip_prefix('*');
+    after_star.is_some_and(|rest| !rest.starts_with(|next: char| next == '*' || next.is_alphabetic()))
+}
