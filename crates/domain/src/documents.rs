@@ -7,6 +7,8 @@
 //! 3. a section *Status*;
 //! 4. any other table row or field near the top whose value reads as a status.
 //!
+//! If the document names its successor, that statement replaces a status that looks alive.
+//!
 //! `data` has the parsers for YAML, TOML, JSON and XML. Prose is read by lines, because documents mix several kinds of markup, and old
 //! versions are often invalid in all of them. `examples` hides what does not count, and `outline` finds headings and the header.
 
@@ -27,6 +29,8 @@ mod neighbours;
 mod outline;
 mod parts;
 mod section;
+mod successor_words;
+mod successors;
 mod tables;
 mod task_examples;
 mod tasks;
@@ -86,10 +90,12 @@ impl Document {
         let is_of_single_row = |label: &Field| status == tables::value(top, label) && !tables::has_pair(top, label);
         let is_index =
             labels.iter().any(|label| tables::is_index(top, label) && (status.is_none() || is_of_single_row(label)));
-        let status = status.and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
+        let header = header::read(&parts, format, &labels);
+        let successor =
+            status.as_ref().and_then(|status| successors::instead_of(status, &header, &parts.prose, &labels));
+        let status = successor.or(status).and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
         let title = title::find(&parts.data, &parts.prose);
         let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());
-        let header = if names.is_empty() { BTreeMap::new() } else { header::read(&parts, format, &labels) };
         Self { status, title, is_index, attributes: attributes::select(header, names) }
     }
 

@@ -65,6 +65,11 @@ impl<'a> Outline<'a> {
         Self { lines, headings }
     }
 
+    /// The number in the title.
+    pub(super) fn number(&self) -> Option<u32> {
+        self.headings.first().and_then(|(_, title)| wording::first_number(title.text))
+    }
+
     pub(super) fn top(&self) -> &[&'a str] {
         let mut bytes = 0;
         let is_near = |line: &&&str| {
@@ -74,13 +79,17 @@ impl<'a> Outline<'a> {
         &self.lines[..self.lines.iter().take_while(is_near).count()]
     }
 
-    /// The lines before the first section, and before the first paragraph of prose.
-    pub(super) fn header(&self) -> &[&'a str] {
+    pub(super) fn above_sections(&self) -> &[&'a str] {
         let mut headings = self.headings.iter().filter(|(_, heading)| !heading.introduces_header()).peekable();
         headings.next_if(|(_, first)| !first.begins_section());
         let end = headings.next().map_or(self.lines.len(), |(index, _)| *index);
+        &self.lines[..end]
+    }
+
+    /// The lines before the first section, and before the first paragraph of prose.
+    pub(super) fn header(&self) -> &[&'a str] {
         let mut length = 0;
-        for paragraph in self.lines[..end].split_inclusive(|line| line.trim().is_empty()) {
+        for paragraph in self.above_sections().split_inclusive(|line| line.trim().is_empty()) {
             if is_prose(paragraph) {
                 break;
             }

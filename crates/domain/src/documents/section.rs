@@ -4,7 +4,7 @@ use super::fields::{Field, Found, is_field};
 use super::markup::{is_item, without_bullets, words};
 use super::outline::{Heading, Outline, is_rule};
 use super::vocabulary::{self, Opening};
-use super::{languages, neighbours, wording};
+use super::{languages, neighbours, successors, wording};
 
 /// A heading from this level on may well be about something else, such as the status of a response.
 const SUBSECTION_LEVEL: usize = 3;
@@ -26,7 +26,7 @@ pub(super) fn status(outline: &Outline<'_>, field: &Field) -> Option<String> {
     // In many languages, the same word heads a section on the state of a program.
     let is_translated = *field != Field::status() && languages::is_status_label(field.as_str());
     let is_sentence = status.ends_with(['.', '。']) && status.contains(' ') && !wording::is_known_status(&status);
-    if is_translated && is_sentence { None } else { Some(status) }
+    if is_translated && is_sentence && !successors::is_mentioned(&status) { None } else { Some(status) }
 }
 
 fn is_named(heading: &Heading<'_>, field: &Field) -> bool {
@@ -104,12 +104,14 @@ fn statement(line: &str, field: &Field) -> Option<String> {
     if let Some(found) = found.filter(|found| field.is(found.name) || vocabulary::names_status(&words(found.name))) {
         return found.status();
     }
-    if vocabulary::names_successor(&words(line)) {
+    if successors::is_mentioned(&words(line)) {
         return Some(words(line));
     }
     let own = neighbours::split_value(line).0;
     let text = words(own);
-    let is_other_field = is_field(own) && vocabulary::opening(&text) == Opening::Other;
+    let has_colon_in_remark =
+        text.matches(':').count() == 1 && successors::in_status(&text, None).is_some_and(|remark| remark.contains(':'));
+    let is_other_field = is_field(own) && !has_colon_in_remark && vocabulary::opening(&text) == Opening::Other;
     (!text.is_empty() && !is_other_field).then(|| wording::without_own_subject(&text).to_owned())
 }
 
@@ -118,19 +120,20 @@ fn choose(statements: &[String], outline: &Outline<'_>) -> Option<String> {
         return None;
     }
     let usable = || statements.iter().filter(|statement| vocabulary::may_be_status(statement));
-    let own_number = outline.headings.first().and_then(|(_, title)| wording::first_number(title.text));
-    let own = || usable().filter(|statement| !wording::supersedes_another(statement, own_number));
     // adr-tools adds this line at the end of the section.
-    if let Some(successor) = own().rfind(|statement| vocabulary::names_successor(statement)) {
-        return Some(neighbours::split_value(vocabulary::without_subject(successor)).0.to_owned());
+    if let Some(successor) = usable().rev().find_map(|statement| successors::in_statement(statement, outline.number()))
+    {
+        return Some(successor);
     }
-    let mut statuses = own().filter(|statement| wording::is_known_status(statement));
+    let own =
+        usable().filter(|statement| !vocabulary::refers_to_another(statement) && !successors::is_denied(statement));
+    let mut statuses = own.filter(|statement| wording::is_known_status(statement));
     let first = statements.first()?;
     // A log: `Proposed (2024-01-05)`, and below it `Accepted (2024-02-01)`.
     if vocabulary::date_in(first).is_some() && wording::is_known_status(first) {
         return statuses.max_by_key(|statement| vocabulary::date_in(statement)).or(Some(first)).cloned();
     }
-    if !vocabulary::may_be_status(first) || vocabulary::refers_to_another(first) {
+    if !vocabulary::may_be_status(first) || vocabulary::refers_to_another(first) || successors::is_denied(first) {
         return statuses.next().cloned();
     }
     if vocabulary::opening(first) == Opening::Link {
@@ -139,6 +142,9 @@ fn choose(statements: &[String], outline: &Outline<'_>) -> Option<String> {
     let is_only_date = vocabulary::date_in(first).is_some() && !first.contains(char::is_alphabetic);
     if wording::reads_as_status(first) && !is_only_date {
         return Some(first.clone());
+    }
+    if let Some(successor) = successors::in_status(first, outline.number()) {
+        return Some(successor);
     }
     // After prose, a single status is that of the document. Several are a list that the prose introduces.
     let names = statements[1..].iter().filter(|statement| wording::reads_as_status(statement));

@@ -1,5 +1,6 @@
 mod attributes;
 mod false_statuses;
+mod successors;
 mod task_lists;
 
 use proptest::prelude::*;

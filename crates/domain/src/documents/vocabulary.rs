@@ -2,7 +2,7 @@
 //!
 //! A status need not be among them. They tell a status from a list of choices, a sentence of help, or a link to another record.
 
-use super::{languages, wording};
+use super::{languages, successor_words, successors, wording};
 
 const STATUSES: &str = "abandoned accepted active adopted agreed amended approved archived blocked cancelled canceled closed complete \
     completed decided declined deferred delivered deployed deprecated discontinued discussion done draft dropped experimental expired \
@@ -38,13 +38,6 @@ const LINKS: &str =
 
 /// No status ends with one of these, so it goes on in the next line.
 const CONNECTIVES: &str = "a an and as at but by for from in of on or since the to via with";
-
-/// Words that may stand before *superseded by* if the whole record is meant: `Update: this decision has been superseded by ADR 9`.
-const WHOLE_RECORD: &str = "adr and been but decision document edit has is it later note now proposal record rfc since the then this \
-    update updated was";
-
-/// What people write for a successor that does not exist.
-const NOTHING: [&str; 8] = ["", "n a", "na", "no", "none", "nothing", "null", "tbd"];
 
 /// How the help of templates begins.
 const HELP: [&str; 8] =
@@ -108,7 +101,16 @@ pub(super) fn opening(text: &str) -> Opening {
 
 /// `Supersedes ADR 1` and `See ADR 5` say nothing about the status of this record. `Amended by ADR 5` does.
 pub(super) fn refers_to_another(text: &str) -> bool {
-    lower_words(text).first().is_some_and(|first| has(LINKS, first))
+    match &lower_words(text)[..] {
+        // German has one word for *supersedes* and *superseded*.
+        [first, second, ..] if first == "ersetzt" => {
+            !has(languages::QUALIFIERS, second) && !text.contains(['(', ',', '→', '—'])
+        }
+        // `Remplace par` only lacks its accent.
+        [first, second, ..] if has(successor_words::ACTIVE, first) => second != "par",
+        [first, ..] => has(LINKS, first),
+        [] => false,
+    }
 }
 
 /// Whether a field or a column with this name is about a part of the work, or about another document.
@@ -172,26 +174,6 @@ pub(super) fn is_help(text: &str) -> bool {
     is_question || offers || HELP.iter().any(|help| start.starts_with(help))
 }
 
-/// `Superseded by ADR 9` and `This record was superseded by ADR 9`. But not `Partly superseded by ADR 9`, or `Superseded by: none`.
-pub(super) fn names_successor(text: &str) -> bool {
-    let text = text.to_lowercase().replace("superceded", "superseded").replace("superseded-by", "superseded by");
-    let Some((subject, successor)) = text.split_once("superseded by") else { return false };
-    let subject = lower_words(subject);
-    // `This` may be followed by any name for the record, such as `This KEP`.
-    let unnamed = if subject.first().is_some_and(|word| word == "this") { 2 } else { 0 };
-    let is_this_record = subject.iter().skip(unnamed).all(|word| has(WHOLE_RECORD, word) || has(STATUSES, word));
-    let is_named =
-        successor.contains(char::is_numeric) || !NOTHING.contains(&lower_words(successor).join(" ").as_str());
-    is_this_record && is_named
-}
-
-/// `superseded by ADR 9` for `Accepted, later superseded by ADR 9`, so that its group is `superseded`.
-pub(super) fn without_subject(statement: &str) -> &str {
-    let lower = statement.to_ascii_lowercase();
-    let start = lower.find("superseded").or_else(|| lower.find("superceded")).unwrap_or_default();
-    if statement[..start].contains(char::is_alphabetic) { &statement[start..] } else { statement }
-}
-
 /// The first date of the form `2024-05-01`.
 pub(super) fn date_in(text: &str) -> Option<&str> {
     let mut numbers = text.split(|character: char| !character.is_ascii_digit() && character != '-');
@@ -211,7 +193,7 @@ pub(super) fn goes_on(line: &str, next: &str) -> bool {
     let is_single_word = !line.trim().contains(' ');
     if is_unfinished(line) {
         true
-    } else if names_successor(next) {
+    } else if successors::is_mentioned(next) {
         next.starts_with(char::is_lowercase) && !is_single_word
     } else {
         let is_field = next.split(' ').next().is_some_and(|word| word.ends_with(':'));

@@ -1,7 +1,7 @@
 //! Tells a status from the other things that follow the word *status*: a sentence, the type of a field, or a remark about another document.
 
-use super::languages;
 use super::vocabulary::{self, Opening, SHORT_WORDS_MAX, has, lower_words};
+use super::{languages, successors};
 
 /// Words that begin the qualifier of a status: `Accepted with changes`.
 const QUALIFIERS: &str = "after and as at awaiting because but by due during except following for from in into not on per since subject \
@@ -60,6 +60,7 @@ pub(super) fn declared_status(value: &str) -> Option<String> {
     let name = before_remark(value);
     let is_prose = has_sentence_word(name) || count_words(name) > 2 * SHORT_WORDS_MAX;
     let is_sentence = is_prose && vocabulary::opening(value) == Opening::Other && count_words(name) > SHORT_WORDS_MAX;
+    let is_sentence = is_sentence && successors::in_status(value, None).is_none();
     let is_status = vocabulary::may_be_status(value) && !is_sentence && !vocabulary::refers_to_another(value);
     is_status.then(|| value.to_owned())
 }
@@ -111,21 +112,6 @@ pub(super) fn document_number(text: &str) -> Option<u32> {
 
 pub(super) fn first_number(text: &str) -> Option<u32> {
     text.split(|character: char| !character.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
-}
-
-/// Whether it is another record that a text calls superseded: `ADR 3 is superseded by this one`. `own_number` is that of the title.
-pub(super) fn supersedes_another(text: &str, own_number: Option<u32>) -> bool {
-    let text = text.to_lowercase().replace("superceded", "superseded");
-    let Some((subject, successor)) = text.split_once("superseded by") else { return false };
-    let first_word = subject.split(' ').next().unwrap_or_default().trim_matches(['#', ':', '.']);
-    let is_year = |number: &u32| (1990..2100).contains(number);
-    let number = document_number(subject).or_else(|| first_word.parse().ok().filter(|number| !is_year(number)));
-    if number.is_some() {
-        return number != own_number;
-    }
-    // In `Superseded by this record` alone, the last words are the text of a link.
-    let names_other = (!subject.is_empty() && first_word != "this") || successor.contains(':');
-    successor.starts_with(" this") && names_other
 }
 
 /// A text up to a remark in parentheses or after a dash.
