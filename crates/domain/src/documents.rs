@@ -19,6 +19,7 @@ mod data;
 mod examples;
 mod field_choice;
 mod fields;
+mod fingerprint;
 mod format;
 mod header;
 mod header_lines;
@@ -48,9 +49,11 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use self::attributes::{Reading, Unusable};
 pub use self::field_choice::FieldSurvey;
 pub use self::fields::Field;
+pub use self::fingerprint::Fingerprint;
+pub(crate) use self::fingerprint::specific_words;
 pub use self::format::Format;
 use self::parts::Parts;
-pub(crate) use self::tasks::{task_list_folder, title_at};
+pub(crate) use self::tasks::title_at;
 pub use self::templates::is_template;
 pub use self::text::READ_BYTES_MAX;
 use self::written::Written;
@@ -66,6 +69,7 @@ pub struct Document {
     pub is_index: bool,
     /// One for each name that was asked for.
     pub attributes: BTreeMap<AttributeName, Reading>,
+    pub fingerprint: Fingerprint,
 }
 
 impl Document {
@@ -96,7 +100,8 @@ impl Document {
         let status = successor.or(status).and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
         let title = title::find(&parts.data, &parts.prose);
         let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());
-        Self { status, title, is_index, attributes: attributes::select(header, names) }
+        let fingerprint = Fingerprint::of(&text, &header, title.as_ref(), &labels);
+        Self { status, title, is_index, attributes: attributes::select(header, names), fingerprint }
     }
 
     /// The names of the fields that have values in the header of a file.

@@ -15,6 +15,7 @@ pub(crate) mod ids;
 mod links;
 mod metadata;
 mod moved_refs;
+mod moves;
 mod plan;
 mod stored;
 #[cfg(test)]

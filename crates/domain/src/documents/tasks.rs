@@ -150,7 +150,7 @@ pub(super) fn is_generic(title: &str) -> bool {
 }
 
 /// The name of the folder of a task list. `None` for other files, and at the top of the repository.
-pub(crate) fn task_list_folder(path: &[u8]) -> Option<&str> {
+fn task_list_folder(path: &[u8]) -> Option<&str> {
     if Format::of(path) != Format::TaskList {
         return None;
     }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::commits::{FileChange, FileCommit};
-use crate::documents::task_list_folder;
 use crate::timestamp::UnixNanos;
 
 /// An id that a document had. Other documents may have had it before and after.
@@ -71,49 +69,5 @@ impl<'a> MoveLog<'a> {
             })
         };
         moves.filter(|moved| moved.from != name).filter_map(former_name).collect()
-    }
-}
-
-/// The moves of a commit: for each new path, the old one.
-///
-/// Git sees no move if most lines change, as when one commit ticks the boxes of a task list and archives it. And it confuses lists that
-/// are alike. So the name of the folder decides, where it is that of just one deleted and one added list in one folder of specs.
-pub(super) fn moves_of(commit: &FileCommit) -> BTreeMap<&[u8], &[u8]> {
-    let mut moves = BTreeMap::new();
-    let mut lists: BTreeMap<&str, Vec<&FileChange>> = BTreeMap::new();
-    for change in &commit.changes {
-        if let Some(from) = &change.moved_from {
-            moves.insert(change.path.as_slice(), from.as_slice());
-        }
-        if let Some(folder) = task_list_folder(&change.path).filter(|_| change.is_added || change.blob.is_none()) {
-            lists.entry(without_date(folder)).or_default().push(change);
-        }
-    }
-    for mut changes in lists.into_values() {
-        changes.sort_by_key(|change| change.is_added);
-        if let [deleted, added] = changes[..]
-            && !deleted.is_added
-            && added.is_added
-            && added.path.starts_with(folder_of_specs(&deleted.path))
-        {
-            moves.retain(|_, from| *from != deleted.path.as_slice());
-            moves.insert(added.path.as_slice(), deleted.path.as_slice());
-        }
-    }
-    moves
-}
-
-/// `openspec/changes/` for `openspec/changes/add-queue/tasks.md`.
-fn folder_of_specs(task_list: &[u8]) -> &[u8] {
-    let above = task_list.rsplitn(3, |byte| *byte == b'/').nth(2);
-    &task_list[..above.map_or(0, |folder| folder.len() + 1)]
-}
-
-/// OpenSpec archives `add-queue` as `2026-03-09-add-queue`.
-fn without_date(folder: &str) -> &str {
-    let is_date = |start: &str| start.replace(|character: char| character.is_ascii_digit(), "0") == "0000-00-00-";
-    match folder.split_at_checked("0000-00-00-".len()) {
-        Some((start, name)) if is_date(start) => name,
-        _ => folder,
     }
 }

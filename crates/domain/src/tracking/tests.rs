@@ -1,3 +1,5 @@
+mod moves;
+
 use std::collections::BTreeMap;
 
 use super::ids::Reason;
@@ -371,4 +373,15 @@ fn a_file_that_an_earlier_release_saw_leave_and_come_back_gets_the_date_of_its_s
     assert_eq!(store.shown(), "a=final@9");
     whole(&steps).on(&mut store);
     assert_eq!(store.shown(), "a=final@1");
+}
+
+#[test]
+fn a_new_reading_of_the_last_commit_is_posted_once() {
+    let steps = [(1, "a=draft"), (5, "a=open")];
+    let misreadings: [fn(&str) -> &str; 2] = [|_| "draft", |status| if status == "open" { "done" } else { status }];
+    for reading in misreadings {
+        let mut store = Store::after(&[Run { reading, ..whole(&steps) }, whole(&steps)]);
+        assert_eq!(store.shown(), "a=open@5");
+        assert_eq!(whole(&steps).on(&mut store), (0, Vec::new()));
+    }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::commits::{BlobId, FileChange, FileCommit};
-use super::former_names::{FormerName, MoveLog, moves_of};
+use super::former_names::{FormerName, MoveLog};
+use super::moves::{Versions, moves_of};
 use crate::documents::{Document, Format, Reading, is_template, title_at};
 use crate::id::{ArtifactId, Title};
 use crate::projection::{AttributeName, REMOVED};
@@ -191,7 +192,14 @@ impl Timelines {
     /// `commits` begins with the oldest.
     pub fn of(commits: &[FileCommit], documents: &Documents, naming: Naming<'_>, now: UnixNanos) -> Self {
         let is_shallow = commits.first().is_some_and(|commit| commit.is_cut_off);
-        let mut replay = Replay { documents, naming, is_shallow, names: BTreeMap::new(), moves: MoveLog::default() };
+        let mut replay = Replay {
+            documents,
+            naming,
+            is_shallow,
+            names: BTreeMap::new(),
+            versions: Versions::new(),
+            moves: MoveLog::default(),
+        };
         let mut last_past = UnixNanos::default();
         for commit in commits {
             let time = UnixNanos::default().after(Duration::from_secs(commit.committed_at_s));
@@ -287,6 +295,7 @@ struct Replay<'a> {
     naming: Naming<'a>,
     is_shallow: bool,
     names: BTreeMap<Name<'a>, Files<'a>>,
+    versions: Versions<'a>,
     moves: MoveLog<'a>,
 }
 
@@ -303,7 +312,7 @@ impl<'a> Replay<'a> {
                 None => present.remove(&*change.path),
             };
         }
-        for (to, from) in moves_of(commit) {
+        for (to, from) in self.update_versions(commit) {
             if let Some(from) = names.get(from) {
                 self.move_history(*from, names[to], revision);
             }
@@ -319,6 +328,21 @@ impl<'a> Replay<'a> {
                 self.moves.note_document(name.stem(), last.revision.time());
             }
         }
+    }
+
+    /// Returns the moves of the commit.
+    fn update_versions(&mut self, commit: &'a FileCommit) -> BTreeMap<&'a [u8], &'a [u8]> {
+        let version = |change: &'a FileChange| {
+            let document = self.documents.get(&(change.blob.clone()?, Format::of(&change.path)))?;
+            Some((change.path.as_slice(), document))
+        };
+        let written: Versions<'a> = commit.changes.iter().filter_map(version).collect();
+        let moves = moves_of(commit, &self.versions, &written);
+        for change in &commit.changes {
+            self.versions.remove(change.path.as_slice());
+        }
+        self.versions.extend(written);
+        moves
     }
 
     fn name(&self, change: &'a FileChange) -> Name<'a> {
@@ -366,7 +390,7 @@ impl Files<'_> {
 
     /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
     fn note_file(&mut self, path: &[u8], document: Document, revision: &Revision) -> Option<String> {
-        let Document { mut status, title, is_index, attributes: readings } = document;
+        let Document { mut status, title, is_index, attributes: readings, .. } = document;
         let title = title_at(path, title);
         // While an index had a single row, that row may have looked like its own status.
         if is_index && is_front_page(path) {

@@ -1,0 +1,75 @@
+use super::super::moves::{Versions, moves_of};
+use super::*;
+
+/// A path and its text.
+type File<'a> = (&'a str, &'a str);
+
+/// The number of moves in a commit in which git sees these.
+fn count_moves(pairs: &[(File<'_>, File<'_>)]) -> usize {
+    let read = |(path, text): File<'_>| Document::read(text.as_bytes(), Format::of(path.as_bytes()), &Field::status());
+    let documents: Vec<_> = pairs.iter().map(|(old, new)| (read(*old), read(*new))).collect();
+    let mut commit = commits(&[(1, "other=draft")]).remove(0);
+    let mut before = Versions::new();
+    let mut after = Versions::new();
+    for (((from, _), (to, _)), (old, new)) in pairs.iter().zip(&documents) {
+        before.insert(from.as_bytes(), old);
+        after.insert(to.as_bytes(), new);
+        let written = commit.changes[0].clone();
+        commit.changes.push(FileChange { path: (*from).into(), blob: None, ..written.clone() });
+        commit.changes.push(FileChange {
+            path: (*to).into(),
+            is_added: true,
+            moved_from: Some((*from).into()),
+            ..written
+        });
+    }
+    moves_of(&commit, &before, &after).len()
+}
+
+#[test]
+fn documents_that_only_share_a_template_are_no_move() {
+    for pair in [
+        (("1-cart.md", "id: 1\ntitle: Add a cart"), ("2-mail.md", "id: 2\ntitle: Add mail")),
+        (("cart/spec.md", "# Feature Specification\nKeep it"), ("mail/spec.md", "# Feature Specification\nSend it")),
+        (("cart.md", "# Änderungsantrag\nKeep it"), ("mail.md", "# Änderungsantrag\nSend it")),
+        (("1-cart/tasks.md", "- [x] Keep it\n- [x] Test"), ("1-mail/tasks.md", "- [ ] Send it\n- [ ] Test")),
+        (("20260309-cart.md", "# Cart\nKeep it"), ("20260309-mail.md", "# Mail\nSend it")),
+        (("cart.md", "# Cart\nFill this in"), ("mail.md", "# Mail\nFill this in")),
+        (("1-node.md", "# Move to Node 20"), ("2-node.md", "# Move to Node 22")),
+        (("cart/pitch.md", "# Cart\nKeep it"), ("mail/pitch.md", "# Mail\nSend it")),
+    ] {
+        assert_eq!(count_moves(&[pair]), 0, "{pair:?}");
+    }
+}
+
+#[test]
+fn a_move_keeps_the_id_the_name_the_title_or_the_text() {
+    for pair in [
+        (("cart.md", "id: 1\ntitle: Cart\n\nOld"), ("basket.md", "id: 1\ntitle: Basket\n\nNew")),
+        (("0004-cart.md", "# 4. Cart\nOld"), ("0004-basket.md", "# 4. Basket\nNew")),
+        (("NNNN-cart.md", "# Carts\nOld"), ("0004-keep-cart.md", "# Keep it\nNew")),
+        (("4-cart.md", "id: 4\ntitle: Cart\n\nOld"), ("5-cart.md", "id: 5\ntitle: Cart\n\nNew")),
+        (("cart/spec.md", "Old"), ("archive/2026-03-09-cart/spec.md", "New")),
+        (("cart/tasks.md", "- [ ] Keep it"), ("basket/tasks.md", "- [x] Keep it\n- [ ] Test")),
+    ] {
+        assert_eq!(count_moves(&[pair]), 1, "{pair:?}");
+    }
+}
+
+#[test]
+fn a_task_list_moves_with_its_spec() {
+    let spec = (("cart/spec.md", "# Keep the cart\nOld"), ("basket/spec.md", "# Keep the cart\nNew"));
+    assert_eq!(count_moves(&[spec, (("cart/tasks.md", "- [ ] Old"), ("basket/tasks.md", "- [ ] New"))]), 2);
+}
+
+#[test]
+fn a_false_move_of_an_earlier_release_is_corrected_once() {
+    let steps = [(1, "1-cart=draft/Cart"), (5, "1-cart>2-mail=draft/Mail")];
+    let mut as_move = whole(&steps);
+    as_move.commits[1].changes[1].blob = Some(BlobId("draft/Cart".to_owned()));
+    let mut store = Store::after(&[as_move]);
+    assert_eq!(store.shown(), "2-mail=draft@1");
+    assert_eq!(whole(&steps).on(&mut store).1, []);
+    assert_eq!(store.shown(), "1-cart=removed@5 2-mail=draft@5");
+    assert_eq!(whole(&steps).on(&mut store).0, 0);
+}
