@@ -1,6 +1,6 @@
 //! Assertions of a scenario, beyond the invariants: parses them, and evaluates them on the result of a run.
 //!
-//! A line is words with spaces between them; a word may stand in quotes. `docs/reference/scenarios.md` has all forms.
+//! A line is words with spaces between them; a word may stand in quotes. `sim/SCENARIOS.md` has all forms.
 
 pub(crate) mod ledger_outage;
 

@@ -111,6 +111,6 @@ mod tests {
         let install = "RUSTFLAGS='--cfg tokio_unstable' cargo install ";
         assert!(include_str!("../../.cargo/config.toml").contains(r#"rustflags = ["--cfg", "tokio_unstable"]"#));
         assert!(NOT_REPLAYABLE.contains(install));
-        assert!(include_str!("../../docs/reference/scenarios.md").contains(install));
+        assert!(include_str!("../SCENARIOS.md").contains(install));
     }
 }

@@ -10,7 +10,7 @@ use crate::scenario::Measure;
 /// A promise that was broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Broken {
-    /// The promise: one of the names in `docs/reference/scenarios.md#invariants`.
+    /// The promise: one of the names in `sim/SCENARIOS.md#invariants`.
     pub promise: &'static str,
     /// How.
     pub what: String,

@@ -1,7 +1,7 @@
 //! Scenario files: TOML, read into a [`Scenario`] that cannot be wrong, or into all that is wrong with them.
 //!
 //! Each part of a file is parsed separately, with its defaults, and errors are collected, so that one pass reports all. The format is
-//! described in `docs/reference/scenarios.md`.
+//! described in `sim/SCENARIOS.md`.
 
 mod fault;
 mod links;

@@ -14,7 +14,7 @@ use super::{simulate, simulator, text};
 const REGIONS: &str = "[[region]]\nname = \"eu\"\nnodes = 2\n[[region]]\nname = \"us\"\n[[region]]\nname = \"ap\"\n";
 
 fn document() -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/scenarios.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("SCENARIOS.md");
     std::fs::read_to_string(path).expect("the page is there")
 }
 
@@ -44,7 +44,7 @@ fn every_example_of_the_page_is_a_scenario() {
             }
             top => format!("name = \"x\"\n{top}\n{REGIONS}"),
         };
-        read("docs/reference/scenarios.md", &file).unwrap_or_else(|problems| panic!("{problems}\n\nof:\n{file}"));
+        read("sim/SCENARIOS.md", &file).unwrap_or_else(|problems| panic!("{problems}\n\nof:\n{file}"));
         examples += 1;
     }
     assert!(examples >= 6, "{examples}");

@@ -302,11 +302,11 @@ fn an_upgrade_begins_before_the_first_start() {
 
 #[test]
 fn the_page_has_every_key() {
-    let page = include_str!("../../../../docs/reference/scenarios.md");
+    let page = include_str!("../../../SCENARIOS.md");
     let actions = ACTIONS.map(|(name, _)| format!("\n| `{name}` |"));
     let measures = assertions::MEASURES.map(|(name, _)| format!("\n| `{name} pN below D` |"));
     let kinds = KINDS.map(|(name, _)| format!("`{name}`"));
     for key in actions.iter().chain(&measures).chain(&kinds).chain(&KEPT.map(|key| format!("`{key}`"))) {
-        assert!(page.contains(key.as_str()), "{key:?} is not in docs/reference/scenarios.md");
+        assert!(page.contains(key.as_str()), "{key:?} is not in sim/SCENARIOS.md");
     }
 }
