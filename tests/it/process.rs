@@ -111,7 +111,9 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
             let of_ledger = ["/cluster/ledger", "/backup/events", "/backup/files", "/backup/piece"];
             let is_served =
                 SERVED_WITH_ONLY_PROJECTIONS.contains(&first) && !of_ledger.iter().any(|start| path.starts_with(start));
-            let is_described = operation["responses"]["503"].to_string().contains("product-unavailable");
+            let response = &operation["responses"]["503"];
+            let shared = response["$ref"].as_str().and_then(|to| description.pointer(to.trim_start_matches('#')));
+            let is_described = shared.unwrap_or(response).to_string().contains("product-unavailable");
             // A backup is refused if it would leave a ledger out.
             assert_eq!(is_described, !is_served || first == "backup", "{method} {path}");
             if !is_served {

@@ -129,6 +129,7 @@ pub fn openapi_json() -> String {
     openapi::tidy_parameters(&mut description);
     openapi::name_kinds_of_ref(&mut description);
     artifact_in_query::describe(&mut description);
+    openapi::share_error_responses(&mut description);
     let mut text = description.to_pretty_json().expect("a description is JSON");
     text.push('\n');
     text

@@ -9,15 +9,17 @@ const GENERATED = new URL("../src/generated/", import.meta.url);
 const document = JSON.parse(await readFile(DOCUMENT, "utf8"));
 const problems = new Map();
 
+for (const response of Object.values(document.components.responses)) {
+  const { examples } = response.content["application/problem+json"];
+  for (const { value } of Object.values(examples)) problems.set(value.type, value);
+}
+
+// The shared responses are all problems, whose one type is in `problem.ts`.
+delete document.components.responses;
 for (const operations of Object.values(document.paths)) {
   for (const operation of Object.values(operations)) {
     for (const [status, response] of Object.entries(operation.responses ?? {})) {
-      const examples = response.content?.["application/problem+json"]?.examples;
-      if (examples) {
-        for (const { value } of Object.values(examples)) problems.set(value.type, value);
-        // All problems have one form, which `problem.ts` tells.
-        delete operation.responses[status];
-      }
+      if (response.$ref) delete operation.responses[status];
     }
   }
 }

@@ -63,6 +63,29 @@ pub fn responses(own: &[&[Kind]]) -> Responses {
     by_status.into_iter().map(|(status, kinds)| (status.to_string(), RefOr::T(response(status, &kinds)))).collect()
 }
 
+/// The name of a response of [`responses`] among the components of the description, or `None` for any other response.
+///
+/// It lists the problem types, as in `BadRequestOrNotJson`, so it does not depend on which routes exist.
+pub fn component_name(response: &Response) -> Option<String> {
+    if !response.content.contains_key(problem::MEDIA_TYPE) {
+        return None;
+    }
+    let mut names = Vec::new();
+    // The examples have the types too, but not their order, which is all that distinguishes some responses.
+    for line in response.description.lines() {
+        let (name, _title) = line.strip_prefix('`')?.split_once("`: ")?;
+        names.push(name.split('-').map(capitalized).collect::<String>());
+    }
+    // Every 503 begins with these three.
+    Some(names.join("Or").replace("NotReadyOrOverloadedOrStorageFailed", "Unavailable"))
+}
+
+fn capitalized(word: &str) -> String {
+    let mut letters = word.chars();
+    let initial = letters.next().map(|letter| letter.to_ascii_uppercase());
+    initial.into_iter().chain(letters).collect()
+}
+
 fn response(status: u16, kinds: &[Kind]) -> Response {
     let lines: Vec<String> = kinds.iter().map(|kind| format!("`{}`: {}.", kind.name(), kind.title())).collect();
     let mut content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem")));

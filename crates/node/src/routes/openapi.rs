@@ -1,5 +1,8 @@
 //! The OpenAPI description, generated from the attributes of the handlers so that the two cannot drift apart.
 
+use std::collections::BTreeMap;
+
+use plimsoll_node_kernel::http::documented_problems::component_name;
 use plimsoll_wire::http::v1::{BatchLine, Change, FeedHeartbeat, NewTransition, TokenAndTime};
 use plimsoll_wire::problem::Problem;
 use utoipa::openapi::path::{Operation, ParameterIn};
@@ -103,6 +106,19 @@ pub(super) fn name_kinds_of_ref(description: &mut OpenApi) {
     }
     produced_ref.discriminator = Some(discriminator);
     schemas.extend(named);
+}
+
+/// Moves the error responses to `components/responses`, because most operations have the same ones.
+pub(super) fn share_error_responses(description: &mut OpenApi) {
+    let mut shared = BTreeMap::new();
+    for response in operations(description).flat_map(|operation| operation.responses.responses.values_mut()) {
+        let RefOr::T(inline) = &*response else { continue };
+        let Some(name) = component_name(inline) else { continue };
+        let component = shared.entry(name.clone()).or_insert_with(|| response.clone());
+        assert!(*component == *response, "two different responses are named {name}");
+        *response = RefOr::Ref(Ref::from_response_name(name));
+    }
+    description.components.get_or_insert_default().responses.extend(shared);
 }
 
 fn operations(description: &mut OpenApi) -> impl Iterator<Item = &mut Operation> {

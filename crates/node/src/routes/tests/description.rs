@@ -110,6 +110,15 @@ async fn the_pages_load_nothing_from_elsewhere() {
 }
 
 #[test]
+fn error_responses_are_shared_and_named_after_their_problem_types() {
+    let description: Value = serde_json::from_str(&openapi_json()).unwrap();
+    let post = &description["paths"]["/projections/transitions"]["post"]["responses"];
+    assert_eq!(post["400"]["$ref"], "#/components/responses/BadRequestOrNotJson");
+    let list = &description["paths"]["/projections"]["get"]["responses"];
+    assert_eq!(list["503"]["$ref"], "#/components/responses/Unavailable");
+}
+
+#[test]
 fn each_kind_of_ref_has_a_named_schema() {
     let description: Value = serde_json::from_str(&openapi_json()).unwrap();
     let produced_ref = &description["components"]["schemas"]["ProducedRef"];
