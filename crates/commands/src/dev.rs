@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use futures_util::future::{join_all, select_all};
+use futures_util::future::join_all;
 use plimsoll_node::EngineKind;
 use plimsoll_node::config::LogFormat;
 use plimsoll_node::node::{RunningNode, StopError};
@@ -28,7 +28,7 @@ use crate::printer::{Format, Printer};
 use crate::runtime::block_on;
 use crate::serve::{Signals, failed, stop, telemetry};
 
-use node_control::{NodeControl, Orders};
+use node_control::NodeControl;
 use order::{Done, Order};
 use repository::Repository;
 use run::{RunArguments, control};
@@ -138,43 +138,38 @@ fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(), Failure> {
                 detail: format!("cannot create a repository in {}: {error:#}", data.name()),
             })?,
         };
-        let mut running = Vec::new();
-        let result = match nodes::start(arguments, data.folder(), repository.as_ref(), &mut running).await {
+        let mut control = NodeControl::default();
+        let result = match nodes::start(arguments, data.folder(), repository.as_ref(), &mut control).await {
             Ok(sites) => {
-                let (control, orders) = NodeControl::new();
                 let show = async {
                     match arguments.repository {
                         Some(_) => follow::introduce(&sites[0], &data.name(), printer).await,
-                        None => Stage::new(sites, control, repository, tour, printer).play(&data.name()).await,
+                        None => Stage::new(sites, &control, repository, tour, printer).play(&data.name()).await,
                     }
                 };
-                watch(&mut running, orders, &mut signals, show_and_stay(show)).await
+                watch(&control, &mut signals, show_and_stay(show)).await
             }
             Err(failure) => Err(failure),
         };
+        let running = control.into_running().await;
         stop(stop_all(running), &mut signals).await.and(result)
     });
     telemetry.end(&shown);
     shown
 }
 
-/// Waits for the end, and does what the show asks for meanwhile.
+/// Runs the show until a signal arrives, or until a node or the show fails.
 async fn watch(
-    running: &mut Vec<RunningNode>,
-    mut orders: Orders,
+    control: &NodeControl,
     signals: &mut Signals,
     show: impl Future<Output = Failure>,
 ) -> Result<(), Failure> {
-    tokio::pin!(show);
-    loop {
-        tokio::select! {
-            biased;
-            // To be told to stop is to have done well, also in the middle of the show.
-            _ = signals.next() => return Ok(()),
-            () = ended(running) => return Err(failed()),
-            Some(order) = orders.recv() => order.carry_out(running).await,
-            failure = &mut show => return Err(failure),
-        }
+    tokio::select! {
+        biased;
+        // A signal ends the demo successfully, even in the middle of the show.
+        _ = signals.next() => Ok(()),
+        () = control.failed() => Err(failed()),
+        failure = show => Err(failure),
     }
 }
 
@@ -191,11 +186,11 @@ fn check_listen(listen: Option<SocketAddr>) -> Result<(), Failure> {
     }
 }
 
-/// Where the nodes keep what they have.
+/// The folder for the data of the nodes.
 enum Data {
     /// A folder of the user's.
     Kept(PathBuf),
-    /// A folder that goes with it.
+    /// A folder that is deleted on drop.
     Temporary(TempDir),
 }
 
@@ -214,7 +209,7 @@ impl Data {
         }
     }
 
-    /// What it is called.
+    /// Its name in messages.
     fn name(&self) -> String {
         match self {
             Self::Kept(folder) => folder.display().to_string(),
@@ -223,16 +218,11 @@ impl Data {
     }
 }
 
-/// Waits until a node has ended by itself.
-async fn ended(running: &mut [RunningNode]) {
-    select_all(running.iter_mut().map(|node| Box::pin(node.ended()))).await;
-}
-
 async fn stop_all(running: Vec<RunningNode>) -> Result<(), StopError> {
     join_all(running.into_iter().map(RunningNode::stop)).await.into_iter().collect()
 }
 
-/// Shows the main job; gives back why that failed, or else nothing, ever.
+/// Runs the show, and returns only if it fails.
 async fn show_and_stay(show: impl Future<Output = Result<(), Failure>>) -> Failure {
     match show.await {
         Ok(()) => std::future::pending().await,

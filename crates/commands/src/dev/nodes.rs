@@ -2,6 +2,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use plimsoll_client::Client;
 use plimsoll_node::EngineKind;
@@ -10,8 +11,11 @@ use plimsoll_node::config::{Config, Sources};
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
 use plimsoll_node::platform::Platform;
 use plimsoll_node::validation::ValidationSetup;
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep};
 
 use super::DevArguments;
+use super::node_control::{CLOSING_TIME_MAX, Executor, Instance, Link, NodeControl};
 use super::repository::Repository;
 use crate::failure::Failure;
 use crate::own_files;
@@ -24,51 +28,49 @@ pub(super) const REGIONS: [&str; 3] = ["eu", "us", "ap"];
 
 pub(super) const TENANT: &str = "dev";
 
-/// The data of this cluster is no other's.
+/// The cluster's name, by which `dev cut` and `dev heal` recognise a demo.
 pub(super) const CLUSTER: &str = "dev";
 
 /// The default address of the first node, as for `plimsoll serve`.
 pub(super) const USUAL_ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7171);
 
-/// A node hears of its peers on this machine only, at any port.
+/// A node listens for peers on any free loopback port.
 const PEER_ADDRESS: &str = "127.0.0.1:0";
 
 /// A short heartbeat interval, so that the status of members is up to date quickly.
 const PULSE_MS: &str = "500";
 
-/// Nothing here takes longer, and who presses Ctrl-C wants to go.
+/// A short grace period for open requests, so that Ctrl-C stops the nodes quickly.
 const SHUTDOWN_GRACE_S: &str = "2";
 
-/// The most nodes there may have been.
+/// The pause between attempts to restart a killed node.
+const RESTART_PAUSE: Duration = Duration::from_millis(100);
+
+/// The maximum of `--nodes`, and so of the nodes whose data a folder can contain.
 const NODES_MAX: usize = 9;
 
 /// A node as its clients know it.
 pub(super) struct Site {
-    /// Where it is said to be.
     pub(super) region: String,
-    /// Where it serves.
     pub(super) url: String,
     /// The storage engine of its projections.
     pub(super) engine: EngineKind,
     /// A client of this node alone.
     pub(super) client: Client,
-    /// Settings to start it with again, at the same addresses.
-    pub(super) settings: Sources,
 }
 
-/// Starts the nodes one after the other; each is told of those before. What runs is in `running`, also where a later one
-/// does not start.
+/// Starts the nodes in turn, each with the earlier ones as its seeds. If one fails to start, the earlier ones remain in `control`.
 pub(super) async fn start(
     arguments: &DevArguments,
     data: &Path,
     repository: Option<&Repository>,
-    running: &mut Vec<RunningNode>,
+    control: &mut NodeControl,
 ) -> Result<Vec<Site>, Failure> {
     let count = arguments.node_count();
     check_count(data, count)?;
     let mut sites = Vec::with_capacity(count);
+    let mut seeds: Vec<String> = Vec::new();
     for place in 0..count {
-        let seeds: Vec<&str> = running.iter().filter_map(RunningNode::peer_address).collect();
         let region = region(place);
         let folder = folder(data, place);
         let engine = engine_in(&folder).or(arguments.engine).unwrap_or_else(|| default_engine(place));
@@ -85,6 +87,7 @@ pub(super) async fn start(
         let mut settings = Sources { file, flags, ..Sources::default() };
         let node = start_one(&settings).await?;
         let url = format!("http://{}", node.local_addr());
+        // A restart uses the same addresses.
         let listens = [("listen", Some(url.trim_start_matches("http://"))), ("peer_listen", node.peer_address())];
         for (key, address) in listens.into_iter().filter_map(|(key, address)| Some((key, address?.to_owned()))) {
             settings
@@ -93,8 +96,11 @@ pub(super) async fn start(
                 .filter(|(known, _)| *known == key)
                 .for_each(|(_, value)| value.clone_from(&address));
         }
-        running.push(node);
-        sites.push(Site { region, engine, client: Client::builder(&url).token(SECRET).build()?, url, settings });
+        seeds.extend(node.peer_address().map(str::to_owned));
+        let runtime = Handle::current();
+        let instance = Instance { node, executor: Executor::Shared(runtime.clone()) };
+        control.add(&region, Some(instance), move |link| runtime.block_on(restart(&settings, link)))?;
+        sites.push(Site { region, engine, client: Client::builder(&url).token(SECRET).build()?, url });
     }
     Ok(sites)
 }
@@ -125,13 +131,26 @@ pub(super) fn load(settings: &Sources) -> Result<Config, Failure> {
 }
 
 /// Starts a node of the demo. Until the tour has ended, only the tour can cut it off.
-pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure> {
+async fn start_one(settings: &Sources) -> Result<RunningNode, Failure> {
     let config = load(settings)?;
     own_files::keep(&config.data_dir);
     let platform = Platform::real(&config).await.map_err(|error| failure(&error))?;
     let node = start_on(&config, platform).await?;
     node.begin_tour();
     Ok(node)
+}
+
+/// Retries, because a killed node releases its files and ports a moment later.
+async fn restart(settings: &Sources, link: Link) -> Result<Instance, Failure> {
+    let begun = Instant::now();
+    let node = loop {
+        match start_one(settings).await {
+            Err(Failure::Passing { .. }) if begun.elapsed() < CLOSING_TIME_MAX => sleep(RESTART_PAUSE).await,
+            started => break started?,
+        }
+    };
+    node.set_cut(link == Link::Cut);
+    Ok(Instance { node, executor: Executor::Shared(Handle::current()) })
 }
 
 pub(super) async fn start_on(config: &Config, platform: Platform) -> Result<RunningNode, Failure> {
@@ -153,8 +172,7 @@ fn region(place: usize) -> String {
     REGIONS.get(place).map_or_else(|| format!("r{}", place + 1), |name| (*name).to_owned())
 }
 
-/// The folder of a node's data. A folder that holds a store itself is of a version that started one node only: that
-/// store goes on as the first node's.
+/// The folder of a node's data. Earlier versions started one node, with its store directly in `data`. The first node reuses such a store.
 fn folder(data: &Path, place: usize) -> PathBuf {
     match place {
         0 if holds_store(data) => data.to_path_buf(),

@@ -8,7 +8,7 @@ mod command;
 pub(super) mod control;
 mod distance;
 mod environment;
-mod node_thread;
+mod node_setup;
 mod settling;
 
 use std::ffi::OsString;

@@ -54,7 +54,7 @@ pub(super) enum Tour {
 /// The stage. It is never without a site.
 pub(super) struct Stage<'a> {
     sites: Vec<Site>,
-    control: NodeControl,
+    control: &'a NodeControl,
     /// `None` without git, or with too few nodes.
     repository: Option<Repository>,
     tour: Tour,
@@ -64,7 +64,7 @@ pub(super) struct Stage<'a> {
 impl<'a> Stage<'a> {
     pub(super) fn new(
         sites: Vec<Site>,
-        control: NodeControl,
+        control: &'a NodeControl,
         repository: Option<Repository>,
         tour: Tour,
         printer: &'a mut Printer,

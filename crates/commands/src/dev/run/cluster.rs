@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::Context as _;
-use futures_util::future::join_all;
 use plimsoll_client::wire::http::v1::ClusterStatus;
 use plimsoll_node::EngineKind;
 use plimsoll_node::config::Sources;
 use tokio::time::sleep;
 
 use super::distance::Distance;
-use super::node_thread::{Link, NodeThread, Port, Setup};
+use super::node_setup::{Port, Setup};
 use super::settling;
+use crate::dev::node_control::NodeControl;
 use crate::dev::nodes;
 use crate::dev::order::{Condition, Done, Order};
 use crate::dev::partition::are_equal;
@@ -29,6 +29,8 @@ pub(super) const READ_SECRET: &str = "dev-read-token";
 
 pub(super) struct Cluster {
     regions: Vec<Region>,
+    /// A node has the index of its region.
+    control: NodeControl,
 }
 
 pub(super) struct Region {
@@ -39,13 +41,13 @@ pub(super) struct Region {
     data_dir: PathBuf,
     distance: Distance,
     condition: Condition,
-    node: NodeThread,
 }
 
 impl Cluster {
     /// All nodes are stopped at first.
     pub(super) fn prepare(folder: &Path, cors_origins: Option<&str>) -> Result<Self, Failure> {
         let mut regions = Vec::new();
+        let mut control = NodeControl::default();
         let mut seed: Option<String> = None;
         for name in nodes::REGIONS {
             let client_port = Port::reserve().context("cannot find a free port")?;
@@ -63,18 +65,10 @@ impl Cluster {
             let data_dir = config.data_dir.clone();
             let distance = Distance::default();
             let setup = Setup { config, client_port, direct_port, peer_port, distance: distance.clone() };
-            let node = NodeThread::spawn(name, setup);
-            regions.push(Region {
-                name,
-                url,
-                direct_url,
-                data_dir,
-                distance,
-                condition: Condition::Stopped,
-                node: node.context("cannot start a thread")?,
-            });
+            control.add(name, None, move |link| setup.start(link))?;
+            regions.push(Region { name, url, direct_url, data_dir, distance, condition: Condition::Stopped });
         }
-        Ok(Self { regions })
+        Ok(Self { regions, control })
     }
 
     pub(super) fn regions(&self) -> &[Region] {
@@ -84,16 +78,16 @@ impl Cluster {
     /// Starts all nodes, and waits until they accept writes.
     pub(super) async fn form(&mut self) -> Result<(), Failure> {
         // One at a time: the first node forms the ledger only if it starts alone, and of two that join it at once, one retries a second later.
-        for region in &mut self.regions {
-            region.set_condition(Condition::Running).await?;
+        for index in 0..self.regions.len() {
+            self.set_condition(index, Condition::Running).await?;
         }
         self.settle().await.map(drop)
     }
 
     /// Returns when the nodes have closed their files.
-    pub(super) async fn end(mut self) {
+    pub(super) async fn end(self) {
         // The data is deleted next, so a failure does not matter.
-        join_all(self.regions.iter_mut().map(|region| region.set_condition(Condition::Stopped))).await;
+        let _ = self.control.kill_all().await;
     }
 
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Done, Failure> {
@@ -115,10 +109,12 @@ impl Cluster {
     }
 
     async fn reset(&mut self) -> Result<Done, Failure> {
-        let stopped = join_all(self.regions.iter_mut().map(|region| region.set_condition(Condition::Stopped))).await;
-        stopped.into_iter().collect::<Result<(), _>>()?;
+        for region in &mut self.regions {
+            region.condition = Condition::Stopped;
+        }
+        self.control.kill_all().await?;
+        self.control.heal().await?;
         for region in &self.regions {
-            region.node.set_link(Link::Connected).await?;
             region.distance.set_round_trip_ms(0);
             let emptied = fs::remove_dir_all(&region.data_dir).and_then(|()| skip_ballast(&region.data_dir));
             emptied.with_context(|| format!("cannot delete the data of {}", region.name))?;
@@ -128,29 +124,32 @@ impl Cluster {
     }
 
     async fn cut(&self, name: &str) -> Result<Done, Failure> {
-        let cut = &self.regions[self.index_of(name)?];
-        cut.node.set_link(Link::Cut).await?;
-        for other in self.regions.iter().filter(|other| other.name != cut.name) {
-            other.node.set_link(Link::Connected).await?;
-        }
+        let index = self.index_of(name)?;
+        self.control.cut(index).await?;
         self.settle().await?;
+        let cut = &self.regions[index];
         Ok(Done::Cut { region: cut.name.to_owned(), url: cut.url.clone(), condition: cut.condition })
     }
 
     async fn heal(&self) -> Result<Done, Failure> {
-        for region in &self.regions {
-            region.node.set_link(Link::Connected).await?;
-        }
+        self.control.heal().await?;
         let running = self.settle().await?;
         Ok(Done::Healed { is_equal: running.len() == self.regions.len() && are_equal(&running) })
     }
 
     async fn change(&mut self, name: &str, condition: Condition) -> Result<Done, Failure> {
         let index = self.index_of(name)?;
-        self.regions[index].set_condition(condition).await?;
+        self.set_condition(index, condition).await?;
         self.settle().await?;
         let Region { name, url, .. } = &self.regions[index];
         Ok(Done::Changed { region: (*name).to_owned(), url: url.clone(), condition })
+    }
+
+    async fn set_condition(&mut self, index: usize, condition: Condition) -> Result<(), Failure> {
+        let result = self.control.set_condition(index, condition).await;
+        // Neither a failed start nor a failed stop leaves a node that runs.
+        self.regions[index].condition = if result.is_ok() { condition } else { Condition::Stopped };
+        result
     }
 
     fn index_of(&self, name: &str) -> Result<usize, Failure> {
@@ -178,13 +177,4 @@ fn add_read_token(flags: &mut [(&str, String)]) {
 fn skip_ballast(data_dir: &Path) -> io::Result<()> {
     fs::create_dir(data_dir)?;
     fs::write(data_dir.join("BALLAST"), [])
-}
-
-impl Region {
-    async fn set_condition(&mut self, condition: Condition) -> Result<(), Failure> {
-        let result = self.node.set_condition(condition).await;
-        // Neither a failed start nor a failed stop leaves a node that runs.
-        self.condition = if result.is_ok() { condition } else { Condition::Stopped };
-        result
-    }
 }

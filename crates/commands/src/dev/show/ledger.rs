@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::nodes::Site;
 use super::{PATIENCE, Stage, Tour, together};
+use crate::dev::order::Condition;
 use crate::failure::Failure;
 
 /// The directive that the show is about.
@@ -35,7 +36,7 @@ impl Stage<'_> {
         if self.tour == Tour::Short {
             return put(&self.sites[first], GOALS[1], Some(pull_request), Some(frozen.summary.version)).await.map(drop);
         }
-        self.control.kill(leader).await?;
+        self.control.set_condition(leader, Condition::Stopped).await?;
         let killed = Instant::now();
         let changed = put(&self.sites[other], GOALS[1], Some(pull_request), Some(frozen.summary.version)).await?;
         let after = killed.elapsed().as_millis();
@@ -57,7 +58,7 @@ impl Stage<'_> {
                  {after} ms later {other} has changed the directive {DIRECTIVE}. Its revision {revision}, from {first}, is intact."
             )
         })?;
-        self.control.start(leader, self.sites[leader].settings.clone()).await?;
+        self.control.set_condition(leader, Condition::Running).await?;
         together::joined(&self.sites).await
     }
 

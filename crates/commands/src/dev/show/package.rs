@@ -11,6 +11,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{Stage, TRACE, Tour, together};
+use crate::dev::order::Condition;
 use crate::failure::Failure;
 use crate::packages::{PushArguments, pull_package, push_folder};
 use crate::printer::{Format, Printer};
@@ -32,7 +33,7 @@ impl Stage<'_> {
         }
         let digest = package.manifest_digest.unwrap_or_default();
 
-        self.control.kill(first).await?;
+        self.control.set_condition(first, Condition::Stopped).await?;
         let killed = Instant::now();
         let files = pull_package(&self.sites[other].client, &digest, &pulled, &silent).await?.files;
         let after = killed.elapsed().as_millis();
@@ -47,7 +48,7 @@ impl Stage<'_> {
                  {after} ms later {other} has pulled its {files} files, and checked their digests."
             )
         })?;
-        self.control.start(first, self.sites[first].settings.clone()).await?;
+        self.control.set_condition(first, Condition::Running).await?;
         together::joined(&self.sites).await
     }
 }

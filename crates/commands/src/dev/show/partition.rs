@@ -11,7 +11,7 @@ impl Stage<'_> {
     /// Cuts the last node off and heals the cut. `show` begins the names of the transitions.
     pub(super) async fn show_partition(&mut self, show: &str) -> Result<(), Failure> {
         let region = self.last().region.clone();
-        self.control.cut_last().await?;
+        self.control.cut(self.sites.len() - 1).await?;
         together::parted(&self.sites).await?;
         self.heading(&format!("3. Cut {region} off, and post on each side. Both sides accept the write."))?;
         let sides = [(format!("{show}-here"), "approved"), (format!("{show}-there"), "changes_requested")];

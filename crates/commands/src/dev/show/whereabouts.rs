@@ -43,7 +43,7 @@ impl Stage<'_> {
             format!("{title} The spec's fix, {name}, is merged and deployed while {last} is cut off again.")
         })?;
 
-        self.control.cut_last().await?;
+        self.control.cut(self.sites.len() - 1).await?;
         together::parted(&self.sites).await?;
         for (site, number) in [(self.first(), 51), (self.last(), 52)] {
             samples::open_pull_request(&site.client, number)
