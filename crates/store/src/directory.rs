@@ -31,7 +31,7 @@ use thiserror::Error;
 use self::counting_engine::CountingEngine;
 use self::damage::{Damage, WatchedEngine};
 use self::disk_space::SpaceAwareEngine;
-pub use self::disk_space::free_bytes;
+pub use self::disk_space::{Ballast, free_bytes};
 use self::durable_mark::{DurableMark, Renewer};
 use self::holds_file::{End, Mark};
 use crate::projection::commit::engine_recovery::reached;
@@ -178,6 +178,16 @@ impl Directory {
         kind: Option<EngineKind>,
         options: EngineOptions,
     ) -> Result<(Self, Arc<dyn Engine>), DirectoryError> {
+        Self::open_with(path, kind, options, Ballast::Reserved)
+    }
+
+    /// Like [`Directory::open`], with the choice whether to reserve disk space.
+    pub fn open_with(
+        path: &Path,
+        kind: Option<EngineKind>,
+        options: EngineOptions,
+        ballast: Ballast,
+    ) -> Result<(Self, Arc<dyn Engine>), DirectoryError> {
         create_directories(path).map_err(|error| {
             let source = match error {
                 EngineError::Io(source) => source,
@@ -205,8 +215,8 @@ impl Directory {
             drop_page_cache(&folder).map_err(of_engine)?;
         }
         let store_mark = DurableMark::new(path);
-        let engine =
-            SpaceAwareEngine::open(path, Arc::clone(&store_mark), || kind.open(&folder, options)).map_err(of_engine)?;
+        let engine = SpaceAwareEngine::open(path, ballast, Arc::clone(&store_mark), || kind.open(&folder, options))
+            .map_err(of_engine)?;
         let reached = reached(&*engine).map_err(of_engine)?;
         if let Some(mark) = mark {
             if mark.exceeds(reached) {

@@ -11,7 +11,7 @@ use plimsoll_cluster::net::tls::Tls;
 use plimsoll_cluster::net::{Connector, Listener, Network, Security, Tcp};
 use plimsoll_node_kernel::http::https::{Https, HttpsListener, Protocol};
 use plimsoll_store::blobs::Blobs;
-use plimsoll_store::directory::{self, Directory};
+use plimsoll_store::directory::{self, Ballast, Directory};
 use plimsoll_store::engine::EngineOptions;
 use tokio::net::{TcpListener, TcpSocket};
 
@@ -23,7 +23,17 @@ use crate::platform::{DateHeader, LedgerStorage, Platform, Writing, system_time}
 impl Platform {
     /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
-        let mut platform = Self::real_for_projections(config).await?;
+        Self::open_all(config, Ballast::Reserved).await
+    }
+
+    /// Like [`Platform::real`], but reserves no space for a start on a full disk. For `plimsoll dev run`; not part of the API.
+    #[doc(hidden)]
+    pub async fn real_without_ballast(config: &Config) -> Result<Self, StartError> {
+        Self::open_all(config, Ballast::Omitted).await
+    }
+
+    async fn open_all(config: &Config, ballast: Ballast) -> Result<Self, StartError> {
+        let mut platform = Self::open_projections(config, ballast).await?;
         // The node accepts transitions even if its ledger or its files cannot be opened.
         let ledger = platform.directory.as_ref().expect("a real platform has a directory").open_ledger();
         let ledger = ledger.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger"));
@@ -40,9 +50,13 @@ impl Platform {
 
     /// Like [`Platform::real`], but opens only what the projection store needs. The ledger and the files of packages stay closed.
     pub async fn real_for_projections(config: &Config) -> Result<Self, StartError> {
+        Self::open_projections(config, Ballast::Reserved).await
+    }
+
+    async fn open_projections(config: &Config, ballast: Ballast) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
         restore_marks::refuse_unfinished(&config.data_dir)?;
-        let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
+        let (directory, engine) = Directory::open_with(&config.data_dir, config.engine, options, ballast)?;
         let listener = listen_for_clients(config.listen)?;
         let is_drill = restore_marks::is_drill(&config.data_dir);
         // A drill uses the settings of production, whose certificate does not name a loopback address.

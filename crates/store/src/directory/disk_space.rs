@@ -25,11 +25,21 @@ const FREE_BYTES_MIN: u64 = 16 << 20;
 /// Free inodes below which nothing more is written: an engine begins a file now and then, and removes others only later.
 const FREE_INODES_MIN: u64 = 64;
 
+/// Whether a data directory reserves disk space, which lets its node start on a full disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ballast {
+    /// The file `BALLAST` is written if the disk has ample room.
+    Reserved,
+    /// The file is never written, so a new directory opens faster. This is for disposable data.
+    Omitted,
+}
+
 /// An engine that names the cause of its failures, and keeps the ballast.
 pub(super) struct SpaceAwareEngine {
     engine: Arc<dyn Engine>,
     /// The data directory.
     path: PathBuf,
+    reserve: Ballast,
     /// Whether the ballast was given back since it was last laid.
     lacks_ballast: AtomicBool,
     mark: Arc<DurableMark>,
@@ -40,6 +50,7 @@ impl SpaceAwareEngine {
     /// otherwise the start fails, or the store soon after.
     pub(super) fn open(
         path: &Path,
+        reserve: Ballast,
         mark: Arc<DurableMark>,
         open: impl Fn() -> Result<Arc<dyn Engine>, EngineError>,
     ) -> Result<Arc<dyn Engine>, EngineError> {
@@ -50,10 +61,13 @@ impl SpaceAwareEngine {
             Err(EngineError::DiskFull) if give_back_ballast(path)? => open()?,
             opened => opened?,
         };
-        lay_ballast(path);
+        if reserve == Ballast::Reserved {
+            lay_ballast(path);
+        }
         Ok(Arc::new(Self {
             engine,
             path: path.to_path_buf(),
+            reserve,
             lacks_ballast: AtomicBool::new(!ballast(path).exists()),
             mark,
         }))
@@ -127,7 +141,7 @@ impl Engine for SpaceAwareEngine {
     fn check(&self) -> Result<(), EngineError> {
         self.engine.check().map_err(|error| self.explain(error))?;
         let has_ample_room = free_bytes(&self.path).is_some_and(|free| free > AMPLE_BYTES);
-        if has_ample_room && self.lacks_ballast.swap(false, Ordering::Relaxed) {
+        if self.reserve == Ballast::Reserved && has_ample_room && self.lacks_ballast.swap(false, Ordering::Relaxed) {
             lay_ballast(&self.path);
         }
         match self.shortage(0) {

@@ -3,7 +3,7 @@
 use std::sync::{Condvar, Mutex};
 
 use super::*;
-use crate::directory::{Directory, DirectoryError, EngineKind};
+use crate::directory::{Ballast, Directory, DirectoryError, EngineKind};
 use crate::engine::{Batch, Table};
 use crate::projection::commit::held_back::Series;
 use crate::projection::layout;
@@ -210,6 +210,15 @@ fn a_ledger_that_lost_synced_commits_opens_only_after_the_loss_is_accepted() {
     }
     std::fs::remove_file(folder.path().join("ledger/HOLDS")).unwrap();
     run().unwrap();
+}
+
+#[test]
+fn an_omitted_ballast_is_not_written_at_the_start_or_later() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_directory, engine) =
+        Directory::open_with(folder.path(), Some(EngineKind::Redb), ENGINE, Ballast::Omitted).unwrap();
+    engine.check().unwrap();
+    assert!(!folder.path().join("BALLAST").exists());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The three regions of a run, and the faults that are in force.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::ClusterStatus;
@@ -58,7 +58,6 @@ impl Cluster {
             flags.push(("engine", ENGINE.to_string()));
             add_read_token(&mut flags);
             let config = nodes::load(&Sources { flags, ..Sources::default() })?;
-            skip_ballast(&config.data_dir).context("cannot write to the temporary folder")?;
             seed.get_or_insert_with(|| peer_port.address.to_string());
             let url = format!("http://{}", client_port.address);
             let direct_url = format!("http://{}", direct_port.address);
@@ -116,8 +115,11 @@ impl Cluster {
         self.control.heal().await?;
         for region in &self.regions {
             region.distance.set_round_trip_ms(0);
-            let emptied = fs::remove_dir_all(&region.data_dir).and_then(|()| skip_ballast(&region.data_dir));
-            emptied.with_context(|| format!("cannot delete the data of {}", region.name))?;
+            // After a failed reset, a node may not have created its directory again.
+            if region.data_dir.exists() {
+                let deleted = fs::remove_dir_all(&region.data_dir);
+                deleted.with_context(|| format!("cannot delete the data of {}", region.name))?;
+            }
         }
         self.form().await?;
         Ok(Done::Reset)
@@ -171,10 +173,4 @@ fn add_read_token(flags: &mut [(&str, String)]) {
     for (_, tokens) in flags.iter_mut().filter(|(key, _)| *key == "tokens") {
         *tokens = format!("{tokens},{}:{READ_SECRET}:read", nodes::TENANT);
     }
-}
-
-/// A new node would write and sync 32 MiB as its reserve for a full disk, which takes most of its start. It keeps a file that exists.
-fn skip_ballast(data_dir: &Path) -> io::Result<()> {
-    fs::create_dir(data_dir)?;
-    fs::write(data_dir.join("BALLAST"), [])
 }

@@ -39,7 +39,8 @@ impl Setup {
             gate.open();
         }
         let node = runtime.block_on(async {
-            let mut platform = Platform::real(&self.config).await.map_err(|error| failure(&error))?;
+            // Writing and syncing the ballast would take most of a node's start.
+            let mut platform = Platform::real_without_ballast(&self.config).await.map_err(|error| failure(&error))?;
             platform.listener = Box::new(DistantListener {
                 public: self.client_port.listen()?,
                 direct: self.direct_port.listen()?,
