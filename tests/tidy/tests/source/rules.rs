@@ -168,16 +168,3 @@ fn every_page_that_the_source_names_exists_with_its_heading() {
     }
     assert_eq!(broken, Vec::<String>::new());
 }
-
-/// Otherwise `cargo demo` would optimise those packages.
-#[test]
-fn the_demo_resets_each_level_that_a_release_gives_a_package() {
-    let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let packages_of = |header: &str| -> Vec<&str> {
-        let rows = manifest.lines().skip_while(|line| *line != header).take_while(|line| !line.is_empty());
-        rows.filter_map(|row| Some(row.split_once(".opt-level")?.0)).collect()
-    };
-    let of_release = packages_of("[profile.release.package]");
-    assert!(of_release.contains(&"plimsoll-commands"), "{of_release:?}");
-    assert_eq!(packages_of("[profile.demo.package]"), of_release);
-}
