@@ -121,7 +121,7 @@ impl Done {
             }
             Self::Healed { is_equal } => printer.answer(&json!({"cut": false, "equal": is_equal}), || match is_equal {
                 true => "All regions are connected, and have the same data.",
-                false => "No region is cut off. For what is still on its way, see: plimsoll status",
+                false => "No region is cut off. To check replication, run: plimsoll status",
             }),
             Self::Changed { region, url, condition } => {
                 let text = format!("The node of {region} now {} at {url}", condition.description());

@@ -341,7 +341,8 @@ fn parts(trace: &str, count: usize) -> Result<Vec<Vec<Bytes>>, Failure> {
     let mut parts = vec![Vec::new(); count];
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
     for line in trace.lines() {
-        let transition: NewTransition = serde_json::from_str(line).context("the trace holds a line that is none")?;
+        let transition: NewTransition =
+            serde_json::from_str(line).context("a line of the trace is not a transition")?;
         let next = places.len() % count;
         let place = *places.entry(transition.artifact_id).or_insert(next);
         parts[place].push(Bytes::copy_from_slice(line.as_bytes()));

@@ -107,7 +107,7 @@ fn response(status: u16, kinds: &[Kind]) -> Response {
     if kinds.contains(&Kind::NotProjected) {
         let header = HeaderBuilder::new().schema(Some(ObjectBuilder::new().schema_type(Type::String).build()));
         let description =
-            "In reads of a retired artifact: its version, in double quotes. The body has it as `retired_version`.";
+            "In reads of a deleted artifact: its version, in double quotes. The body has it as `retired_version`.";
         response = response.header("ETag", header.description(Some(description)).build());
     }
     response.build()
