@@ -261,7 +261,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has stamps from a clock that was ahead, and refuses what it would put in the wrong order"
+          summary: "{{ $labels.instance }} has timestamps from a clock that was ahead, and refuses what it would put in the wrong order"
           section: docs/operate/troubleshooting.md#plimsollstampsahead
 
       # It waits longer than PlimsollNodeDown, which inhibits it.

@@ -52,8 +52,8 @@ test("the latest changes name their authors, and a retirement leads to the retir
   await node.post("specs/dropped", "approved");
   await node.call("DELETE", "/projections/specs%2Fdropped");
   const tab = await open(browser, node);
-  await shows(tab, ["specs/kept draft by ops", "specs/dropped was retired by ops"], "#lately");
+  await shows(tab, ["specs/kept draft by ops", "specs/dropped was deleted by ops"], "#lately");
   await follow(tab, "specs/dropped");
-  await shows(tab, [/Retired .* ago by ops/, "plimsoll artifacts undelete specs/dropped", "approved by ops"]);
+  await shows(tab, [/Deleted .* ago by ops/, "plimsoll artifacts undelete specs/dropped", "approved by ops"]);
   await tab.close();
 });

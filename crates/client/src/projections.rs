@@ -252,7 +252,7 @@ impl Client {
     }
 
     fn unconfirmed(&self, route: &Route, attempts: u32) -> Error {
-        let detail = "the retirement is accepted, but the response was lost: it is unknown which other disks have it";
+        let detail = "the deletion is accepted, but the response was lost: it is unknown which other disks have it";
         let cause = Cause::Problem(Box::new(Problem::new(Kind::UnderReplicated, detail)));
         Error::new(cause.into(), Outcome::Applied, attempts).at(self.shared().pool.url(route.at))
     }

@@ -89,14 +89,14 @@ Examples:
         #[command(flatten)]
         consistency: ConsistencyArguments,
     },
-    /// Retire a directive and keep its revisions
+    /// Delete a directive and keep its revisions
     #[command(after_help = "\
 Example:
   $ plimsoll directives retire login")]
     Retire {
         /// The directive.
         id: String,
-        /// Retire the directive only if it still has this version.
+        /// Delete the directive only if it still has this version.
         #[arg(long, value_name = "VERSION")]
         if_match: Option<u64>,
     },
@@ -161,8 +161,8 @@ pub(crate) async fn run(client: &Client, command: &DirectiveCommand, printer: &m
         DirectiveCommand::Retire { id, if_match } => {
             let precondition = if_match.map_or(VersionPrecondition::NotReplaced, VersionPrecondition::Version);
             let retired = client.retire_directive(id, precondition).await;
-            retired.map_err(Failure::request(format!("retire {id:?}")))?;
-            printer.answer(&json!({"id": id, "retired": true}), || format!("retired {id}"))
+            retired.map_err(Failure::request(format!("delete {id:?}")))?;
+            printer.answer(&json!({"id": id, "retired": true}), || format!("deleted {id}"))
         }
         DirectiveCommand::Report { pr_url, state, merge_commit } => {
             let report = PutPullRequestState {
@@ -209,7 +209,7 @@ async fn put(client: &Client, arguments: &PutArguments, printer: &mut Printer) -
     })?;
     let was_retired = is_new && written.summary.version > 1;
     printer.answer(&written, || match was_retired {
-        true => format!("{}; it was retired before, and now has only the fields that you gave", written_text(&written)),
+        true => format!("{}; it was deleted before, and now has only the fields that you gave", written_text(&written)),
         false => written_text(&written),
     })
 }

@@ -275,13 +275,13 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
              To manage members, the ledger, tokens or backups, you can unset the token to use the cluster key."
         }
         Some(Kind::BadRequest) if error.problem()?.field.as_deref() == Some("plimsoll-ack") => {
-            "Nothing was written. Regions in --ack, and --ack for a retirement, need a node of release 0.1.5 or later."
+            "Nothing was written. Regions in --ack, and --ack for a deletion, need a node of release 0.1.5 or later."
         }
         Some(Kind::NotProjected) => "List the artifacts on this node: plimsoll list",
         Some(Kind::ProjectionMoved) => "Read the artifact again before you post: plimsoll get ID",
         Some(Kind::TransitionConflict) => "Use a new transition_id for different content.",
         Some(Kind::UnknownPendingRef) => {
-            "Post the ref as pending first, with the same idempotency_key. A retirement hides the refs before it."
+            "Post the ref as pending first, with the same idempotency_key. A deletion hides the refs before it."
         }
         Some(Kind::PositionGone) => {
             "Start again without the position. After `plimsoll artifacts watch` has begun, read the list with --position."

@@ -39,8 +39,8 @@ fn text(migration: &Migration, run: Run) -> String {
     let Migration { from, to, facts, rows } = migration;
     match run {
         _ if from == to => format!("already has format {to}: nothing to do"),
-        Run::Dry => format!("would migrate from format {from} to {to}: {facts} facts to read, {rows} rows to write"),
-        Run::Real => format!("migrated from format {from} to {to}: {facts} facts read, {rows} rows written"),
+        Run::Dry => format!("would migrate from format {from} to {to}: {facts} records to read, {rows} rows to write"),
+        Run::Real => format!("migrated from format {from} to {to}: {facts} records read, {rows} rows written"),
     }
 }
 
@@ -56,8 +56,8 @@ mod tests {
     #[test]
     fn the_summary_differs_for_a_dry_run_a_real_run_and_a_current_store() {
         let migration = Migration { from: 1, to: 3, facts: 3, rows: 4 };
-        assert_eq!(text(&migration, Run::Dry), "would migrate from format 1 to 3: 3 facts to read, 4 rows to write");
-        assert_eq!(text(&migration, Run::Real), "migrated from format 1 to 3: 3 facts read, 4 rows written");
+        assert_eq!(text(&migration, Run::Dry), "would migrate from format 1 to 3: 3 records to read, 4 rows to write");
+        assert_eq!(text(&migration, Run::Real), "migrated from format 1 to 3: 3 records read, 4 rows written");
         let current = Migration { from: 3, to: 3, facts: 0, rows: 0 };
         assert_eq!(text(&current, Run::Real), "already has format 3: nothing to do");
     }

@@ -415,7 +415,7 @@ fn is_of_cluster(projections: &Projections) -> Result<bool, StartError> {
     }
     tracing::warn!(
         "this node is a member of a cluster, but was started without peer_listen: the other members do not receive \
-         its writes, and retired artifacts are not purged"
+         its writes, and deleted artifacts are not purged"
     );
     Ok(true)
 }

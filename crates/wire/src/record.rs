@@ -46,7 +46,7 @@ pub enum RecordError {
     #[error("the record's body cannot be read: {0}")]
     Body(#[from] bincode::error::DecodeError),
     /// The first stamp of a fact is greater than its last, or not after the time of its writer.
-    #[error("the record's stamps are in the wrong order")]
+    #[error("the record's timestamps are in the wrong order")]
     Stamps,
     /// A place in the log is before the pack it is in.
     #[error("the record names a place before the beginning of the log")]

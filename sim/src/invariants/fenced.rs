@@ -22,8 +22,9 @@ pub(crate) fn drift_max_with(tick: Duration, drift_max: Duration) -> Duration {
 pub fn broken(run: &Run) -> Vec<String> {
     let of_right_clocks = run.seen.ahead.iter().filter(|(node, _)| run.right_clocks.contains(node));
     let too_far = of_right_clocks.filter(|(_, ahead)| **ahead > run.drift_max + GRAIN);
-    let mut broken: Vec<String> =
-        too_far.map(|(node, ahead)| format!("n{node}, whose clock is right, showed a stamp {ahead:?} ahead")).collect();
+    let mut broken: Vec<String> = too_far
+        .map(|(node, ahead)| format!("n{node}, whose clock is right, showed a timestamp {ahead:?} ahead"))
+        .collect();
     for (node, from, until) in &run.far_off {
         for (id, posted) in &run.seen.posted {
             let taken = posted
@@ -54,7 +55,7 @@ mod tests {
         run.seen.ahead.insert(1, Duration::from_secs(3));
         assert_eq!(broken(&run), [""; 0], "its own clock was wrong");
         run.right_clocks.insert(1);
-        assert_eq!(broken(&run), ["n1, whose clock is right, showed a stamp 3s ahead"]);
+        assert_eq!(broken(&run), ["n1, whose clock is right, showed a timestamp 3s ahead"]);
         run.seen.ahead.insert(1, Duration::from_millis(500));
         assert_eq!(broken(&run), [""; 0]);
     }

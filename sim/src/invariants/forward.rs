@@ -50,7 +50,7 @@ fn stamped_backwards(run: &Run) -> Vec<String> {
         for later in &stamped {
             if let Some((before, stamp)) = latest.filter(|(before, _)| before.asked > later.0.told) {
                 broken.push(format!(
-                    "n{node} stamped {} at {:?}, and then {stamp} at {:?}",
+                    "n{node} timestamped {} at {:?}, and then {stamp} at {:?}",
                     later.1, later.0.told, before.asked
                 ));
             }
@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(broken(&run), [""; 0]);
         let tries = &mut run.seen.posted.get_mut("t-1").unwrap().tries;
         tries.push(told(9, "1/5"));
-        assert_eq!(broken(&run), ["n1 stamped 1/6 at 7s, and then 1/5 at 9s"]);
+        assert_eq!(broken(&run), ["n1 timestamped 1/6 at 7s, and then 1/5 at 9s"]);
     }
 
     #[test]

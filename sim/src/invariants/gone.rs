@@ -9,7 +9,7 @@ pub fn broken(run: &Run) -> Vec<String> {
     let mut broken = Vec::new();
     for (id, _) in run.seen.retired.iter().filter(|(_, retired)| is_to_stay_away(run, retired)) {
         for copy in run.copies.iter().filter(|copy| copy.artifacts.contains_key(id)) {
-            broken.push(format!("{id} was retired, and n{} shows it", copy.node));
+            broken.push(format!("{id} was deleted, and n{} shows it", copy.node));
         }
     }
     broken
@@ -33,7 +33,7 @@ mod tests {
         let mut run = sound();
         let retired = Retired { store: (1, 0), told: Duration::from_secs(3), is_certain: true };
         run.seen.retired.insert("a".into(), retired);
-        assert_eq!(broken(&run), ["a was retired, and n1 shows it", "a was retired, and n2 shows it"]);
+        assert_eq!(broken(&run), ["a was deleted, and n1 shows it", "a was deleted, and n2 shows it"]);
         run.losses.push(lost(1, 1));
         assert_eq!(broken(&run), [""; 0], "the retirement may have gone with the disk");
         run.losses.clear();

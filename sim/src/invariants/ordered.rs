@@ -42,7 +42,7 @@ fn wrong_in(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<Stri
     let is_due = |commit: &&Commit| is_listed(commit) || (stage == Stage::Replayed && !may_be_hidden(run, log, commit));
     let due: Vec<&Commit> = log.commits.iter().rev().filter(is_due).collect();
     if let Some(commit) = listed.iter().find(|commit| must_be_hidden(run, log, commit)) {
-        return Some(format!("with {}, which is from before its retirement", commit.id));
+        return Some(format!("with {}, which is from before its deletion", commit.id));
     }
     let status = due.first().map_or_else(|| "none".to_owned(), |latest| latest.status());
     if shown.status != status {
@@ -64,7 +64,7 @@ fn wrong_in(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<Stri
 fn wrong_title(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<String> {
     let is_listed = |commit: &&Commit| shown.lists(&commit.title_id());
     if let Some(commit) = log.commits.iter().filter(is_listed).find(|commit| must_be_hidden(run, log, commit)) {
-        return Some(format!("with the title of {}, which is from before its retirement", commit.id));
+        return Some(format!("with the title of {}, which is from before its deletion", commit.id));
     }
     let is_due = |commit: &&Commit| is_listed(commit) || (stage == Stage::Replayed && !may_be_hidden(run, log, commit));
     let title = log.commits.iter().rev().filter(is_due).find_map(Commit::title);
@@ -267,7 +267,7 @@ pub(crate) mod tests {
     fn a_retired_artifact_that_a_replay_brings_back_is_found() {
         let mut logs = followed();
         log(&mut logs).tries.push((Request::Retirement(second(30)), tried(1, Outcome::Stands)));
-        assert_eq!(broken(&with_right_clocks(), &logs), ["n1 shows g with c-2, which is from before its retirement"]);
+        assert_eq!(broken(&with_right_clocks(), &logs), ["n1 shows g with c-2, which is from before its deletion"]);
         assert_eq!(broken(&sound(), &logs), [""; 0], "a slow clock may have stamped the retirement");
         log(&mut logs).age = Age::Old;
         assert_eq!(broken(&sound(), &logs).len(), 1);

@@ -34,7 +34,7 @@ pub(crate) fn stamps_off_wall_clock(plan: &Plan, run: &Run, epoch: Duration) -> 
         let ahead = stamp.saturating_sub(wall_clock.shows(epoch + one.told));
         let off = behind.max(ahead);
         (off > run.drift_max)
-            .then(|| format!("at {:?}, a stamp of n{} is {off:?} off all wall clocks", one.told, one.store.0))
+            .then(|| format!("at {:?}, a timestamp of n{} is {off:?} off all wall clocks", one.told, one.store.0))
     })
 }
 

@@ -181,7 +181,7 @@ impl<'a> Tracker<'a> {
         let path = format!("/projections/{artifact}");
         let mut asking = match (&request, &of_commit) {
             (Request::Retirement(_), _) => {
-                tracing::info!(artifact, node, "retires");
+                tracing::info!(artifact, node, "deletes");
                 Asking::of(node, Method::DELETE, &path)
             }
             (_, Some(transition)) => {
@@ -205,7 +205,7 @@ impl<'a> Tracker<'a> {
             let has_attributes = transition.get("attributes").is_some();
             tracing::info!(id = transition["transition_id"].as_str(), node, has_attributes, ?outcome, "was told");
         } else {
-            tracing::info!(artifact, node, ?outcome, "was told of the retirement");
+            tracing::info!(artifact, node, ?outcome, "was told of the deletion");
         }
         let one = Try { store, asked, told: now(), disks, outcome: outcome.clone(), stamp: None };
         self.with_log(|log| log.tries.push((request, one)));

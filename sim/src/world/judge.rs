@@ -253,7 +253,7 @@ impl Judge {
                 status["members"].as_array().into_iter().flatten().filter_map(trouble).collect();
             let (state, facts, digest) = (text(&status, "state"), &status["facts"], text(&status, "digest"));
             let digest = digest.get(..8).unwrap_or_default();
-            states.push(format!("n{node} {state}, {facts} facts, {digest} [{}]", troubles.join(", ")));
+            states.push(format!("n{node} {state}, {facts} writes, {digest} [{}]", troubles.join(", ")));
         }
         states
     }

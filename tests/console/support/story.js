@@ -140,7 +140,7 @@ export function views({ site, red }) {
     ],
     "artifact-retired": [
       `/console/artifact?id=${encodeURIComponent(RETIRED)}`,
-      /Retired .* ago in us by ops/,
+      /Deleted .* ago in us by ops/,
       `plimsoll artifacts undelete -- 'specs/it'\\''s retired'`,
       "approved, with acme/web#31 by ops",
     ],

@@ -124,7 +124,7 @@ async fn refresh(context: &Context, link: &Link, node: NodeId, settings: u64) ->
 pub(crate) const fn describe(refused: PostsRefused) -> &'static str {
     match refused {
         PostsRefused::WrongClock => "it is fenced, and refuses posts: its clock is wrong",
-        PostsRefused::StampsAhead => "it is fenced, and refuses posts: it has stamps from the future",
+        PostsRefused::StampsAhead => "it is fenced, and refuses posts: it has timestamps from the future",
         PostsRefused::NoMember => "it is fenced, and refuses posts: see its log",
         PostsRefused::Disk => "it refuses posts: its disk has failed, or is full",
     }

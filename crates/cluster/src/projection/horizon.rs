@@ -41,7 +41,7 @@ pub(crate) async fn negotiate(context: &Context, link: &Link) -> Result<Horizon,
         Some(theirs) if is_later && context.projections.adopt(theirs).await? => {
             context.projections.finish_agreed_purge().await?;
             context.lifecycle.set_missed_purge(false);
-            tracing::info!(until = %theirs.until, "purged the retired artifacts that the other members have purged");
+            tracing::info!(until = %theirs.until, "purged the deleted artifacts that the other members have purged");
             Ok(theirs)
         }
         _ if is_later => {

@@ -203,7 +203,7 @@ Examples:
     List(ListArguments),
     /// Follow changes as they happen
     ///
-    /// Each line shows a change's position, artifact, version, status and attributes, or "retired" for a delete. After a lost connection, the command
+    /// Each line shows a change's position, artifact, version, status and attributes, or "deleted". After a lost connection, the command
     /// resumes on any member without a gap, but may repeat a change.
     #[command(after_help = "\
 Examples:

@@ -137,7 +137,7 @@ impl Backup {
         self.add_facts_and_events(&mut restore).await?;
         if let Some(ahead) = restore.stamp_ahead() {
             printer.remark(format!(
-                "a clock was ahead, up to {:.19}Z: what it has stamped gets new stamps, in the same order",
+                "a clock was ahead, up to {:.19}Z: its writes get new timestamps, in the same order",
                 ahead.to_text()
             ));
             restore = restore.begin_again_with_new_stamps(&self.point().tenants)?;

@@ -271,7 +271,7 @@ fn status_table(status: &ClusterStatus, members: &[&ClusterMember], differences:
         NOTHING.to_owned(),
         NOTHING.to_owned(),
         NOTHING.to_owned(),
-        counted(status.facts, "fact"),
+        counted(status.facts, "write"),
     ];
     let members = members.iter().map(|member| status_row(member, differences.describe(member, status)));
     table([header.map(str::to_owned), here].into_iter().chain(members))
@@ -299,7 +299,7 @@ fn state(member: &ClusterMember) -> &str {
 
 /// How much of a member is not here yet, and how long ago all of it was.
 fn behind(member: &ClusterMember) -> String {
-    let facts = member.lag_facts.map(|facts| counted(facts, "fact"));
+    let facts = member.lag_facts.map(|facts| counted(facts, "write"));
     let age = member.lag_ms.map(Duration::from_millis).map(age);
     let parts: Vec<String> = [facts, age].into_iter().flatten().collect();
     if parts.is_empty() { NOTHING.to_owned() } else { parts.join(", ") }
@@ -512,10 +512,10 @@ mod tests {
             ..member("n-3")
         };
         let expected = "\
-node  region  state  http             version  behind           clock  last seen             data
-n-1   eu      ready  this node        0.1.0    -                -      -                     7 facts
-n-2   us      alive  us.example:7171  0.1.0    0 facts, 120 ms  -3 ms  2026-04-22T18:04:11Z  equal
-n-3   us      down   us.example:7171  0.1.0    -                -      -                     unknown";
+node  region  state  http             version  behind            clock  last seen             data
+n-1   eu      ready  this node        0.1.0    -                 -      -                     7 writes
+n-2   us      alive  us.example:7171  0.1.0    0 writes, 120 ms  -3 ms  2026-04-22T18:04:11Z  equal
+n-3   us      down   us.example:7171  0.1.0    -                 -      -                     unknown";
         assert_eq!(tables(&status(vec![member("n-2"), unheard]), &Differences::default(), Listing::Short), expected);
     }
 
@@ -533,9 +533,9 @@ region  members  with problems  behind  versions
 eu      2        0              120 ms  0.1.0
 us      9        1              2.5 s   0.1.0, 0.2.0
 
-node  region  state   http             version  behind           clock  last seen             data
-n-1   eu      ready   this node        0.1.0    -                -      -                     7 facts
-n-5   us      silent  us.example:7171  0.1.0    0 facts, 120 ms  -3 ms  2026-04-22T18:04:11Z  unknown
+node  region  state   http             version  behind            clock  last seen             data
+n-1   eu      ready   this node        0.1.0    -                 -      -                     7 writes
+n-5   us      silent  us.example:7171  0.1.0    0 writes, 120 ms  -3 ms  2026-04-22T18:04:11Z  unknown
 Other members have no problems, and are not listed. Use --all to see them.";
         assert_eq!(tables(&status, &Differences::default(), Listing::Short), expected);
         assert_eq!(tables(&status, &Differences::default(), Listing::All).lines().count(), 13);

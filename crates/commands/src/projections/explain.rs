@@ -50,7 +50,7 @@ fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Pri
         })
     });
     printer.answer(&json!({"retirement": retirement, "last": last}), || {
-        let mut lines = vec![format!("artifact  {artifact_id}"), format!("retired   {}", when_and_who(retirement))];
+        let mut lines = vec![format!("artifact  {artifact_id}"), format!("deleted   {}", when_and_who(retirement))];
         match life {
             Some(life) => lines.extend([
                 format!("status    was {}, with {}", life.status, count_refs(life.refs.len())),

@@ -40,7 +40,7 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
         lines.extend(files.iter().map(listed));
         if !retired.is_empty() {
             lines.push(
-                "An import retires nothing. These files name the retired artifacts, for `plimsoll artifacts delete`:"
+                "An import deletes nothing. These files name the deleted artifacts, for `plimsoll artifacts delete`:"
                     .to_owned(),
             );
             lines.extend(retired.iter().map(listed));

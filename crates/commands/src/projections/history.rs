@@ -48,7 +48,7 @@ async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &
         };
         if let Some(retirement) = page.retirement.as_ref().filter(|_| query.page == pages.page) {
             let purged = if page.items.is_empty() { ", and its transitions are purged" } else { "" };
-            notices.remark(format!("{artifact_id} was retired {}{purged}.", when_and_who(retirement)));
+            notices.remark(format!("{artifact_id} was deleted {}{purged}.", when_and_who(retirement)));
         }
         Ok(page)
     };

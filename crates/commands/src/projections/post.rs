@@ -17,8 +17,8 @@ use crate::printer::Printer;
 /// A node takes no more.
 const BODY_BYTES_MAX: u64 = 1024 * 1024;
 
-const UNCONFIRMED_RETIREMENT: &str = "The artifact is retired, and replication continues. To wait again, repeat the command: \
-    `not-projected` then means that enough disks have the retirement.";
+const UNCONFIRMED_RETIREMENT: &str = "The artifact is deleted, and replication continues. To wait again, repeat the command: \
+    `not-projected` then means that enough disks have the deletion.";
 
 pub(super) const EARLIER_RELEASE: &str =
     "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.";
@@ -49,7 +49,7 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
     if posted.body().superseded && transition.status.is_some() {
         printer.flush()?;
         printer.remark(format!(
-            "It is superseded: a transition or a retirement that happened later decides the status. See: {}",
+            "It is superseded: a transition or a deletion that happened later decides the status. See: {}",
             command_for("explain", &transition.artifact_id)
         ));
     }
@@ -85,9 +85,9 @@ pub(crate) async fn delete(
     for artifact_id in artifact_ids {
         client.delete(artifact_id, if_match).await.map_err(|error| {
             let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
-            Failure::Request { tried: format!("retire {artifact_id:?}"), error: Box::new(error), hint }
+            Failure::Request { tried: format!("delete {artifact_id:?}"), error: Box::new(error), hint }
         })?;
-        printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))?;
+        printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("deleted {artifact_id}"))?;
     }
     Ok(())
 }

@@ -154,7 +154,7 @@ pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, e
         && let Some(retirement) = page.retirement
     {
         let explain = command_for("explain", artifact_id);
-        hint = Some(format!("It was retired {}. See: {explain}", when_and_who(&retirement)).into());
+        hint = Some(format!("It was deleted {}. See: {explain}", when_and_who(&retirement)).into());
     }
     Failure::Request { tried, error: Box::new(error), hint }
 }

@@ -106,7 +106,7 @@ async fn a_change_of_a_directive_that_is_missing_says_how_to_write_one() {
 #[tokio::test(start_paused = true)]
 async fn delete_prints_the_retired_artifact() {
     let run = FakeNode::new().run(&["delete", "a"]).await;
-    assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "retired a\n"));
+    assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "deleted a\n"));
 }
 
 #[tokio::test(start_paused = true)]

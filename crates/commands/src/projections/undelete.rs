@@ -70,7 +70,7 @@ pub(crate) async fn undelete(
         }
     }
     match (all, arguments.dry_run) {
-        (0, _) => printer.remark("No artifact that is still retired matches."),
+        (0, _) => printer.remark("No artifact that is still deleted matches."),
         (1, _) => {}
         (all, true) => printer.remark(format!("{restored} of {all} artifacts would be restored.")),
         (all, false) => printer.remark(format!("{restored} of {all} artifacts were restored.")),
@@ -90,7 +90,7 @@ impl Undelete<'_> {
             self.client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next))
         };
         let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
-        let retirements = retirements.map_err(|error| unreadable("list the retired artifacts".to_owned(), error))?;
+        let retirements = retirements.map_err(|error| unreadable("list the deleted artifacts".to_owned(), error))?;
         Ok(retirements.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))).collect())
     }
 
@@ -231,19 +231,19 @@ impl Outcome {
     fn text(&self, artifact_id: &str) -> String {
         let of_life = |life: &Life| {
             let (refs, retired) = (count_refs(life.refs.len()), when_and_who(&life.retirement));
-            format!("{artifact_id}: {}, with {refs} (retired {retired})", life.status)
+            format!("{artifact_id}: {}, with {refs} (deleted {retired})", life.status)
         };
         let cannot = |why: &str| format!("cannot restore {artifact_id}: {why}");
         match self {
             Self::Restored(life) => format!("restored {}", of_life(life)),
             Self::WouldRestore(life) => format!("would restore {}", of_life(life)),
-            Self::NotRetired => format!("left {artifact_id} alone: it is not retired"),
-            Self::Unknown => cannot("this node has no such artifact, retired or not"),
+            Self::NotRetired => format!("left {artifact_id} alone: it is not deleted"),
+            Self::Unknown => cannot("this node has no such artifact, deleted or not"),
             Self::Purged(retirement) => cannot(&format!(
-                "it was retired {}, and its transitions are purged, or hidden by an earlier retirement. Post them again with new ids and without times, or use a backup",
+                "it was deleted {}, and its transitions are purged, or hidden by an earlier deletion. Post them again with new ids and without times, or use a backup",
                 when_and_who(retirement)
             )),
-            Self::RetiredAgain => cannot("it came back and was retired again meanwhile"),
+            Self::RetiredAgain => cannot("it came back and was deleted again meanwhile"),
             Self::AwaitsUpgrade => format!(
                 "{artifact_id} is back with a newer status, and lacks some of its refs: run the command again once all members are upgraded"
             ),

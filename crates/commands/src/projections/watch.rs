@@ -44,7 +44,7 @@ pub(crate) async fn watch(
                     "retired_version": change.retired_version,
                 });
                 printer.answer(&value, || {
-                    let token = change.committed_version.as_deref().unwrap_or("retired");
+                    let token = change.committed_version.as_deref().unwrap_or("deleted");
                     let line = format!("{}  {}  {token}", event.position, change.artifact_id);
                     let attributes = change.attributes.iter().map(|(name, value)| attribute_text(name, value));
                     change.status.iter().cloned().chain(attributes).fold(line, |line, part| line + "  " + &part)

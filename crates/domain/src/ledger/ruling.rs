@@ -15,7 +15,7 @@ pub enum Refusal {
     KeyReused,
     #[error("it does not exist")]
     NotThere,
-    #[error("it was retired")]
+    #[error("it was deleted")]
     Retired,
     /// The precondition does not hold.
     #[error("it has version {present}")]

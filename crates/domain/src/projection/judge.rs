@@ -65,10 +65,10 @@ pub enum Refusal {
         token: Option<Token>,
     },
     /// No pending ref with this key is known to this node.
-    #[error("no transition opened {:?} in {:?} as pending, or a retirement hides it", key.idempotency_key, key.target_repo)]
+    #[error("no transition opened {:?} in {:?} as pending, or a deletion hides it", key.idempotency_key, key.target_repo)]
     UnknownPendingRef { key: RefKey },
     /// A tombstone hides the callback, by its own time or by the transition whose id it has. No other member can know better.
-    #[error("the callback for {:?} in {:?} belongs to the time before a retirement. If the artifact is back with that ref, post it with a new \
+    #[error("the callback for {:?} in {:?} belongs to the time before a deletion. If the artifact is back with that ref, post it with a new \
              transition_id, and without status and occurred_at", key.idempotency_key, key.target_repo)]
     HiddenRef { key: RefKey },
     /// The ref is resolved to something else.

@@ -78,7 +78,7 @@ pub enum Answer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Malformed {
     /// A question about no range or about too many, or one that names too many facts.
-    #[error("the question is about no range, about too many, or names too many facts")]
+    #[error("the question is about no range, about too many, or names too many writes")]
     Size,
     /// A question about the children of a leaf.
     #[error("the question is about the children of a leaf")]
@@ -90,7 +90,7 @@ pub enum Malformed {
     #[error("the answer does not fit what was asked")]
     Answer,
     /// A fact that was not asked for, or not in the order of keys.
-    #[error("the answer has a fact that was not asked for, or is out of order")]
+    #[error("the answer has a write that was not asked for, or is out of order")]
     Fact,
     /// A page that ends where the next cannot begin.
     #[error("the answer ends where no other can go on")]

@@ -104,7 +104,7 @@ fn region(context: &Context, stamp: &str) -> Markup {
 async fn absent(context: &Context, id: &str) -> Read<Page> {
     let (history, causes) = match context.api.find::<HistoryPage>(history_url(context, id).with("retired", true)).await
     {
-        Err(problem) if problem.status == 401 => (None, "It was never posted, was retired, or has not arrived"),
+        Err(problem) if problem.status == 401 => (None, "It was never posted, was deleted, or has not arrived"),
         history => (history?, "It was never posted, or has not arrived"),
     };
     if let Some(history @ HistoryPage { retirement: Some(retirement), .. }) = &history {
@@ -119,7 +119,7 @@ async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPa
     let Retirement { artifact_id: id, retired_at, stamp, author, .. } = retirement;
     let main = html! {
         (head(id, history.items.iter().find_map(|entry| entry.title.as_deref()), None, &html! {
-            "Retired " (context.ago(retired_at)) (region(context, stamp))
+            "Deleted " (context.ago(retired_at)) (region(context, stamp))
             @if let Some(author) = author { " by " bdi { (author) } }
         }))
         ol.rows {

@@ -39,7 +39,7 @@ pub(crate) async fn current(context: &Context) -> Read<Page> {
         found = context.api.find(api_url(stem)).await?;
     }
     let Some(directive) = found else {
-        return missing(context, id, "There is no such directive, or it was retired.").await;
+        return missing(context, id, "There is no such directive, or it was deleted.").await;
     };
     let id = &directive.summary.id;
     let article = current_article(context, &directive).await?;

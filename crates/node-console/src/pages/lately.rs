@@ -23,14 +23,14 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
                 }
             },
         ),
-        ActivityKind::Retirement => ("Artifact", html! { (parts::link(&links::artifact(name), name)) " was retired" }),
+        ActivityKind::Retirement => ("Artifact", html! { (parts::link(&links::artifact(name), name)) " was deleted" }),
         ActivityKind::Directive => (
             "Directive",
             html! {
                 (parts::link(&links::directive(name), name))
                 @match item.revision {
                     Some(version) => { " frozen as " a href=(links::revision(name, version)) { "revision " (version) } },
-                    None if item.state() == ActivityState::Retired => " retired",
+                    None if item.state() == ActivityState::Retired => " deleted",
                     None => " changed",
                 }
             },

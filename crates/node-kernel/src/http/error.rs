@@ -95,7 +95,7 @@ impl ApiError {
 
     /// The artifact is retired, and has had this version since.
     pub(crate) fn retired(version: Token) -> Self {
-        let error = Self::new(Kind::NotProjected, "the artifact is retired");
+        let error = Self::new(Kind::NotProjected, "the artifact is deleted");
         Self { retired_version: Some(Box::new(version)), ..error }.header(header::ETAG, entity_tag(&version.to_text()))
     }
 

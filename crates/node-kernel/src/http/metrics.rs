@@ -12,7 +12,7 @@ pub fn render(app: &App, text: &mut String) {
     gauge(text, "plimsoll_disk_free_bytes", "Free space on the data disk.").value(or_nan((app.free_bytes)()));
     let help = "How far the wall clock is ahead of the node's time, after a step that the node has not followed.";
     gauge(text, "plimsoll_clock_step_seconds", help).value(app.clock.step().unwrap_or_default().0 as f64 / 1e9);
-    let help = "How far the latest stamp lies in the future, after a clock that was ahead; else 0.";
+    let help = "How far the latest timestamp lies in the future, after a clock that was ahead; else 0.";
     let ahead = app.projections.stamps_ahead(app.clock.time()).unwrap_or_default();
     gauge(text, "plimsoll_stamps_ahead_seconds", help).value(ahead.as_secs_f64());
     let help = "Lines of the log that were dropped because the reader of the log was too slow.";

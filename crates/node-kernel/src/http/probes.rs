@@ -82,7 +82,7 @@ async fn readyz(app: App) -> Response {
 
 /// Check whether the node has rejoined its cluster and the ledger, for a rollout
 ///
-/// Stop the next node only after this has answered 200: the node has caught up with both planes, and three members vote again. A node
+/// Stop the next node only after this has answered 200: the node has caught up with the projections and the ledger, and three members vote again. A node
 /// that has lost the ledger keeps answering 503. For trouble at other members, such as a voter that is down or a missing leader, it
 /// waits only until 20 seconds after its start. After the first 200 the answer no longer changes.
 #[utoipa::path(
@@ -255,7 +255,7 @@ fn stamps_ahead(app: &App) -> Option<String> {
     };
     let latest = app.projections.latest_time().ok()?;
     Some(format!(
-        "the clock was ahead: {refused} until {latest}, the time of the latest stamp. A backup and a restore give new stamps"
+        "the clock was ahead: {refused} until {latest}, the time of the latest timestamp. A backup and a restore give new timestamps"
     ))
 }
 

@@ -53,7 +53,7 @@ pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, t
         .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
     gauge(text, "plimsoll_tenant_transitions", "Stored transitions and tombstones of the tenant.")
         .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
-    let help = "Facts that the index of GET /where has yet to read. It is rebuilt after each start.";
+    let help = "Writes that the index of GET /where has yet to read. It is rebuilt after each start.";
     gauge(text, "plimsoll_where_index_lag_facts", help).value(index.lag(projections));
 }
 
@@ -75,9 +75,9 @@ fn render_store(projections: &Projections, text: &mut String) {
     let conflicts = projections.conflict_counts();
     let help = "Conflicting writes of several nodes, by the rule that decided which one was kept.";
     counter(text, "plimsoll_conflicts_total", help).by("rule", [(3, conflicts.disputes()), (6, conflicts.reuses())]);
-    let help = "Transitions of retired artifacts that were purged.";
+    let help = "Transitions of deleted artifacts that were purged.";
     counter(text, "plimsoll_forgotten_facts_total", help).value(projections.purged_transitions());
-    let help = "Artifacts that were retired before this time are purged. 0 before the first purge since the start.";
+    let help = "Artifacts that were deleted before this time are purged. 0 before the first purge since the start.";
     gauge(text, "plimsoll_horizon_timestamp_seconds", help).value(projections.purged_until().get() / 1_000_000_000);
 }
 

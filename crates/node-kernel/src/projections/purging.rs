@@ -62,13 +62,13 @@ pub(crate) async fn run(
             match projections.purge(until).await {
                 Ok(()) => purged = Some(until),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot purge retired artifacts now: will retry");
+                    tracing::warn!(%error, "cannot purge deleted artifacts now: will retry");
                     sleep(RETRY).await;
                 }
             }
             let transitions = projections.purged_transitions() - before;
             if transitions > 0 {
-                tracing::info!(%until, transitions, "purged retired artifacts");
+                tracing::info!(%until, transitions, "purged deleted artifacts");
             }
         }
         ticker.tick(poll).await;

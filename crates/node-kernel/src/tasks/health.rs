@@ -55,9 +55,9 @@ impl Health {
 
     pub(crate) fn render(&self, text: &mut String) {
         let products = self.0.lock();
-        gauge(text, "plimsoll_product_down", "1 while a task of the product waits for its restart after a panic.")
+        gauge(text, "plimsoll_product_down", "1 while a task of the subsystem waits for its restart after a panic.")
             .by("product", products.iter().map(|(product, failures)| (product, u8::from(failures.waiting > 0))));
-        counter(text, "plimsoll_product_failures_total", "Panics in the tasks of the product.")
+        counter(text, "plimsoll_product_failures_total", "Panics in the tasks of the subsystem.")
             .by("product", products.iter().map(|(product, failures)| (product, failures.total)));
     }
 }

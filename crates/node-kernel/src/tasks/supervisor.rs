@@ -96,7 +96,7 @@ async fn restart_after_panics(health: Arc<Health>, product: Product, start: Box<
             back_off.reset();
         }
         let pause = back_off.failed();
-        tracing::error!(product, %error, restart_in_s = pause.as_secs(), "a task has failed, and its product is down");
+        tracing::error!(product, %error, restart_in_s = pause.as_secs(), "a task has failed, and its subsystem is down");
         health.task_failed(product);
         sleep(pause).await;
         health.task_restarted(product);

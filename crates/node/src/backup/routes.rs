@@ -208,7 +208,7 @@ parameters! {
     }
 }
 
-/// Read a page of facts for a backup
+/// Read a page of transitions and tombstones for a backup
 #[utoipa::path(
     get,
     path = "/backup/facts",

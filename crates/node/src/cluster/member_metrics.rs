@@ -12,16 +12,16 @@ pub(crate) fn render(cluster: &Cluster, text: &mut String) {
         .value(counts.bytes_sent.get());
     counter(text, "plimsoll_peer_received_bytes_total", "Feed bytes received from other nodes.")
         .value(counts.bytes_received.get());
-    counter(text, "plimsoll_peer_sent_facts_total", "Facts (transitions and tombstones) sent to other nodes.")
+    counter(text, "plimsoll_peer_sent_facts_total", "Writes (transitions and tombstones) sent to other nodes.")
         .value(counts.facts_sent.get());
-    counter(text, "plimsoll_peer_received_facts_total", "Facts received from other nodes.")
+    counter(text, "plimsoll_peer_received_facts_total", "Writes received from other nodes.")
         .value(counts.facts_received.get());
-    counter(text, "plimsoll_peer_received_far_facts_total", "Facts received from nodes in other regions.")
+    counter(text, "plimsoll_peer_received_far_facts_total", "Writes received from nodes in other regions.")
         .value(counts.facts_from_afar.get());
     counter(
         text,
         "plimsoll_peer_refused_facts_total",
-        "Facts of other nodes that could not be applied when they arrived. They are requested again.",
+        "Writes from other nodes that could not be applied when they arrived. They are requested again.",
     )
     .value(counts.facts_refused.get());
     counter(text, "plimsoll_peer_connections_made_total", "Connections that this node made to other nodes.")
@@ -42,7 +42,7 @@ pub(crate) fn render(cluster: &Cluster, text: &mut String) {
         .value(counts.callers_refused.get());
     counter(text, "plimsoll_repair_questions_total", "Requests of anti-entropy to find differences.")
         .value(counts.repair_questions.get());
-    counter(text, "plimsoll_repair_facts_total", "Missing facts that anti-entropy fetched from other nodes.")
+    counter(text, "plimsoll_repair_facts_total", "Missing writes that anti-entropy fetched from other nodes.")
         .value(counts.repair_facts.get());
     counter(text, "plimsoll_refs_asked_total", "Times that this node asked all members for a ref.")
         .value(counts.refs_asked.get());

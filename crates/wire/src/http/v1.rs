@@ -90,7 +90,7 @@ pub struct PostTransition {
     #[schema(min_length = 1, max_length = 256, example = "spec-login-flow")]
     pub artifact_id: String,
     /// The id of this transition within the tenant: 1 to 128 bytes of printable ASCII; a UUID is recommended. A retry has the same id and
-    /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was retired.
+    /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was deleted.
     #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
     pub transition_id: String,
     /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses.
@@ -149,7 +149,7 @@ pub struct Accepted {
     pub committed_version: String,
     /// The time of this version.
     pub updated_at: String,
-    /// Present, and `true`, if on this node another transition gives the status, or a retirement hides this one.
+    /// Present, and `true`, if on this node another transition gives the status, or a deletion hides this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub superseded: bool,
 }
@@ -301,7 +301,7 @@ pub struct ExplainedRef {
     /// The transition with the value that counts.
     pub by: Said,
     /// `alone`: no other transition names it; `resolved`: a resolved ref wins over a pending one; `later`: of two
-    /// resolutions the one with the greater stamp counts.
+    /// resolutions the one with the later timestamp counts.
     #[schema(value_type = RefReason)]
     pub why: String,
     /// Present if the ref no longer counts for `where`: the transition that has removed it.
@@ -340,7 +340,7 @@ pub struct CursorsAnswer {
     /// For each requested artifact its version, or `null` if it is not projected here.
     #[schema(schema_with = cursors_schema)]
     pub cursors: BTreeMap<String, Option<TokenAndTime>>,
-    /// The versions of those that are `null` because they are retired. The others may not have reached this node yet.
+    /// The versions of those that are `null` because they are deleted. The others may not have reached this node yet.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub retired_versions: BTreeMap<String, String>,
 }
@@ -370,10 +370,10 @@ pub struct TokenAndTime {
 pub struct Change {
     /// The artifact that changed.
     pub artifact_id: String,
-    /// Its current version; `null` if it was retired.
+    /// Its current version; `null` if it was deleted.
     #[schema(required = true)]
     pub committed_version: Option<String>,
-    /// Its status at that version; absent if it was retired.
+    /// Its status at that version; absent if it was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub status: Option<String>,
@@ -397,7 +397,7 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, AttributeValue>)]
     pub attributes: Attributes,
-    /// If it was retired, the version that it has since. It is ordered like any other.
+    /// If it was deleted, the version that it has since. It is ordered like any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub retired_version: Option<String>,

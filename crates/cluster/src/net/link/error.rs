@@ -29,10 +29,10 @@ pub(crate) enum LinkError {
     Refused(HelloRefusal),
     #[error("it answered with status {0}")]
     Status(StatusCode),
-    #[error("it has not purged the retired artifacts yet that this node has purged")]
+    #[error("it has not yet purged the deleted artifacts that this node has purged")]
     OtherHorizon,
     #[error(
-        "it has purged retired artifacts while this node was offline, before it was upgraded: export the data of this node, then start \
+        "it has purged deleted artifacts while this node was offline, before it was upgraded: export the data of this node, then start \
          it with an empty data directory"
     )]
     MissedPurge,

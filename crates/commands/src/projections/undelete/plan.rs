@@ -32,7 +32,7 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn of(life: &Life) -> Result<Self, Failure> {
         let Life { retirement, status, title, url, .. } = life;
-        let retired_at = UnixNanos::parse(&retirement.retired_at).context("the retirement has no time")?;
+        let retired_at = UnixNanos::parse(&retirement.retired_at).context("the deletion has no time")?;
         let name = name_of(life).context("cannot write the artifact as JSON")?;
         let mut refs = ref_parts(&life.refs).into_iter();
         let mut attributes = attribute_parts(&life.attributes).context("an attribute is invalid")?.into_iter();

@@ -136,7 +136,7 @@ impl Replication {
     fn under_replicated(&self, count: u32, capacity: u32) -> ApiError {
         let written = match self.written {
             Written::Transition => "transition",
-            Written::Retirement => "retirement",
+            Written::Retirement => "deletion",
         };
         let disks = match self.ack {
             Ack::Members(wanted) => format!("the disks of {count} of the {wanted} requested members"),

@@ -27,7 +27,7 @@ const HISTORY_LIST: List = List::with_letter(b'h');
 
 parameters! {
     pub(super) struct Reach in Query {
-        /// With `true`, a retired artifact is answered too: with its `retirement`, and its transitions until they are purged. The setting
+        /// With `true`, a deleted artifact is answered too: with its `retirement`, and its transitions until they are purged. The setting
         /// `anon_projections` does not allow this without an API token.
         retired: Option<bool> = true_or_false,
         /// Like `retired`, and an artifact that has come back is also answered with its latest `retirement` and what that has hidden.

@@ -33,12 +33,12 @@ problems! {
     OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, MigrationPending, ClockFenced, UnderReplicated, DiskFull;
 }
 
-/// Retire an artifact
+/// Delete an artifact
 ///
 /// A tombstone hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
-/// another tombstone: send `If-Match` if a retry must not retire newer transitions.
+/// another tombstone: send `If-Match` if a retry must not delete newer transitions.
 ///
-/// An artifact that is already retired gets 404. With `Plimsoll-Ack`, that response also waits until the retirement is on enough disks.
+/// An artifact that is already deleted gets 404. With `Plimsoll-Ack`, that response also waits until the deletion is on enough disks.
 #[utoipa::path(
     delete,
     path = "/projections/{artifact_id}",
@@ -46,11 +46,11 @@ problems! {
     params(
         ArtifactPath,
         ("If-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
-            description = "Retire the artifact only if it has one of these versions on this node, each in double quotes."),
+            description = "Delete the artifact only if it has one of these versions on this node, each in double quotes."),
         ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
-            description = "Where the retirement must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
+            description = "Where the deletion must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
     ),
-    responses((status = 204, description = "The artifact is retired, and the tombstone is on the disk of this node."), OfRetirement),
+    responses((status = 204, description = "The artifact is deleted, and the tombstone is on the disk of this node."), OfRetirement),
 )]
 pub(super) async fn delete_projection(
     State(plane): State<Arc<ProjectionPlane>>,
@@ -91,18 +91,18 @@ fn read(plane: &ProjectionPlane, head: &Parts) -> Result<Intent, ApiError> {
 
 parameters! {
     pub(super) struct Filters in Query {
-        /// Only artifacts that were retired at this time or later.
+        /// Only artifacts that were deleted at this time or later.
         #[param(value_type = Option<String>, format = DateTime)]
         since: Option<UnixNanos> = time,
-        /// Only artifacts that the API token with this name has retired.
+        /// Only artifacts that the API token with this name has deleted.
         #[param(value_type = Option<String>, min_length = 1, max_length = 256)]
         author: Option<Author> = Author::parse,
     }
 }
 
-/// List retirements
+/// List deletions
 ///
-/// The latest retirement of each artifact, also of one that has come back, sorted by the bytes of their ids. A page can have fewer than
+/// The latest deletion of each artifact, even of one that has come back, sorted by the bytes of their ids. A page can have fewer than
 /// `limit` items, or none, and still have a next one.
 #[utoipa::path(
     get,

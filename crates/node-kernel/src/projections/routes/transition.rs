@@ -38,7 +38,7 @@ problems! {
 /// again, with pending refs now resolved.
 ///
 /// The `title` and the `url` of an artifact each come from the transition that happened last and has one. A transition can have them
-/// without a status. It is then accepted for an unknown or retired artifact too, and does not make it exist.
+/// without a status. It is then accepted for an unknown or deleted artifact too, and does not make it exist.
 #[utoipa::path(
     post,
     path = "/projections/transitions",

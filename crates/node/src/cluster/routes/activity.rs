@@ -37,7 +37,7 @@ parameters! {
 
 /// List the latest changes
 ///
-/// Statuses, retirements, directives, pull requests, commits, verdicts, packages and deployments, newest first. An artifact, directive or pull request
+/// Statuses, deletions, directives, pull requests, commits, verdicts, packages and deployments, newest first. An artifact, directive or pull request
 /// appears once. The list is made from the newest 1,000 transitions and 2,000 events at this node, and is meant for people. To miss
 /// nothing, follow `/projections/changes` and `/events`.
 #[utoipa::path(

@@ -38,7 +38,7 @@ parameters! {
 pub(super) fn active(ledger: &Ledger, tenant: &TenantId, id: &DirectiveId) -> Result<directives::Directive, ApiError> {
     let found = ledger.directive(tenant, id)?.ok_or_else(|| not_found("directive"))?;
     if found.is_retired {
-        return Err(ApiError::new(Kind::NotFound, "the directive was retired; its revisions can be read"));
+        return Err(ApiError::new(Kind::NotFound, "the directive was deleted; its revisions can be read"));
     }
     Ok(found)
 }
@@ -65,7 +65,7 @@ problems! {
 
 /// List directives
 ///
-/// All directives of the tenant, without their texts, the latest changes first. Retired ones are left out.
+/// All directives of the tenant, without their texts, the latest changes first. Deleted ones are left out.
 #[utoipa::path(
     get,
     path = "/directives",
@@ -183,19 +183,19 @@ pub(super) async fn patch_directive(
     written(&writing, Command::Patch { id, patch, expected }, false).await
 }
 
-/// Retire a directive
+/// Delete a directive
 ///
-/// The directive is no longer listed and cannot be read; its revisions stay readable. A later `PUT` brings it back. Retiring it again
+/// The directive is no longer listed and cannot be read; its revisions stay readable. A later `PUT` brings it back. Deleting it again
 /// changes nothing.
 #[utoipa::path(
     delete,
     path = "/directives/{id}",
     params(
         DirectivePath,
-        ("If-Match" = Option<String>, Header, description = "The version to retire, in double quotes, or `*` for any.", example = "\"3\""),
+        ("If-Match" = Option<String>, Header, description = "The version to delete, in double quotes, or `*` for any.", example = "\"3\""),
         Writing,
     ),
-    responses((status = 204, description = "The directive is retired."), OfLedgerWrite),
+    responses((status = 204, description = "The directive is deleted."), OfLedgerWrite),
 )]
 pub(super) async fn delete_directive(
     writing: Writing,

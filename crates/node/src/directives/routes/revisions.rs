@@ -36,7 +36,7 @@ parameters! {
 
 /// List the revisions of a directive
 ///
-/// The text at the time of each pull request that was opened for the directive, newest first. A retired directive keeps its revisions.
+/// The text at the time of each pull request that was opened for the directive, newest first. A deleted directive keeps its revisions.
 #[utoipa::path(
     get,
     path = "/directives/{id}/revisions",

@@ -23,7 +23,7 @@ parameters! {
 
 /// List a folder of directives
 ///
-/// A `/` in the id of a directive ends the name of a folder. Retired directives are left out. A page can have fewer than `limit` items, or
+/// A `/` in the id of a directive ends the name of a folder. Deleted directives are left out. A page can have fewer than `limit` items, or
 /// none, and still have a next one.
 #[utoipa::path(
     get,

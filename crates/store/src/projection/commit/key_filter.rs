@@ -39,7 +39,7 @@ impl KeyFilter {
         } else {
             tracing::info!(
                 facts,
-                "too many facts for the filter of transition ids: more `cache_mib` would speed up writes"
+                "too many transitions for the filter of transition ids: more `cache_mib` would speed up writes"
             );
             Loading::Abandoned
         };

@@ -26,7 +26,7 @@ impl Group<'_> {
         let mut room = TRANSITIONS_MAX;
         for (tenant, artifact) in artifacts.iter().filter_map(|key| layout::names_of_head(key)) {
             if let Err(error) = self.purge_artifact(&tenant, &artifact, until, &mut room) {
-                tracing::error!(%tenant, artifact = artifact.as_str(), %error, "cannot purge a retired artifact");
+                tracing::error!(%tenant, artifact = artifact.as_str(), %error, "cannot purge a deleted artifact");
             }
             if room == 0 {
                 break;

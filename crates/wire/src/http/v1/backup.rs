@@ -16,7 +16,7 @@ pub struct BackupPoint {
     pub cluster_id: Option<String>,
     /// The position at the end of its change feed.
     pub position: String,
-    /// The number of its facts: transitions and tombstones of all tenants.
+    /// The number of its writes: transitions and tombstones of all tenants.
     pub facts: u64,
     /// A hash of them.
     pub facts_digest: String,

@@ -17,9 +17,9 @@ pub struct ClusterStatus {
     /// The state of the node: `starting`, `catching_up`, `ready`, `clock_fenced`, `read_only` or `leaving`.
     #[schema(value_type = NodeState)]
     pub state: String,
-    /// The number of facts on this node: transitions and tombstones of all tenants.
+    /// The number of writes on this node: transitions and tombstones of all tenants.
     pub facts: u64,
-    /// A hash of all facts: two nodes have the same data if and only if their hashes are equal.
+    /// A hash of all writes: two nodes have the same data if and only if their hashes are equal.
     pub digest: String,
     /// The name of the cluster; `null` for a single node.
     #[schema(required = true)]
@@ -43,7 +43,7 @@ pub struct ClusterStatus {
     pub ledger: Option<LedgerStatus>,
     /// The other members. Those that have left or were removed are last.
     pub members: Vec<ClusterMember>,
-    /// The webhooks, forges and URLs from which this node gets facts.
+    /// The webhooks, forges and URLs from which this node gets reports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<SourceStatus>,
     /// The reports that this node has accepted without a quorum. Absent if none waits, and none was refused.
@@ -166,10 +166,10 @@ pub struct ClusterMember {
     /// The time of its last message, RFC 3339; `null` if there was none since the start.
     #[schema(required = true)]
     pub last_seen: Option<String>,
-    /// The number of its facts, from its last report.
+    /// The number of its writes, from its last report.
     #[schema(required = true)]
     pub facts: Option<u64>,
-    /// A hash of all of its facts, from its last report.
+    /// A hash of all of its writes, from its last report.
     #[schema(required = true)]
     pub digest: Option<String>,
     /// A problem with this member, if there is one.

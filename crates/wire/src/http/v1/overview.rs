@@ -38,7 +38,7 @@ pub struct NodeList {
 /// Another member, as a node sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeSummary {
-    /// Its id, which is also the end of the stamps that it gives.
+    /// Its id, which is also the end of the timestamps that it gives.
     pub node_id: String,
     /// Its region.
     pub region: String,
@@ -103,7 +103,7 @@ pub struct Activity {
     /// Present, and `true`, if the artifact's transition only linked a ref. The artifact had its status before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub linked: bool,
-    /// The name of the API token that posted the artifact's transition, or retired it.
+    /// The name of the API token that posted the artifact's transition, or deleted it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
 }

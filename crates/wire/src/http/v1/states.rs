@@ -130,7 +130,7 @@ open_enums! {
         Job = "job", Url = "url", Github = "github", Gitlab = "gitlab",
     }
 
-    /// A way in which a node exchanges facts with another system.
+    /// A way in which a node exchanges data with another system.
     SourceKind {
         Webhook = "webhook", Poll = "poll", VersionUrl = "version_url", Announcer = "announcer",
     }

@@ -21,7 +21,7 @@ pub struct NewTransition {
     #[schema(min_length = 1, max_length = 256, example = "spec-login-flow")]
     pub artifact_id: String,
     /// The id of this transition within the tenant: 1 to 128 bytes of printable ASCII; a UUID is recommended. A retry has the same id and
-    /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was retired.
+    /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was deleted.
     #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
     pub transition_id: String,
     /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses. Without a status, the
@@ -284,22 +284,22 @@ pub struct HistoryPage {
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]
     pub next: Option<String>,
-    /// Present if the items are the transitions that this retirement has hidden. There are none once they are purged.
+    /// Present if the items are the transitions that this deletion has hidden. There are none once they are purged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retirement: Option<Retirement>,
 }
 
-/// The latest retirement of an artifact.
+/// The latest deletion of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Retirement {
     /// The artifact.
     pub artifact_id: String,
-    /// When it was retired.
+    /// When it was deleted.
     #[schema(format = DateTime)]
     pub retired_at: String,
-    /// The time and the node of the retirement.
+    /// The time and the node of the deletion.
     pub stamp: String,
-    /// The name of the API token that retired it. Absent for retirements by earlier releases.
+    /// The name of the API token that deleted it. Absent for deletions by earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
     /// Present, and `true`, if a later transition has brought the artifact back.
@@ -307,10 +307,10 @@ pub struct Retirement {
     pub revived: bool,
 }
 
-/// A page of the retirements.
+/// A page of the deletions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RetirementPage {
-    /// The retirements of this page, sorted by artifact. A page can have fewer than `limit` items, or none, and still have a next one.
+    /// The deletions of this page, sorted by artifact. A page can have fewer than `limit` items, or none, and still have a next one.
     pub items: Vec<Retirement>,
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]

@@ -128,7 +128,7 @@ async fn a_node_alone_says_at_once_that_it_has_only_one_region() {
     let retiring = |path: &str| Call::new(Method::DELETE, path).header("plimsoll-ack", "regions=2");
     for _ in 0..2 {
         let short = node.send(retiring("/projections/a")).await;
-        assert!(short.status == 504 && short.text("detail").starts_with("the retirement is accepted"), "{short:?}");
+        assert!(short.status == 504 && short.text("detail").starts_with("the deletion is accepted"), "{short:?}");
     }
     assert_eq!(node.send(get("/projections/a")).await.status, 404);
     assert_eq!(node.send(retiring("/projections/never-posted")).await.status, 404);
