@@ -65,7 +65,7 @@ pub fn responses(own: &[&[Kind]]) -> Responses {
 
 /// The name of a response of [`responses`] among the components of the description, or `None` for any other response.
 ///
-/// It lists the problem types, as in `BadRequestOrNotJson`, so it does not depend on which routes exist.
+/// It lists the problem types, as in `BadRequestOrNotJsonError`, so it does not depend on which routes exist.
 pub fn component_name(response: &Response) -> Option<String> {
     if !response.content.contains_key(problem::MEDIA_TYPE) {
         return None;
@@ -77,7 +77,9 @@ pub fn component_name(response: &Response) -> Option<String> {
         names.push(name.split('-').map(capitalized).collect::<String>());
     }
     // Every 503 begins with these three.
-    Some(names.join("Or").replace("NotReadyOrOverloadedOrStorageFailed", "Unavailable"))
+    let types = names.join("Or").replace("NotReadyOrOverloadedOrStorageFailed", "Unavailable");
+    // A code generator may put responses and schemas in one namespace, and `LedgerFormed` is a schema too.
+    Some(format!("{types}Error"))
 }
 
 fn capitalized(word: &str) -> String {

@@ -113,9 +113,9 @@ async fn the_pages_load_nothing_from_elsewhere() {
 fn error_responses_are_shared_and_named_after_their_problem_types() {
     let description: Value = serde_json::from_str(&openapi_json()).unwrap();
     let post = &description["paths"]["/projections/transitions"]["post"]["responses"];
-    assert_eq!(post["400"]["$ref"], "#/components/responses/BadRequestOrNotJson");
+    assert_eq!(post["400"]["$ref"], "#/components/responses/BadRequestOrNotJsonError");
     let list = &description["paths"]["/projections"]["get"]["responses"];
-    assert_eq!(list["503"]["$ref"], "#/components/responses/Unavailable");
+    assert_eq!(list["503"]["$ref"], "#/components/responses/UnavailableError");
 }
 
 #[test]
