@@ -27,6 +27,8 @@ mod deprecated;
 mod directives;
 mod environments;
 mod error;
+#[cfg(test)]
+mod fake_server;
 mod forge_api;
 mod forges;
 mod ledger;

@@ -94,7 +94,7 @@ impl Team {
         fetching::start(&mut supervisor, &repositories, &forge.clock());
         let sessions = Sessions::default();
         let client_of = |_: &_, account: &Account| {
-            Client::new(account.clone(), sessions.clone(), Dialer::new(Arc::new(forge.clone())), forge.clock())
+            Client::new(account.clone(), sessions.clone(), Dialer::new(forge.connector()), forge.clock())
         };
         let (github, sources) = (GithubOptions::default(), Sources::default());
         for poller in pollers(&ledger.consensus, &forge.clock(), &repositories, &github, &sources, client_of) {

@@ -1,37 +1,30 @@
 //! Any of the three forges in memory, with one repository whose checks always pass. It counts what it is asked.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
-use http_body_util::Full;
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
-use parking_lot::Mutex;
-use plimsoll_cluster::net::{Connecting, Connector, Stream};
+use http::Request;
+use plimsoll_cluster::net::Connector;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::fake_server::{Handler, Reply, Server, tagged};
 use crate::forge_api::forge::Forge;
 
-#[derive(Clone)]
 pub(super) struct FakeForge {
+    kind: Forge,
+    server: Server<State>,
+}
+
+struct State {
     kind: Forge,
     begun: (Instant, UnixNanos),
     limit_a_minute: Option<u64>,
-    state: Arc<Mutex<State>>,
-}
-
-#[derive(Default)]
-struct State {
     /// Newest first, by path. An item has the fields of all forges.
     lists: BTreeMap<String, Vec<Value>>,
     /// The time of each request since the start, and whether its answer had content.
@@ -50,11 +43,17 @@ pub(super) struct Cost {
 
 impl FakeForge {
     pub(super) fn new(kind: Forge, begins_at: UnixNanos, limit_a_minute: Option<u64>) -> Self {
-        Self { kind, begun: (Instant::now(), begins_at), limit_a_minute, state: Arc::default() }
+        let begun = (Instant::now(), begins_at);
+        let state = State { kind, begun, limit_a_minute, lists: BTreeMap::new(), asked: Vec::new(), last_id: 0 };
+        Self { kind, server: Server::new(state) }
+    }
+
+    pub(super) fn connector(&self) -> Arc<dyn Connector> {
+        self.server.connector()
     }
 
     pub(super) fn clock(&self) -> WallClock {
-        let (instant, time) = self.begun;
+        let (instant, time) = self.server.state().begun;
         Arc::new(move || time.after(instant.elapsed()))
     }
 
@@ -95,7 +94,7 @@ impl FakeForge {
 
     /// What was asked since the last call.
     pub(super) fn take_cost(&self) -> Cost {
-        let asked = std::mem::take(&mut self.state.lock().asked);
+        let asked = std::mem::take(&mut self.server.state().asked);
         let longest = |belong_together: fn(Duration, Duration) -> bool| {
             asked.chunk_by(|one, next| belong_together(one.0, next.0)).map(<[_]>::len).max().unwrap_or(0)
         };
@@ -108,34 +107,31 @@ impl FakeForge {
     }
 
     fn add(&self, paths: &[&str], item: impl Fn(u64, &str) -> Value) -> u64 {
-        let mut state = self.state.lock();
+        let now = format!("{:.19}Z", self.clock()().to_text());
+        let mut state = self.server.state();
         state.last_id += 1;
-        let item = item(state.last_id, &format!("{:.19}Z", self.clock()().to_text()));
+        let item = item(state.last_id, &now);
         for path in paths {
             state.lists.entry((*path).to_owned()).or_default().insert(0, item.clone());
         }
         state.last_id
     }
+}
 
-    fn answer(&self, request: &Request<Incoming>) -> Response<Full<Bytes>> {
-        let mut state = self.state.lock();
+impl Handler for State {
+    fn handle(&mut self, request: &Request<Bytes>) -> Reply {
         let path = request.uri().path().split_once("web/").unwrap().1;
-        let body = state.content(path, &request.uri().query().unwrap_or_default().replace("%2D", "-")).to_string();
-        let tag = format!("\"{}\"", blake3::hash(body.as_bytes()).to_hex());
-        let is_known = request.headers().get("if-none-match").is_some_and(|known| *known == tag);
+        let body = self.content(path, &request.uri().query().unwrap_or_default().replace("%2D", "-"));
+        let reply = if self.kind == Forge::Gitea { Reply::new(200, body.to_string()) } else { tagged(request, &body) };
         let now = self.begun.0.elapsed();
-        state.asked.push((now, !is_known));
-        let mut response = Response::builder().status(if is_known { StatusCode::NOT_MODIFIED } else { StatusCode::OK });
-        if self.kind != Forge::Gitea {
-            response = response.header("etag", tag);
-        }
-        if let Some(limit) = self.limit_a_minute {
-            let used = state.asked.iter().filter(|(at, _)| at.as_secs() / 60 == now.as_secs() / 60).count() as u64;
-            let reset = self.begun.1.get() / 1_000_000_000 + (now.as_secs() / 60 + 1) * 60;
-            response = response.header("ratelimit-limit", limit).header("ratelimit-reset", reset);
-            response = response.header("ratelimit-remaining", limit.saturating_sub(used));
-        }
-        response.body(Full::new(if is_known { Bytes::new() } else { body.into() })).unwrap()
+        self.asked.push((now, reply.status() == Some(200)));
+        let Some(limit) = self.limit_a_minute else { return reply };
+        let used = self.asked.iter().filter(|(at, _)| at.as_secs() / 60 == now.as_secs() / 60).count() as u64;
+        let reset = self.begun.1.get() / 1_000_000_000 + (now.as_secs() / 60 + 1) * 60;
+        reply
+            .with("ratelimit-limit", &limit.to_string())
+            .with("ratelimit-reset", &reset.to_string())
+            .with("ratelimit-remaining", &limit.saturating_sub(used).to_string())
     }
 }
 
@@ -155,15 +151,5 @@ impl State {
             Some("check-runs") => json!({"check_runs": items}),
             _ => json!(items),
         }
-    }
-}
-
-impl Connector for FakeForge {
-    fn connect<'a>(&'a self, _: &'a str) -> Connecting<'a> {
-        let (client, server) = tokio::io::duplex(64 << 10);
-        let forge = self.clone();
-        let service = service_fn(move |request| std::future::ready(Ok::<_, Infallible>(forge.answer(&request))));
-        tokio::spawn(async move { drop(http1::Builder::new().serve_connection(TokioIo::new(server), service).await) });
-        Box::pin(async { Ok(Box::new(client) as Box<dyn Stream>) })
     }
 }

@@ -4,5 +4,4 @@ mod fake_github;
 mod github_actions;
 mod ingest;
 mod node;
-mod server;
 mod webhooks;

@@ -1,38 +1,30 @@
 //! A GitHub in memory that behaves as the documentation of the real one says: lists in pages, entity tags, limits, renamed repositories.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
-use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, Request, Response, StatusCode, Uri};
-use http_body_util::Full;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
-use plimsoll_cluster::net::{Connecting, Connector, Stream};
+use http::{HeaderMap, Request, StatusCode, Uri};
+use plimsoll_cluster::net::{Connector, Stream};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
+
+use crate::fake_server::{Handler, Reply, Server, error};
 
 /// When the tests begin, in seconds since 1970.
 const BEGINS_AT: u64 = 1_776_000_000;
 
 pub(super) const TOKEN: &str = "ghp_hush";
 
-/// A fake of GitHub. Cheap to clone.
-#[derive(Clone)]
-pub(super) struct Github {
-    begun: Instant,
-    authority: String,
-    world: Arc<Mutex<World>>,
-}
+pub(super) struct Github(Server<World>);
 
 /// What it has, and how it is.
 pub(super) struct World {
+    begun: Instant,
+    authority: String,
     repositories: BTreeMap<String, Repository>,
     /// Where old names lead to.
     pub(super) renamed: BTreeMap<String, String>,
@@ -78,7 +70,9 @@ pub(super) struct Asked {
 
 impl Github {
     pub(super) fn at(authority: &str) -> Self {
-        let world = World {
+        Self(Server::new(World {
+            begun: Instant::now(),
+            authority: authority.to_owned(),
             repositories: BTreeMap::new(),
             renamed: BTreeMap::new(),
             limit: 5_000,
@@ -90,30 +84,25 @@ impl Github {
             delay: Duration::ZERO,
             silent: None,
             asked: Vec::new(),
-        };
-        Self { begun: Instant::now(), authority: authority.to_owned(), world: Arc::new(Mutex::new(world)) }
+        }))
     }
 
     pub(super) fn world(&self) -> MutexGuard<'_, World> {
-        self.world.lock().unwrap()
+        self.0.state()
     }
 
     pub(super) fn connector(&self) -> Arc<dyn Connector> {
-        Arc::new(self.clone())
+        self.0.connector()
     }
 
     pub(super) fn clock(&self) -> WallClock {
-        let github = self.clone();
-        Arc::new(move || github.now())
-    }
-
-    fn now(&self) -> UnixNanos {
-        UnixNanos::new(BEGINS_AT * 1_000_000_000 + u64::try_from(self.begun.elapsed().as_nanos()).unwrap())
+        let begun = self.world().begun;
+        Arc::new(move || UnixNanos::new(BEGINS_AT * 1_000_000_000).after(begun.elapsed()))
     }
 
     /// A pull request comes to a state (`open`, `closed` or `merged`), that many days ago.
     pub(super) fn set(&self, repository: &str, number: u64, state: &'static str, days_ago: u64) {
-        let updated_at = self.now().get() / 1_000_000_000 - days_ago * 86_400;
+        let updated_at = self.clock()().get() / 1_000_000_000 - days_ago * 86_400;
         let mut world = self.world();
         let id = world.repositories.len() as u64 + 4_711;
         let repository =
@@ -133,92 +122,72 @@ impl Github {
 
     /// Answers what comes on a connection.
     pub(super) fn serve(&self, stream: impl Stream) {
-        let github = self.clone();
-        let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-            let answer = github.answer(request.uri(), request.headers());
-            let is_silent = github.world().silent.is_some_and(|part| request.uri().path().contains(part));
-            let delay = if is_silent { Duration::from_secs(86_400) } else { github.world().delay };
-            async move {
-                if !delay.is_zero() {
-                    sleep(delay).await;
-                }
-                Ok::<_, Infallible>(answer)
-            }
-        });
-        tokio::spawn(async move {
-            let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
-        });
-    }
-
-    fn answer(&self, uri: &Uri, headers: &HeaderMap) -> Response<Full<Bytes>> {
-        let now = self.now().get() / 1_000_000_000;
-        let mut world = self.world();
-        if now >= world.resets_at {
-            (world.used, world.resets_at) = (0, now + 3_600);
-        }
-        let mut answer = world.answer(&self.authority, uri, headers);
-        let (limit, remaining) = (world.limit, world.limit.saturating_sub(world.used));
-        let told = [("limit", limit), ("remaining", remaining), ("reset", world.resets_at)];
-        for (name, number) in told {
-            let name = http::HeaderName::try_from(format!("x-ratelimit-{name}")).unwrap();
-            answer.headers_mut().insert(name, number.into());
-        }
-        let path = uri.path_and_query().unwrap().to_string();
-        world.asked.push(Asked { at: now - BEGINS_AT, path, status: answer.status().as_u16() });
-        answer
+        self.0.serve(stream);
     }
 }
 
-impl Connector for Github {
-    fn connect<'a>(&'a self, address: &'a str) -> Connecting<'a> {
+impl Handler for World {
+    fn accepts(&self, address: &str) -> bool {
         assert_eq!(address, self.authority, "the token goes nowhere else");
-        Box::pin(async {
-            if self.world().is_down {
-                return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
-            }
-            let (client, server) = tokio::io::duplex(64 * 1024);
-            self.serve(server);
-            Ok(Box::new(client) as Box<dyn Stream>)
-        })
+        !self.is_down
+    }
+
+    fn delay(&self) -> Duration {
+        self.delay
+    }
+
+    fn handle(&mut self, request: &Request<Bytes>) -> Reply {
+        let now = BEGINS_AT + self.begun.elapsed().as_secs();
+        if now >= self.resets_at {
+            (self.used, self.resets_at) = (0, now + 3_600);
+        }
+        let reply = self.answer(request.uri(), request.headers());
+        let path = request.uri().path_and_query().unwrap().to_string();
+        self.asked.push(Asked { at: now - BEGINS_AT, path, status: reply.status().unwrap() });
+        if self.silent.is_some_and(|part| request.uri().path().contains(part)) {
+            return Reply::Silence;
+        }
+        reply
+            .with("x-ratelimit-limit", &self.limit.to_string())
+            .with("x-ratelimit-remaining", &self.limit.saturating_sub(self.used).to_string())
+            .with("x-ratelimit-reset", &self.resets_at.to_string())
     }
 }
 
 impl World {
-    fn answer(&mut self, authority: &str, uri: &Uri, headers: &HeaderMap) -> Response<Full<Bytes>> {
+    fn answer(&mut self, uri: &Uri, headers: &HeaderMap) -> Reply {
         if let Some(status) = self.failing {
-            return said(status, &json!({"message": "Server Error"}));
+            return error(status.as_u16(), "Server Error");
         }
         if headers["authorization"] != format!("Bearer {TOKEN}").as_str() || !headers.contains_key("user-agent") {
-            return said(StatusCode::UNAUTHORIZED, &json!({"message": "Bad credentials"}));
+            return error(401, "Bad credentials");
         }
         if self.used >= self.limit {
-            return said(StatusCode::FORBIDDEN, &json!({"message": "API rate limit exceeded"}));
+            return error(403, "API rate limit exceeded");
         }
         let (name, rest) = uri.path().rsplit_once("/pulls").unwrap();
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         if let Some(to) = self.renamed.get(name) {
             self.used += 1;
-            let mut moved = said(StatusCode::MOVED_PERMANENTLY, &json!({"message": "Moved Permanently"}));
-            moved.headers_mut().insert("location", format!("{to}/pulls{rest}{query}").parse().unwrap());
-            return moved;
+            return error(301, "Moved Permanently").with("location", &format!("{to}/pulls{rest}{query}"));
         }
         let Some(repository) = self.repositories.get(name) else {
             self.used += 1;
-            return said(StatusCode::NOT_FOUND, &json!({"message": "Not Found"}));
+            return error(404, "Not Found");
         };
         if let Some(number) = rest.strip_prefix('/') {
             self.used += 1;
             let number = number.parse().unwrap();
             return match repository.pull_requests.get(&number) {
-                Some(pull_request) => said(StatusCode::OK, &described(repository.id, number, *pull_request)),
-                None => said(StatusCode::NOT_FOUND, &json!({"message": "Not Found"})),
+                Some(pull_request) => Reply::new(200, described(repository.id, number, *pull_request).to_string()),
+                None => error(404, "Not Found"),
             };
         }
         let page = query.split_once("&page=").map_or(1, |(_, page)| page.parse::<usize>().unwrap());
         assert!(query.starts_with("?state=all&sort=updated&direction=desc&per_page=100"), "{query}");
         let tag = format!("W/\"{}-{page}\"", repository.version);
         if headers.get("if-none-match").is_some_and(|known| known == tag.as_str()) {
-            return said(StatusCode::NOT_MODIFIED, &Value::Null);
+            return Reply::new(304, "");
         }
         self.used += 1;
         let mut all: Vec<(u64, PullRequest)> =
@@ -227,21 +196,15 @@ impl World {
         let shown = all.iter().skip((page - 1) * 100).take(100);
         let shown: Vec<Value> =
             shown.map(|(number, pull_request)| described(repository.id, *number, *pull_request)).collect();
-        let mut answer = said(StatusCode::OK, &Value::Array(shown));
-        answer.headers_mut().insert("etag", tag.parse().unwrap());
+        let answer = Reply::new(200, Value::Array(shown).to_string()).with("etag", &tag);
         if all.len() > page * 100 {
             let (first, _) = query.split_once("&page=").unwrap_or((query.as_str(), ""));
-            let host = self.names_itself.clone().unwrap_or_else(|| format!("http://{authority}"));
+            let host = self.names_itself.clone().unwrap_or_else(|| format!("http://{}", self.authority));
             let next = format!("<{host}{name}/pulls{first}&page={}>; rel=\"next\"", page + 1);
-            answer.headers_mut().insert("link", next.parse().unwrap());
+            return answer.with("link", &next);
         }
         answer
     }
-}
-
-fn said(status: StatusCode, body: &Value) -> Response<Full<Bytes>> {
-    let body = if status == StatusCode::NOT_MODIFIED { Bytes::new() } else { body.to_string().into() };
-    Response::builder().status(status).body(Full::new(body)).unwrap()
 }
 
 fn described(repository: u64, number: u64, PullRequest { state, updated_at }: PullRequest) -> Value {

@@ -8,7 +8,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use serde_json::{Value, json};
 
-use super::server::{Handler, Reply};
+use crate::fake_server::{Handler, Reply, error, tagged};
 
 pub(super) const API: &str = "http://localhost:1/api/v3";
 const STORAGE: &str = "localhost:2";
@@ -139,7 +139,7 @@ impl Github {
             (self.remaining, self.resets_at) = (5_000, self.now() + 3_600);
         }
         let reply = if self.remaining == 0 { error(403, "API rate limit exceeded") } else { self.route(request) };
-        if !matches!(&reply, Reply::Answer(answer) if answer.status() == 304) {
+        if reply.status() != Some(304) {
             self.remaining = self.remaining.saturating_sub(1);
         }
         reply
@@ -232,18 +232,8 @@ impl Github {
     }
 }
 
-pub(super) fn error(status: u16, message: &str) -> Reply {
-    Reply::new(status, json!({"message": message}).to_string())
-}
-
 pub(super) fn html_url(run: usize) -> String {
     format!("https://github.example/acme/web/actions/runs/{run}")
-}
-
-fn tagged(request: &Request<Bytes>, body: &Value) -> Reply {
-    let tag = format!("W/\"{}\"", blake3::hash(body.to_string().as_bytes()));
-    let is_known = request.headers().get("if-none-match").is_some_and(|known| *known == tag);
-    if is_known { Reply::new(304, "") } else { Reply::new(200, body.to_string()).with("etag", &tag) }
 }
 
 fn page(request: &Request<Bytes>, name: &str, items: &[Value]) -> Reply {

@@ -18,9 +18,9 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::time::sleep;
 
-use super::fake_github::{API, Fault, GREEN, Github, Script, error, html_url};
+use super::fake_github::{API, Fault, GREEN, Github, Script, html_url};
 use super::node::{Node, SECOND, clock, until};
-use super::server::{Reply, Server};
+use crate::fake_server::{Reply, Server, error};
 use crate::forge_api::account::Sessions;
 use crate::forge_api::address::ApiAddress;
 use crate::validation::runners::github_actions::{ActionsOptions, GithubActions};

@@ -21,7 +21,7 @@ use tempfile::NamedTempFile;
 use tokio::time::{Instant, sleep};
 
 use super::node::{BRANCH, Node, SECOND, clock, until};
-use super::server::{Handler, Reply, Server};
+use crate::fake_server::{Handler, Reply, Server};
 use crate::validation::leader::webhooks::VALIDATION_EVENTS;
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::queue_handle::{QueueHandle, own_actor};
