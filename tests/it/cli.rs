@@ -237,16 +237,6 @@ fn a_current_data_directory_needs_no_migration() {
 }
 
 #[test]
-fn completions_are_a_script() {
-    let script = run(NOWHERE, &["completions", "bash"]);
-    assert_eq!(script.code, 0);
-    assert!(script.answers.contains("complete -F _plimsoll"));
-    for name in ["serve", "post", "import", "watch", "status", "leave", "migrate"] {
-        assert!(script.answers.contains(name), "{name}");
-    }
-}
-
-#[test]
 fn bench_fails_without_a_server_and_bench_floor_prints_its_url() {
     let nobody = run(NOWHERE, &["bench", "cursor", "--max"]);
     assert_eq!((nobody.code, &nobody.problem()["type"]), (3, &json!("urn:plimsoll:client:unreachable")));

@@ -1,8 +1,7 @@
 //! `plimsoll status`, `members`, `leave` and `forget`.
 
-use plimsoll_tests::cli::{command, finish, run};
+use plimsoll_tests::cli::run;
 use plimsoll_tests::cluster::until;
-use plimsoll_tests::node::READ_TOKEN;
 use serde_json::{Value, json};
 
 use super::dev_run::Regions;
@@ -16,18 +15,6 @@ fn a_node_alone_has_a_status_and_no_cluster() {
     assert_eq!(run(&node.url, &["members"]).json()["node_id"], status["node_id"]);
     let refused = run(&node.url, &["leave"]);
     assert_eq!((refused.code, &refused.problem()["status"]), (5, &json!(404)));
-}
-
-#[test]
-fn cluster_commands_need_the_admin_scope() {
-    let (node, _data) = node();
-    for line in [&["status"][..], &["status", "--watch"], &["members"], &["leave"], &["forget", "00c0ffee00c0ffee"]] {
-        let mut command = command(&node.url, line);
-        command.env("PLIMSOLL_TOKEN", READ_TOKEN);
-        let refused = finish(command, "");
-        assert_eq!((refused.code, &refused.problem()["status"]), (2, &json!(403)), "{line:?}");
-        assert!(refused.remarks.contains("admin"), "{refused:?}");
-    }
 }
 
 #[test]

@@ -3,13 +3,13 @@
 pub(super) mod attributes;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli::{Background, Run, command, finish, run, text};
-use plimsoll_tests::node::{Node, OTHER_TOKEN, Start};
+use plimsoll_tests::node::{Node, Start};
 use plimsoll_tests::root;
 use plimsoll_tests::trace::{pending, resolved, transition};
 use serde_json::{Value, json};
@@ -160,42 +160,6 @@ fn an_import_survives_a_kill_and_restart_of_its_node() {
     check_order(&node);
 }
 
-#[test]
-fn a_resume_file_is_bound_to_the_node_id_and_token_but_not_the_address() {
-    let (node, data) = node();
-    let files = Files::new(&format!("{}\n", transition("a", "t-1", "s", &[])));
-    assert_eq!(files.import(&node).code, 0);
-    let mut as_other = files.command(&node.url);
-    as_other.env("PLIMSOLL_TOKEN", OTHER_TOKEN);
-    let refused = finish(as_other, "");
-    assert_eq!(refused.code, 2);
-    assert!(refused.remarks.contains("another token"), "{refused:?}");
-    assert!(node.stop().success());
-    let moved = Start::on(data.path()).start().unwrap();
-    assert_eq!(sum(&files.import(&moved))["accepted"], 1);
-    let (stranger, _other_data) = super::node();
-    let refused = files.import(&stranger);
-    assert_eq!(refused.code, 2);
-    assert!(refused.remarks.contains("another node"), "{refused:?}");
-}
-
-#[test]
-fn refused_lines_are_reported_and_the_others_imported() {
-    let (node, _data) = node();
-    let good = transition("a", "t-1", "s", &[]);
-    let conflict = transition("a", "t-2", "s", &[resolved("nobody", 1)]);
-    let files = Files::new(&format!("{good}\n{conflict}\n"));
-    let run = files.import(&node);
-    assert_eq!((run.code, &sum(&run)["accepted"], &sum(&run)["conflicts"]), (4, &json!(1), &json!(1)));
-    let told: Value = serde_json::from_str(run.remarks.lines().next().unwrap()).unwrap();
-    assert_eq!((&told["line"], &told["type"]), (&json!(2), &json!("urn:plimsoll:problem:unknown-pending-ref")));
-    let bad = transition("b", "", "s", &[]);
-    append(&files.input(), &format!("{bad}\n{}\n", transition("c", "t-3", "s", &[])));
-    let run = files.import(&node);
-    assert_eq!((run.code, &sum(&run)["accepted"], &sum(&run)["refused"]), (5, &json!(2), &json!(2)));
-    assert_eq!(fs::read_to_string(files.refused()).unwrap(), format!("{conflict}\n{bad}\n"));
-}
-
 /// The node finds out that it lacks the ref, in the midst of a request.
 #[test]
 fn refused_lines_that_are_imported_again_never_bring_an_old_status_back() {
@@ -213,22 +177,4 @@ fn refused_lines_that_are_imported_again_never_bring_an_old_status_back() {
     let corrected = Files::new(&fs::read_to_string(files.refused()).unwrap());
     assert_eq!(sum(&corrected.import(&node))["accepted"], 2);
     assert_eq!(node.get("/projections/a").json()["status"], "merged");
-}
-
-#[test]
-fn a_file_that_is_still_written_is_taken_up_at_its_last_whole_line() {
-    let (node, _data) = node();
-    let [first, second] = ["t-1", "t-2"].map(|id| transition("a", id, id, &[]).to_string());
-    let (begun, rest) = second.split_at(30);
-    let files = Files::new(&format!("{first}\n{begun}"));
-    assert_eq!(files.import(&node).code, 5, "a cut line is no transition");
-    append(&files.input(), &format!("{rest}\n"));
-    let run = files.import(&node);
-    assert_eq!((run.code, &sum(&run)["accepted"], &sum(&run)["refused"]), (0, &json!(2), &json!(0)));
-    assert_eq!(fs::read_to_string(files.refused()).unwrap(), "");
-}
-
-fn append(file: &Path, more: &str) {
-    let before = fs::read_to_string(file).expect("it is there");
-    fs::write(file, before + more).expect("there is room");
 }

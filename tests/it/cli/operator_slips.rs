@@ -131,7 +131,9 @@ fn the_token_of_the_demo_can_back_up() {
 #[test]
 fn set_with_a_wrong_token_blames_the_token() {
     let (node, _data) = node();
-    let remarks = finish(text_command(&node.url, &["--token", "wrong", "set", "spec", "draft"]), "").remarks;
+    let Run { code, remarks, .. } = finish(text_command(&node.url, &["--token", "wrong", "set", "spec", "draft"]), "");
+    assert_eq!(code, 2);
+    assert!(remarks.starts_with("plimsoll: cannot set \"spec\": ") && remarks.contains("token"), "{remarks}");
     assert!(remarks.contains("PLIMSOLL_CLUSTER_KEY_FILE") && !remarks.contains("STATUS"), "{remarks}");
 }
 

@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Child;
 
-use plimsoll_tests::cli::{command, run, text};
+use plimsoll_tests::cli::{command, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::TOKEN;
 use serde_json::Value;
@@ -126,13 +126,4 @@ fn a_mirror_whose_reads_hang_is_warned() {
         open.push(connection);
     }
     mirror.wait_for("stale");
-}
-
-#[test]
-fn set_with_a_wrong_token_blames_the_token() {
-    let (node, _data) = super::node();
-    let refused = run(&node.url, &["set", "spec", "draft", "--token", "wrong", "--output", "text"]);
-    assert_eq!(refused.code, 2);
-    assert!(refused.remarks.starts_with("plimsoll: cannot set \"spec\": "), "{refused:?}");
-    assert!(refused.remarks.contains("token"), "{refused:?}");
 }

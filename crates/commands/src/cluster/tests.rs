@@ -120,5 +120,8 @@ async fn a_forbidden_request_names_the_missing_scope() {
         let run = node.run(line).await;
         assert_eq!((run.exit, run.answers.as_str()), (Exit::Config, ""), "{line:?}");
         assert!(run.remarks.contains("the scope `admin`") && run.remarks.contains("PLIMSOLL_TOKEN"), "{}", run.remarks);
+        let run = node.run(&[line, &["--output", "json"]].concat()).await;
+        let problem: Value = serde_json::from_str(run.remarks.lines().last().unwrap()).unwrap();
+        assert_eq!(problem["status"], 403, "{line:?}");
     }
 }

@@ -130,6 +130,11 @@ async fn completions_are_written_for_every_shell() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         assert!(FakeNode::new().run(&["completions", shell]).await.answers.contains("plimsoll"), "{shell}");
     }
+    let script = FakeNode::new().run(&["completions", "bash"]).await;
+    assert_eq!(script.exit, Exit::Done);
+    for part in ["complete -F _plimsoll", "serve", "post", "import", "watch", "status", "leave", "migrate"] {
+        assert!(script.answers.contains(part), "{part}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -148,7 +148,19 @@ async fn the_refused_file_cannot_be_the_input_file() {
 #[tokio::test(start_paused = true)]
 async fn conflicts_alone_have_their_exit_code() {
     let files = Files::new(&[line(0, "s"), line(1, "taken")].concat());
-    assert_eq!(files.import(&FakeNode::new()).await.exit, Exit::Conflict);
+    let node = FakeNode::new();
+    let run = files.import(&node).await;
+    let sum = summary(&run);
+    assert_eq!((run.exit, &sum["accepted"], &sum["conflicts"]), (Exit::Conflict, &json!(1), &json!(1)));
+    let reported: Value = serde_json::from_str(run.remarks.lines().next().unwrap()).unwrap();
+    assert_eq!(reported["line"], 2);
+    assert_eq!(reported["type"], "urn:plimsoll:problem:transition-conflict");
+
+    fs::write(&files.input, [line(0, "s"), line(1, "taken"), line(2, "bad"), line(3, "s")].concat()).unwrap();
+    let run = files.import(&node).await;
+    let sum = summary(&run);
+    assert_eq!((run.exit, &sum["accepted"], &sum["refused"]), (Exit::Refused, &json!(2), &json!(2)));
+    assert_eq!(fs::read_to_string(&files.refused).unwrap(), [line(1, "taken"), line(2, "bad")].concat());
 }
 
 #[tokio::test(start_paused = true)]
@@ -188,7 +200,7 @@ async fn a_resume_file_that_is_invalid_or_for_another_node_or_token_is_refused()
     let other = FakeNode::named("00000000000000aa");
     let run = files.import(&other).await;
     assert_eq!((run.exit, other.batches()), (Exit::Config, 0));
-    assert!(run.remarks.contains("began at the node 00c0ffee00c0ffee, this is 00000000000000aa"));
+    assert!(run.remarks.contains("began at the node 00c0ffee00c0ffee, this is 00000000000000aa: another node"));
     let [input, state] = [&files.input, &files.state].map(|file| file.to_str().unwrap());
     let run = node.run(&["import", input, "--resume", state, "--token", "sesame"]).await;
     assert_eq!(run.exit, Exit::Config);
@@ -272,16 +284,17 @@ async fn a_line_the_node_cannot_take_now_stops_the_import_there() {
 #[tokio::test(start_paused = true)]
 async fn an_unterminated_last_line_is_posted_but_not_checkpointed() {
     let whole = line(1, "s");
-    for cut in [10, whole.len() - 1] {
+    for (cut, first_exit, accepted) in [(10, Exit::Refused, 3), (whole.len() - 1, Exit::Done, 2)] {
         let files = Files::new(&[line(0, "s"), whole[..cut].to_owned()].concat());
         let node = FakeNode::new();
         let run = files.import(&node).await;
         let sum = summary(&run);
-        assert_eq!(sum["lines"], 2);
+        assert_eq!((run.exit, &sum["lines"]), (first_exit, &json!(2)));
         assert_eq!(sum["accepted"].as_u64().unwrap() + sum["refused"].as_u64().unwrap(), 2);
         fs::write(&files.input, [line(0, "s"), whole.clone(), line(2, "s")].concat()).unwrap();
         let run = files.import(&node).await;
         assert_eq!((run.exit, node.transitions_held()), (Exit::Done, 3), "cut after {cut} bytes");
+        assert_eq!(summary(&run)["accepted"], accepted);
         assert_eq!((&summary(&run)["lines"], &summary(&run)["refused"]), (&3.into(), &0.into()));
         assert_eq!(fs::read_to_string(&files.refused).unwrap(), "");
     }
