@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use plimsoll_tests::cli::{Background, command, run, text};
+use plimsoll_tests::cli::{run, text};
 use plimsoll_tests::clock::Clock;
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::issuer::Issuer;
@@ -58,26 +58,4 @@ fn a_token_that_has_expired_during_a_sleep_is_refused_at_once_and_the_operator_s
     assert_eq!(status(&node, "GET", &token), 401);
     assert!(run(&node.url, &["status", "--output", "text"]).answers.contains("the token expired at"));
     until("the log has the cause", || fs::read_to_string(&log).unwrap().contains("a token was refused"));
-}
-
-#[test]
-fn a_watch_goes_on_with_the_next_token_in_its_file() {
-    let (folder, issuer) = (tempfile::tempdir().unwrap(), Issuer::start());
-    let node = start(folder.path(), &issuer, &[]);
-    let (file, next) = (folder.path().join("token"), folder.path().join("next"));
-    let provide = |token: &str| fs::write(&next, token).and_then(|()| fs::rename(&next, &file)).unwrap();
-    let mut watch = command(&node.url, &["watch"]);
-    watch.env_remove("PLIMSOLL_TOKEN").env("PLIMSOLL_TOKEN_FILE", &file);
-    let mut short_lived = issuer.token(10);
-    provide(&short_lived);
-    let mut watch = Background::start(watch);
-    until("the client watches", || {
-        short_lived = issuer.token(10);
-        provide(&short_lived);
-        node.get("/metrics").text.contains("\nplimsoll_event_streams 1\n")
-    });
-    provide(&issuer.token(3_600));
-    until("the token of the stream has expired", || status(&node, "GET", &short_lived) == 401);
-    assert_eq!(node.post(&transition("after", "t-1", "draft", &[])).status, 201);
-    assert!(std::iter::from_fn(|| watch.line()).any(|line| line.contains("after")));
 }

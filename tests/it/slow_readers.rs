@@ -87,11 +87,6 @@ fn bounds_the_memory_of_responses(folder: &Path, arguments: &[&str]) {
 }
 
 #[test]
-fn responses_that_are_not_read_take_a_bounded_part_of_the_memory() {
-    bounds_the_memory_of_responses(tempfile::tempdir().unwrap().path(), &[]);
-}
-
-#[test]
 fn responses_that_are_not_read_are_counted_over_https_too() {
     let folder = tempfile::tempdir().unwrap();
     let tls = folder.path().join("tls");

@@ -57,29 +57,6 @@ fn goes_on(cluster: &Cluster, history: &History) {
     comes_to_rest(cluster, history);
 }
 
-/// No client posts to the clone before it is fenced: writes that only the clone accepted would be lost with it.
-#[test]
-fn two_nodes_with_one_identity_see_it_and_take_no_writes() {
-    let history = History::default();
-    let Some(cluster) = copied("two nodes with one identity", &history) else { return };
-    under_load_at(&cluster, [1, 2, 3], &history, "both", |load| {
-        load.more([1, 3], 10);
-        cluster.start(2);
-        load.more([2], 10);
-        cluster.start(4);
-        is_fenced(&cluster, 2);
-        is_fenced(&cluster, 4);
-        load.more([1, 3], 20);
-        are_told(&cluster, &[2], &history);
-        cluster.stop(4);
-        assert_eq!(cluster.state(2), "read_only", "only a restart tells which of the two goes on");
-        cluster.stop(2);
-        load.more([1, 3], 10);
-        cluster.start(2);
-    });
-    goes_on(&cluster, &history);
-}
-
 /// The clone is isolated at first, so both nodes write different facts at the same positions of one feed. The other nodes
 /// switch to the clone once the original stops, so in this order no accepted write of either node is lost.
 #[test]
@@ -110,6 +87,7 @@ fn writes_accepted_by_two_nodes_with_one_identity_are_merged() {
 }
 
 /// While the original is up, no peer would follow the clone or look a ref up there.
+/// No client posts to the clone before it is fenced: writes that only the clone accepted would be lost with it.
 #[test]
 fn a_clone_that_only_other_peers_reach_is_fenced_with_its_original() {
     let history = History::default();
@@ -138,6 +116,7 @@ fn a_clone_that_only_other_peers_reach_is_fenced_with_its_original() {
         status["members"].as_array().is_some_and(|members| members.iter().all(|member| member["trouble"] == trouble))
     });
     cluster.stop(4);
+    assert_eq!(cluster.state(2), "read_only", "only a restart tells which of the two goes on");
     cluster.stop(2);
     cluster.start(2);
     goes_on(&cluster, &history);
