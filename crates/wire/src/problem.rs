@@ -127,7 +127,7 @@ kinds! {
     Forbidden = "forbidden", 403, "The token lacks the scope";
     /// The path is not part of the API.
     NoSuchRoute = "no-such-route", 404, "No such route";
-    /// The artifact does not exist, was retired, or has not reached this node yet.
+    /// The artifact does not exist, was deleted, or has not reached this node yet.
     NotProjected = "not-projected", 404, "The node does not have the artifact";
     /// No member of the cluster has this id.
     NoSuchMember = "no-such-member", 404, "The cluster has no such member";
@@ -239,7 +239,7 @@ kinds! {
     NotYetReplicated = "not-yet-replicated", 504, "The transition is not visible here yet";
     /// The ledger did not decide in time. Send the same request again to learn the result.
     OutcomeUnknown = "outcome-unknown", 504, "The outcome is not known yet";
-    /// A transition or a retirement is stored, but fewer members or regions than requested have it on disk. Or a node cannot leave yet, because no other member has all of its data.
+    /// A transition or a deletion is stored, but fewer members or regions than requested have it on disk. Or a node cannot leave yet, because no other member has all of its data.
     UnderReplicated = "under-replicated", 504, "Too few disks have the write";
     /// The node accepts writes again when there is room.
     DiskFull = "disk-full", 507, "The disk of the node is full";
