@@ -39,7 +39,7 @@ pub struct ProblemDocument {
     /// The members of every problem.
     #[serde(flatten)]
     pub problem: Problem,
-    /// The version of an artifact that is retired.
+    /// The version of an artifact that is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retired_version: Option<String>,
 }
@@ -209,7 +209,7 @@ kinds! {
     Internal = "internal", 500, "The node failed";
     /// The node is starting, catching up or stopping, or has no part in the ledger; `detail` has the reason.
     NotReady = "not-ready", 503, "The node is not ready";
-    /// The node runs with `--only projections`, or a task of the product has failed and is about to restart. Nothing was changed: ask another node.
+    /// The node runs with `--only projections`, or a task of the subsystem has failed and is about to restart. Nothing was changed: ask another node.
     ProductUnavailable = "product-unavailable", 503, "This part of the node does not run";
     /// Directives, packages, validation and environments need a ledger: run `plimsoll cluster init` once.
     LedgerNotFormed = "ledger-not-formed", 503, "The cluster has no ledger yet";
