@@ -5,4 +5,6 @@ mod circles;
 #[cfg(test)]
 mod layering;
 #[cfg(test)]
+mod manual;
+#[cfg(test)]
 mod rules;

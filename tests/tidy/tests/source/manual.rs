@@ -1,0 +1,100 @@
+//! The manual stays short, has a complete index, and names real tests for its guarantees.
+
+use std::fs;
+
+use plimsoll_tidy::{root, tracked};
+
+const README_WORDS_MAX: usize = 700;
+/// What somebody who uses only the store has to read.
+const PART_ONE_WORDS_MAX: usize = 20_000;
+const MANUAL_WORDS_MAX: usize = 100_000;
+
+const INDEX: &str = "docs/README.md";
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
+
+/// Counts as `wc -w` does.
+fn words(page: &str) -> usize {
+    read(page).split_whitespace().count()
+}
+
+fn pages() -> Vec<String> {
+    tracked(&["md"]).into_iter().filter(|page| page.starts_with("docs/")).collect()
+}
+
+/// The files that a text in this folder links to.
+fn linked_files(folder: &str, text: &str) -> Vec<String> {
+    let targets = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+    targets.map(|target| format!("{folder}/{target}")).collect()
+}
+
+/// Whether Rust or JavaScript source has a test of this name.
+fn has_test(source: &str, name: &str) -> bool {
+    let lines: Vec<&str> = source.lines().map(str::trim).collect();
+    let signature = format!("fn {name}(");
+    let is_attribute = |line: &str| line == "#[test]" || line.starts_with("#[tokio::test");
+    let is_in_rust = lines.windows(2).any(|pair| is_attribute(pair[0]) && pair[1].contains(&signature));
+    is_in_rust || source.contains(&format!("\ntest(\"{name}\","))
+}
+
+#[test]
+fn a_helper_or_a_longer_name_is_not_taken_for_a_test() {
+    assert!(has_test("#[test]\nfn holds() {}\n", "holds"));
+    assert!(has_test("\ntest(\"it holds\", () => {});\n", "it holds"));
+    assert!(!has_test("\nfn holds() {}\n", "holds"));
+    assert!(!has_test("#[test]\nfn holds_often() {}\n", "holds"));
+}
+
+#[test]
+fn every_guarantee_names_a_test_that_exists() {
+    let page = read("docs/guarantees.md");
+    let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ") && !line.ends_with("| Test |")).collect();
+    assert!(!rows.is_empty());
+    let mut missing = Vec::new();
+    for row in rows {
+        let (_, tests) = row.rsplit_once(" | ").unwrap();
+        assert!(tests.starts_with("[`"), "this guarantee names no test: {row}");
+        for link in tests.split("[`").skip(1) {
+            let (name, rest) = link.split_once("`](../").unwrap();
+            let (path, _) = rest.split_once(')').unwrap();
+            if !has_test(&read(path), name) {
+                missing.push(format!("{path}: {name}"));
+            }
+        }
+    }
+    assert_eq!(missing, Vec::<String>::new());
+}
+
+/// The decisions have an index of their own.
+#[test]
+fn every_page_is_in_the_index() {
+    let mut listed = linked_files("docs", &read(INDEX));
+    listed.extend(linked_files("docs/decisions", &read("docs/decisions/README.md")));
+    let missing: Vec<String> = pages().into_iter().filter(|page| page != INDEX && !listed.contains(page)).collect();
+    assert_eq!(missing, Vec::<String>::new());
+}
+
+#[test]
+fn the_readme_is_within_its_word_limit() {
+    let count = words("README.md");
+    assert!(count <= README_WORDS_MAX, "{count} words");
+}
+
+/// Troubleshooting is for looking things up, so it does not count.
+#[test]
+fn part_one_is_within_its_word_limit() {
+    let index = read(INDEX);
+    let section = index.split("\n## ").find(|section| section.starts_with("Part one")).unwrap();
+    let mut part = linked_files("docs", section);
+    part.retain(|page| page != "docs/operate/troubleshooting.md");
+    let count = words(INDEX) + part.iter().map(String::as_str).map(words).sum::<usize>();
+    assert!(count <= PART_ONE_WORDS_MAX, "{count} words in {part:?}");
+}
+
+#[test]
+fn the_whole_manual_is_within_its_word_limit() {
+    let count = words("README.md") + pages().iter().map(String::as_str).map(words).sum::<usize>();
+    assert!(count <= MANUAL_WORDS_MAX, "{count} words");
+}
