@@ -26,7 +26,7 @@ TAG = f"v{VERSION}"
 NODE, SIMULATOR = (f"{name}-{VERSION}-linux-{platform.machine()}" for name in ["plimsoll", "plimsoll-sim"])
 CHART, NPM = "deploy/helm/Chart.yaml", "crates/client/npm"
 VERSIONED = ["Cargo.toml", CHART, f"{NPM}/package.json", f"{NPM}/package-lock.json"]
-PAGES = ["docs/start.md", "docs/operate/install.md", "docs/guides/simulation.md", "docs/reference/scenarios.md"]
+PAGES = ["docs/start.md", "docs/operate/install.md", "docs/guides/simulation.md", "sim/SCENARIOS.md"]
 
 PROGRAM = """
 int puts(const char *), chdir(const char *), creat(const char *, unsigned);
@@ -108,7 +108,7 @@ def template(tmp_path_factory):
     need("cc", "dpkg-deb", "jq", "readelf", "unzip")
     builder = Builder(tmp_path_factory.mktemp("template"))
     shutil.copytree(ROOT / "deploy", builder.clone / "deploy")
-    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", f"{NPM}/README.md", f"{NPM}/.gitignore"]:
+    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", "UPGRADING.md", f"{NPM}/README.md", f"{NPM}/.gitignore"]:
         write(builder.clone / name, (ROOT / name).read_text().replace(WORKSPACE["version"], VERSION))
     write(builder.clone / "CHANGELOG.md", f"## {VERSION}\n")
     git(builder.clone, "init", "-q", "--template=")
