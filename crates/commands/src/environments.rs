@@ -227,7 +227,7 @@ fn details(Environment { name, current, retained_package_ids }: &Environment) ->
         ("package", package.map(|(name, id)| format!("{name} {id}"))),
         ("digest", current.manifest_digest.clone()),
         ("commit", current.commit.clone()),
-        ("note", current.doubt.clone()),
+        ("doubt", current.doubt.clone()),
         ("image", current.image.clone()),
         ("url", current.url.clone()),
         ("source", current.source.clone()),

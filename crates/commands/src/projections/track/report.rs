@@ -130,7 +130,7 @@ impl<'a> Report<'a> {
         }
         let command = command_to_retire(ids);
         self.printer.remark_or(&json!({"kind": "leftovers", "artifact_ids": ids, "command": command}), || {
-            let lead = "The store has templates, or former names of files that have moved. To retire them:";
+            let lead = "The store has templates, or former names of files that have moved. To delete them:";
             Lines::from_iter([lead.to_owned(), format!("  {command}")])
         });
     }
@@ -143,7 +143,7 @@ impl<'a> Report<'a> {
         let command = command_to_retire(ids);
         self.printer.remark_or(&json!({"kind": "stale_statuses", "artifact_ids": ids, "command": command}), || {
             let lead =
-                "An earlier run has posted statuses that this run does not find. If they are false, retire them:";
+                "An earlier run has posted statuses that this run does not find. If they are false, delete them:";
             Lines::from_iter([lead.to_owned(), format!("  {command}")])
         });
     }
@@ -244,7 +244,7 @@ impl<'a> Report<'a> {
 
     fn difference(&mut self, Difference { artifact, in_git, cause }: &Difference) {
         let (winner, in_store) = match cause {
-            Cause::Retired => (None, "retired in the store; see plimsoll artifacts undelete".to_owned()),
+            Cause::Retired => (None, "deleted in the store; see plimsoll artifacts undelete".to_owned()),
             Cause::OtherHistory(winner) => (Some(winner), format!("{:?} in the store", winner.status)),
             Cause::OtherWriter(winner) => {
                 (Some(winner), format!("{:?} in the store, by another writer ({})", winner.status, winner.id))
