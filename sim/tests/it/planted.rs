@@ -114,7 +114,7 @@ fn each_planted_bug_is_found_within_its_number_of_seeds() {
 #[test]
 fn a_regression_breaks_with_its_bug() {
     for (name, seed, bug, promise) in [
-        ("left-behind-a-cut", 8, "departed-uncounted", "honest"),
+        ("left-behind-a-cut", 3, "departed-uncounted", "honest"),
         ("left-while-stalled", 2, "departed-uncounted", "honest"),
         ("set-back-in-a-crash", 5, "high-water-not-persisted", "forward"),
         ("cut-before-the-ledger", 1, "second-ledger", "live"),
