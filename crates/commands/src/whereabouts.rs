@@ -87,6 +87,7 @@ pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &m
             if !arguments.local || answer.steps.iter().all(|step| !step.provisional) {
                 break answer;
             }
+            printer.notices().remark("still reading the diffs of later reverts");
         },
         Some(goal) => {
             match gate::wait(*timeout, &printer.notices(), async || check(client, of, arguments, goal).await).await? {

@@ -28,12 +28,18 @@ pub(super) struct RevertedFile<'a> {
     pub(super) unexplained: Lines,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct UndoneEdit {
     pub(super) commit: Vertex,
+    pub(super) edit: Edit,
     /// Up to [`WHOLE`].
     pub(super) share: usize,
-    /// How many of its lines are reversed; `None` if a version from before the edit is restored.
-    pub(super) lines: Option<usize>,
+    /// How many of its lines are reversed. They are not counted if a version from before the edit is restored.
+    pub(super) lines: usize,
+    /// Whether the revert brings back a line or a version that the edit had replaced.
+    pub(super) restores: bool,
+    /// Whether the revert could as well undo something else.
+    pub(super) is_ambiguous: bool,
 }
 
 pub(super) struct Attribution<'a> {
@@ -111,7 +117,8 @@ impl RevertedFile<'_> {
             if edit.new != version {
                 continue;
             }
-            undone.push(UndoneEdit { commit, share: WHOLE, lines: None });
+            let restores = self.change.edit.new.is_some();
+            undone.push(UndoneEdit { commit, edit, share: WHOLE, lines: 0, restores, is_ambiguous: false });
             version = edit.old;
             if version == self.change.edit.new {
                 self.undone = undone;
@@ -122,17 +129,45 @@ impl RevertedFile<'_> {
 
     /// Returns the edits that these lines reverse, and the lines that are left.
     fn match_lines(&self, mut own: Lines, diffs: &Diffs) -> (Vec<UndoneEdit>, Lines) {
-        let mut earlier: Vec<_> = self.earlier.iter().map(|(commit, edit)| (*commit, &diffs.lines[edit])).collect();
+        let mut earlier = self.earlier.clone();
         // Many commits add a line such as `return nil`. The best match gets it, and among equal matches the newest.
-        earlier.sort_by_cached_key(|(_, lines)| Reverse(own.overlap(lines)));
+        earlier.sort_by_cached_key(|(_, edit)| Reverse(own.overlap(&diffs.lines[edit])));
         let mut undone = Vec::new();
-        for (commit, lines) in earlier {
-            if own.overlap(lines) > 0 {
-                let reversed = own.cancel(&mut lines.clone());
-                undone.push(UndoneEdit { commit, share: WHOLE * reversed / lines.total(), lines: Some(reversed) });
+        for (commit, edit) in earlier {
+            let of_edit = &diffs.lines[&edit];
+            if own.overlap(of_edit) > 0 {
+                let added_before = own.added();
+                let lines = own.cancel(&mut of_edit.clone());
+                let share = WHOLE * lines / of_edit.total();
+                let restores = own.added() < added_before;
+                undone.push(UndoneEdit { commit, edit, share, lines, restores, is_ambiguous: false });
             }
         }
+        self.add_ambiguous_edits(&mut undone, diffs);
         (undone, own)
+    }
+
+    /// Lines are compared without their positions, so some edits cannot be told apart.
+    fn add_ambiguous_edits(&self, undone: &mut Vec<UndoneEdit>, diffs: &Diffs) {
+        // Two commits have added the same lines in different places.
+        for index in 0..undone.len() {
+            let found = undone[index];
+            let lines = &diffs.lines[&found.edit];
+            let older = self.earlier.iter().filter(|(commit, _)| *commit < found.commit);
+            for &(commit, edit) in older.take_while(|(_, edit)| diffs.lines[edit].overlap(lines) == 0) {
+                if diffs.lines[&edit] == *lines && undone.iter().all(|known| known.commit != commit) {
+                    undone[index].is_ambiguous = true;
+                    undone.push(UndoneEdit { commit, edit, is_ambiguous: true, ..found });
+                }
+            }
+        }
+        // A revert that only reorders lines probably undoes the latest edit that did so too.
+        if undone.is_empty()
+            && diffs.opaque.contains(&self.change.edit)
+            && let Some(&(commit, edit)) = self.earlier.iter().find(|(_, edit)| diffs.opaque.contains(edit))
+        {
+            undone.push(UndoneEdit { commit, edit, share: WHOLE, lines: 0, restores: false, is_ambiguous: true });
+        }
     }
 }
 

@@ -69,7 +69,7 @@ pub(super) enum RevertClaim {
     None,
     /// It has a word for it, which may mean something else: `Add rollback support`.
     Possible,
-    /// The word begins a clause, or stands before a number or an id: `fix: roll back the cache`, `Emergency rollback of #7`.
+    /// The word begins a clause: `fix: roll back the cache`, or `This reverts the cache` in the body.
     Declared,
 }
 

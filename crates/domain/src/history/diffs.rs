@@ -1,6 +1,6 @@
 //! The diffs that a node has fetched to examine reverts. Of the content of files, only hashes of changed lines are kept.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use super::object_id::ObjectId;
@@ -36,6 +36,8 @@ pub struct Lines(BTreeMap<u64, isize>);
 pub struct Diffs {
     pub(super) files: BTreeMap<ObjectId, Vec<FileChange>>,
     pub(super) lines: BTreeMap<Edit, Lines>,
+    /// The edits of binary files, and those that only change the mode, the order or the indentation.
+    pub(super) opaque: BTreeSet<Edit>,
 }
 
 impl Blob {
@@ -62,8 +64,9 @@ impl Diffs {
     }
 
     pub fn insert_lines(&mut self, edit: Edit, mut lines: Lines) {
-        // The file is binary, or only its mode, order or indentation has changed. Each version then counts as one line.
         if lines.is_empty() {
+            self.opaque.insert(edit);
+            // Each version counts as one line.
             edit.old.iter().for_each(|old| lines.remove(&format!("{} {}", old.mode, old.id)));
             edit.new.iter().for_each(|new| lines.add(&format!("{} {}", new.mode, new.id)));
         }
@@ -97,6 +100,10 @@ impl Lines {
 
     pub(super) fn added(&self) -> usize {
         self.0.values().filter(|count| **count > 0).map(|count| count.unsigned_abs()).sum()
+    }
+
+    pub(super) fn removed(&self) -> usize {
+        self.total() - self.added()
     }
 
     /// Adds the lines that another edit adds.

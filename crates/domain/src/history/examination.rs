@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::attribution::{Attribution, RevertedFile, WHOLE};
-use super::clue::RevertClaim;
+use super::clue::{Clue, Link, RevertClaim, Target};
 use super::containment::Containment;
 use super::diffs::{Diffs, Edit, FileChange};
 use super::finding::{Extent, Finding, Findings};
@@ -15,7 +15,13 @@ use super::snapshot::History;
 use crate::ledger::validation::CommitId;
 
 /// How many commits of the default branch before a revert are searched for changes that it does not name.
-pub(super) const SEARCHED_COMMITS: u32 = 3_000;
+const SEARCHED_COMMITS: u32 = 3_000;
+
+/// The same for a second search, if a declared revert would otherwise undo nothing.
+const SEARCHED_COMMITS_MAX: u32 = 30_000;
+
+/// Moved code is followed through commits with at most this many files.
+const MOVING_FILES_MAX: usize = 20;
 
 /// With how many earlier edits of a file the lines of a revert are compared.
 const DEPTH_IF_DECLARED: usize = 200;
@@ -55,9 +61,11 @@ struct Tally {
     /// The sum over the commit's files.
     shares: usize,
     lines: usize,
-    has_restored_file: bool,
-    /// Whether the revert writes new lines into one of the files. They may be the change in another form.
-    is_rewritten: bool,
+    /// Whether all that the commit did to one of its files is undone.
+    has_whole_file: bool,
+    restores: bool,
+    /// Whether a match is ambiguous, or the revert writes new lines into one of the files. They may be the change in another form.
+    is_inexact: bool,
 }
 
 impl History {
@@ -71,7 +79,7 @@ impl History {
         let mut reverts = BTreeSet::from_iter(change.doubted_by.iter().copied());
         for &commit in &change.added_by {
             let may_undo = |revert: &&Vertex| {
-                commit < **revert && self.oldest_searched(**revert) <= commit && self.is_ancestor(commit, **revert)
+                commit < **revert && self.may_search(**revert, commit) && self.is_ancestor(commit, **revert)
             };
             reverts.extend(self.reverts.iter().filter(may_undo));
         }
@@ -114,8 +122,19 @@ impl History {
         !commits.is_empty() || self.links.awaiting_diff.contains(&revert)
     }
 
-    fn oldest_searched(&self, revert: Vertex) -> Vertex {
-        Vertex(self.graph.trunk_end(revert).saturating_sub(SEARCHED_COMMITS + 1))
+    fn may_search(&self, revert: Vertex, commit: Vertex) -> bool {
+        let is_within = |count| self.oldest_searched(revert, count) <= commit;
+        is_within(SEARCHED_COMMITS) || (is_within(SEARCHED_COMMITS_MAX) && self.lacks_target(revert))
+    }
+
+    /// Whether a commit declares itself a revert, and is not known to revert anything.
+    fn lacks_target(&self, revert: Vertex) -> bool {
+        self.graph.record(revert).revert_claim == RevertClaim::Declared
+            && self.links.reverted.of(revert).next().is_none()
+    }
+
+    fn oldest_searched(&self, revert: Vertex, count: u32) -> Vertex {
+        Vertex(self.graph.trunk_end(revert).saturating_sub(count + 1))
     }
 }
 
@@ -131,13 +150,24 @@ impl<'a> Examination<'a> {
         if self.files_of(self.revert).is_empty() {
             return Ok(Finding::EmptyDiff);
         }
-        let mut attribution = self.attribute_to(&self.named)?;
+        let own = self.files_of(self.revert);
+        let mut attribution = self.attribute(own, &self.named)?;
+        let mut undone = BTreeMap::new();
         if !attribution.is_complete() {
-            attribution = self.attribute_to(&(&self.searched_commits() | &self.named))?;
+            let mut searched = self.searched_commits(SEARCHED_COMMITS);
+            attribution = self.attribute(own, &searched)?;
+            if attribution.files.iter().all(|file| file.undone.is_empty()) && self.history.lacks_target(self.revert) {
+                searched = self.searched_commits(SEARCHED_COMMITS_MAX);
+                attribution = self.attribute(own, &searched)?;
+            }
+            if self.is_declared {
+                undone.extend(
+                    self.origins_of_moved_code(&attribution, &searched)?.into_iter().map(|one| (one, Extent::Part)),
+                );
+            }
         }
         let tallies = self.tally(&attribution);
-        let mut undone = BTreeMap::new();
-        if self.is_declared {
+        if self.is_declared || self.has_direct_target() {
             undone.extend(self.named_and_touched(&attribution, &tallies)?.into_iter().map(|one| (one, Extent::Part)));
         }
         for (&commit, tally) in &tallies {
@@ -147,15 +177,15 @@ impl<'a> Examination<'a> {
         Ok(Finding::Undoes(undone.into_iter().map(|(commit, extent)| (self.history.id(commit), extent)).collect()))
     }
 
-    /// The latest ancestors of the revert, without merges. On another branch, its own commits come on top of [`SEARCHED_COMMITS`].
-    fn searched_commits(&self) -> BTreeSet<Vertex> {
+    /// The named commits, and the latest ancestors of the revert, without merges. On another branch, its own commits come on top of `count`.
+    fn searched_commits(&self, count: u32) -> BTreeSet<Vertex> {
         let graph = &self.history.graph;
-        let oldest = self.history.oldest_searched(self.revert);
+        let oldest = self.history.oldest_searched(self.revert, count);
         let mut pending = BTreeSet::from([graph.parents(self.revert)[0]]);
-        let mut commits = BTreeSet::new();
+        let mut commits = self.named.clone();
         while let Some(commit) = pending.pop_last()
             && commit >= oldest
-            && commits.len() < 2 * SEARCHED_COMMITS as usize
+            && commits.len() < 2 * count as usize
         {
             pending.extend(graph.parents(commit));
             if !graph.is_merge(commit) {
@@ -165,30 +195,38 @@ impl<'a> Examination<'a> {
         commits
     }
 
-    fn attribute_to(&self, commits: &BTreeSet<Vertex>) -> Result<Attribution<'a>, Need> {
+    fn attribute<'f>(&'f self, files: &'f [FileChange], commits: &BTreeSet<Vertex>) -> Result<Attribution<'f>, Need> {
         self.require_files(commits.iter())?;
         let earlier: Vec<_> = commits.iter().rev().map(|commit| (*commit, self.files_of(*commit))).collect();
         let depth = if self.is_declared { DEPTH_IF_DECLARED } else { DEPTH_IF_POSSIBLE };
-        Attribution::of(self.files_of(self.revert), &earlier, depth, self.diffs).map_err(Need::Lines)
+        Attribution::of(files, &earlier, depth, self.diffs).map_err(Need::Lines)
     }
 
-    /// Any edit replaces lines of earlier commits, and that alone undoes nothing. So in a commit that is mostly new work, a file counts
-    /// only if it gets no new line, and the commit is a declared revert.
+    /// Any edit replaces lines of earlier commits, and that alone undoes nothing. So the more a commit writes, and the less clearly it
+    /// calls itself a revert, the more evidence is needed.
     fn tally(&self, attribution: &Attribution<'_>) -> BTreeMap<Vertex, Tally> {
-        let new_lines_max = if self.is_declared { attribution.reversed_lines } else { attribution.reversed_lines / 2 };
-        let is_mostly_new = attribution.new_lines > new_lines_max;
+        let is_mostly_new = attribution.new_lines > attribution.reversed_lines;
         let mut tallies = BTreeMap::<Vertex, Tally>::new();
         for file in &attribution.files {
             let is_rewritten = file.unexplained.added() > 0;
-            if is_mostly_new && (is_rewritten || !self.is_declared) {
-                continue;
-            }
             for edit in &file.undone {
+                let counts = if self.is_declared {
+                    !is_rewritten || !is_mostly_new || edit.share == WHOLE
+                } else {
+                    !is_rewritten && (!is_mostly_new || self.named.contains(&edit.commit))
+                };
+                let is_restored = edit.restores && edit.share >= WHOLE / 2;
+                if !counts && !is_restored {
+                    continue;
+                }
+                // When a file is deleted, the commits that merely kept it up to date lose nothing that matters.
+                let is_maintenance = file.change.edit.new.is_none() && edit.edit.old.is_some();
                 let tally = tallies.entry(edit.commit).or_default();
                 tally.shares += edit.share;
-                tally.lines += edit.lines.unwrap_or(0);
-                tally.has_restored_file |= edit.lines.is_none();
-                tally.is_rewritten |= is_rewritten;
+                tally.lines += edit.lines;
+                tally.has_whole_file |= edit.share == WHOLE && !is_maintenance;
+                tally.restores |= edit.restores;
+                tally.is_inexact |= is_rewritten || edit.is_ambiguous;
             }
         }
         tallies
@@ -197,12 +235,55 @@ impl<'a> Examination<'a> {
     /// `None` if the revert only has a few lines in common with the commit.
     fn extent(&self, commit: Vertex, tally: &Tally, attribution: &Attribution<'_>) -> Option<Extent> {
         let share = self.share(commit, tally);
-        if share >= WHOLE && !tally.is_rewritten {
+        let is_named = self.named.contains(&commit);
+        if share >= WHOLE && !tally.is_inexact && (self.is_declared || is_named) {
             return Some(Extent::Whole);
         }
-        let is_much_of_revert = tally.has_restored_file || tally.lines * 4 >= attribution.reversed_lines;
-        let is_part = share >= WHOLE / 2 || self.named.contains(&commit) || (self.is_declared && is_much_of_revert);
-        is_part.then_some(Extent::Part)
+        let is_substantial = if self.is_declared {
+            let is_much_of_revert = tally.lines * 4 > attribution.reversed_lines;
+            (tally.has_whole_file || is_much_of_revert) && (tally.restores || !tally.is_inexact)
+        } else {
+            tally.has_whole_file && tally.restores
+        };
+        (is_named || share >= WHOLE / 2 || is_substantial).then_some(Extent::Part)
+    }
+
+    /// The lines that a revert removes may have been moved there from another file. Returns the commits that had added them to that file.
+    fn origins_of_moved_code(
+        &self,
+        attribution: &Attribution<'_>,
+        searched: &BTreeSet<Vertex>,
+    ) -> Result<Vec<Vertex>, Need> {
+        let own_paths: BTreeSet<_> = attribution.files.iter().map(|file| &file.change.path).collect();
+        // A file of the revert, the edit that it undoes most, and another file of that edit's commit.
+        let mut moves = Vec::new();
+        for file in attribution.files.iter().take(MOVING_FILES_MAX) {
+            if let Some(undone) = file.undone.iter().max_by_key(|undone| undone.lines)
+                && self.files_of(undone.commit).len() <= MOVING_FILES_MAX
+            {
+                let sources = self.files_of(undone.commit).iter().filter(|other| !own_paths.contains(&other.path));
+                moves.extend(sources.map(|source| (file.change, undone, source)));
+            }
+        }
+        self.require_lines(moves.iter().flat_map(|(_, undone, source)| [undone.edit, source.edit]).collect())?;
+        let mut origins = Vec::new();
+        for (change, undone, source) in moves {
+            let removal = &self.diffs.lines[&source.edit];
+            if removal.overlap(&self.diffs.lines[&undone.edit]) * 2 < removal.removed().max(1) {
+                continue;
+            }
+            let at_source = [FileChange { path: source.path.clone(), edit: change.edit }];
+            let earlier = self.attribute(&at_source, &searched.range(..undone.commit).copied().collect())?;
+            let undone_there = earlier.files[0].undone.iter().filter(|edit| edit.share >= WHOLE / 2);
+            origins.extend(undone_there.map(|edit| edit.commit));
+        }
+        Ok(origins)
+    }
+
+    /// Whether a number or an id follows the word: `Prepare the rollback of #7`.
+    fn has_direct_target(&self) -> bool {
+        let is_direct = |clue: &Clue| clue.link == Link::MayRevert && !matches!(clue.target, Target::Text(_));
+        self.history.graph.clues(self.revert).iter().any(is_direct)
     }
 
     /// The named commits that the revert may undo in another form: their code has moved or changed since, or it was reverted by hand.
@@ -213,7 +294,7 @@ impl<'a> Examination<'a> {
     ) -> Result<Vec<Vertex>, Need> {
         let is_undone = |commit| tallies.get(&commit).is_some_and(|tally| self.share(commit, tally) >= WHOLE);
         let is_clear = |file: &RevertedFile<'_>| {
-            let only_adds = file.unexplained.added() == file.unexplained.total();
+            let only_adds = file.unexplained.removed() == 0;
             only_adds && !file.undone.is_empty() && file.undone.iter().all(|edit| is_undone(edit.commit))
         };
         let unclear: Vec<_> = attribution.files.iter().filter(|file| !is_clear(file)).collect();
@@ -224,19 +305,18 @@ impl<'a> Examination<'a> {
         }
         let compared =
             open.iter().flat_map(|commit| self.files_of(*commit)).chain(unclear.iter().map(|file| file.change));
-        let mut edits: Vec<_> = compared.map(|change| change.edit).collect();
+        let edits: Vec<_> = compared.map(|change| change.edit).collect();
         if edits.len() > NAMED_FILES_MAX {
             return Ok(open);
         }
-        let lines = &self.diffs.lines;
-        edits.retain(|edit| !lines.contains_key(edit));
-        if !edits.is_empty() {
-            return Err(Need::Lines(edits));
-        }
+        self.require_lines(edits)?;
         let is_touched = |earlier: &FileChange| {
             unclear.iter().any(|file| {
-                let is_rewritten = file.change.path == earlier.path && file.unexplained.added() > 0;
-                is_rewritten || lines[&file.change.edit].overlap(&lines[&earlier.edit]) > 0
+                let own = &self.diffs.lines[&file.change.edit];
+                let is_of_others =
+                    file.unexplained.is_empty() && file.undone.iter().all(|edit| self.named.contains(&edit.commit));
+                let may_remove_it = file.change.path == earlier.path && own.removed() > 0 && !is_of_others;
+                may_remove_it || own.overlap(&self.diffs.lines[&earlier.edit]) > 0
             })
         };
         open.retain(|commit| self.files_of(*commit).iter().any(is_touched));
@@ -260,6 +340,11 @@ impl<'a> Examination<'a> {
         };
         let missing: Vec<_> = commits.copied().filter(is_missing).collect();
         if missing.is_empty() { Ok(()) } else { Err(Need::Files(missing)) }
+    }
+
+    fn require_lines(&self, mut edits: Vec<Edit>) -> Result<(), Need> {
+        edits.retain(|edit| !self.diffs.lines.contains_key(edit));
+        if edits.is_empty() { Ok(()) } else { Err(Need::Lines(edits)) }
     }
 
     fn files_of(&self, commit: Vertex) -> &'a [FileChange] {

@@ -7,7 +7,7 @@ mod duplicates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::clue::{Clue, Key, Link, Number, Rank, Target};
+use super::clue::{Clue, Key, Link, Number, Rank, RevertClaim, Target};
 use super::finding::Findings;
 use super::graph::{Graph, Vertex};
 use super::message::title_keys;
@@ -178,8 +178,10 @@ impl Links {
         if has_target(copy) {
             return !has_target(original);
         }
-        // `Fix the undo stack` looks like a revert too. So without a target, only a bare number is distrusted.
-        matches!(link, Link::Merges | Link::Follows) && !graph.may_be_revert(original)
+        // `Rollback page: fix the title` looks like a revert too. So without a target, only a bare number is distrusted.
+        let is_declared = graph.record(copy).revert_claim == RevertClaim::Declared;
+        let is_suspected = is_declared || self.doubted.of(copy).next().is_some();
+        is_suspected && matches!(link, Link::Merges | Link::Follows) && !graph.may_be_revert(original)
     }
 
     /// Whether a commit is unreverted at `at`: each of its reverts before `at` was reverted in turn.

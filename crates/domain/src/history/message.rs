@@ -3,8 +3,8 @@
 mod revert_body;
 mod undoing;
 
-use self::revert_body::{declares_revert, references_in, reverted_ids, titles_in};
-use self::undoing::Undoing;
+use self::revert_body::{claim_of_body, references_in, revert_words, reverted_ids, titles_in};
+use self::undoing::{Undoing, rolls_something_back};
 use super::clue::{Clue, Key, Link, Rank, RevertClaim, Sign, Target};
 use super::forms::{Form, forms};
 use super::references::{References, clip, commit, digits, number, places, split_word};
@@ -30,16 +30,19 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     let body = own_words(body);
     reader.merges(title, wrapper.as_ref(), &body);
     reader.closes(&body);
-    let in_text = Undoing::of(&text).filter(Undoing::counts_in_title);
+    let in_text = Undoing::of(&text);
     let in_branch = Undoing::of(&branch);
+    let of_title = in_text.iter().chain(&in_branch).map(Undoing::claim).max();
+    let in_text = in_text.filter(Undoing::counts_in_title);
     reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply && undoing.is_leading));
-    reader.backports(&text, in_text.as_ref(), in_branch.as_ref().map_or(&branch, |undoing| undoing.before));
+    let is_verb = |word: &&Undoing<'_>| word.is_leading || !word.may_be_topic;
+    reader.backports(
+        &text,
+        in_text.as_ref().filter(is_verb),
+        in_branch.as_ref().filter(is_verb).map_or(&branch, |undoing| undoing.before),
+    );
     reader.reverts(in_text.as_ref(), in_branch.as_ref(), &body);
-    reader.doubts(&body);
-    let claim = reader.claim([in_text, in_branch], &body);
-    if claim != RevertClaim::None {
-        reader.mentions(&text, if claim == RevertClaim::Declared { &body } else { "" });
-    }
+    let claim = reader.doubts(&text, of_title.unwrap_or(RevertClaim::None), &body);
     (title, reader.clues, claim)
 }
 
@@ -308,6 +311,7 @@ impl Reader<'_> {
         let is_certain = |link| match link {
             _ if first.is_partial => false,
             Link::Reverts(Rank::Id) | Link::Reapplies(_) => true,
+            _ if first.is_scope => false,
             Link::Reverts(Rank::Title | Rank::PlainTitle) => first.is_leading && !first.may_be_topic,
             _ => first.is_leading,
         };
@@ -350,40 +354,36 @@ impl Reader<'_> {
         }
     }
 
-    /// Reads the references near "revert" in any body. `This reverts commit 4f1c2e9, which broke #7` may revert the commit, and mentions #7.
-    fn doubts(&mut self, body: &str) {
-        let rests = places(body, "revert").take(CLUES_MAX).map(|(_, rest)| split_word(rest).1).collect::<Vec<_>>();
-        for rest in &rests {
+    /// Reads everything else that a revert names, and returns the claim of the whole message.
+    fn doubts(&mut self, title: &str, of_title: RevertClaim, body: &str) -> RevertClaim {
+        let of_title = if rolls_something_back(title) { RevertClaim::Declared } else { of_title };
+        let words = revert_words(body);
+        let of_body = claim_of_body(body, &words);
+        self.doubts_near(&words);
+        if of_title != RevertClaim::None {
+            self.add(Link::Mentions, self.references.within(title, TITLE_MAX).into_iter().chain(titles_in(title)));
+        }
+        if of_title == RevertClaim::Declared || of_body != RevertClaim::None {
+            self.add(Link::Mentions, references_in(body, self.references).into_iter().chain(titles_in(body)));
+        }
+        let of_clue = |clue: &Clue| match clue.link {
+            Link::Reverts(_) => RevertClaim::Declared,
+            Link::MayRevert | Link::Mentions => RevertClaim::Possible,
+            _ => RevertClaim::None,
+        };
+        self.clues.iter().map(of_clue).fold(of_title.max(of_body), Ord::max)
+    }
+
+    /// Reads the references after words for a revert in any body. `This reverts commit 4f1c2e9, which broke #7` may revert the commit, and mentions #7.
+    fn doubts_near(&mut self, words: &[(&str, &str)]) {
+        for (_, rest) in words {
             self.add(Link::MayRevert, self.references.leading(rest, false));
         }
-        for rest in rests {
+        for (_, rest) in words {
             // In the revert of a merge, `reversing changes made to 9a9a9a9` names the parent that stays.
             let end = clip(rest, NEAR).find("reversing").unwrap_or(NEAR);
             self.add(Link::Mentions, self.references.within(rest, end));
         }
-    }
-
-    /// `words` are those of the title and of the merged branch. The clues must have been read.
-    fn claim(&self, words: [Option<Undoing<'_>>; 2], body: &str) -> RevertClaim {
-        let of_word = |word: Undoing<'_>| match word {
-            Undoing { is_reapply: true, .. } => RevertClaim::None,
-            Undoing { is_leading: true, .. } => RevertClaim::Declared,
-            _ => RevertClaim::Possible,
-        };
-        let of_clue = |clue: &Clue| match (clue.link, clue.target) {
-            (Link::MayRevert, Target::Text(_)) | (Link::Mentions, _) => RevertClaim::Possible,
-            (Link::Reverts(_) | Link::MayRevert, _) => RevertClaim::Declared,
-            _ => RevertClaim::None,
-        };
-        let of_body = if declares_revert(body) { RevertClaim::Declared } else { RevertClaim::None };
-        words.into_iter().flatten().map(of_word).chain(self.clues.iter().map(of_clue)).fold(of_body, Ord::max)
-    }
-
-    /// Reads everything else that the message of a revert names.
-    fn mentions(&mut self, title: &str, body: &str) {
-        self.add(Link::Mentions, self.references.within(title, TITLE_MAX));
-        self.add(Link::Mentions, references_in(body, self.references));
-        self.add(Link::Mentions, titles_in(title).chain(titles_in(body)));
     }
 }
 
@@ -436,7 +436,7 @@ mod tests {
         for piece in ["revert #N ", " (#N)", "\nPR-URL: #N", "backport ", "é", "revert-", "commit  ", " "] {
             let text: String = (1..30_000).map(|count| piece.replace('N', &count.to_string())).collect();
             let message = format!("Revert {text}\n\n{text}");
-            let (title, clues) = read(&message, None);
+            let (title, clues, _) = read(&message, None);
             assert!(clues.len() <= CLUES_MAX && title_keys(title).count() <= CLUES_MAX);
         }
     }

@@ -21,6 +21,9 @@ const BATCH_MAX: usize = 32;
 /// Neighbouring batches need mostly the same diffs, which are kept up to this [size](Diffs::size). That is some tens of megabytes.
 const KEPT_DIFFS_MAX: usize = 500_000;
 
+/// After second attempts have failed for this long, the host probably hangs, and the rest of the batch is left for later.
+const FAILING_TIME_MAX: Duration = Duration::from_secs(60);
+
 const RETRY_BACK_OFF: BackOff = BackOff::new(Duration::from_secs(5), Duration::from_secs(3_600));
 
 struct Examiner<'a> {
@@ -102,18 +105,30 @@ impl Examiner<'_> {
     }
 
     async fn examine_batch(&mut self, history: &Arc<History>, batch: Vec<Vertex>) {
-        let graph = &self.followed.graph;
-        if let Ok(findings) = self.examine(history, &batch).await {
-            return graph.add_findings(findings).await;
-        }
-        // One missing object fails the whole batch, so each revert gets a second attempt by itself.
+        let findings = match self.examine(history, &batch).await {
+            Ok(findings) => findings,
+            Err(error) => self.examine_singly(history, batch, error).await,
+        };
+        self.followed.graph.add_findings(findings).await;
+    }
+
+    /// One missing object fails a whole batch, so each of its reverts gets a second attempt by itself.
+    async fn examine_singly(&mut self, history: &Arc<History>, batch: Vec<Vertex>, of_batch: ScmError) -> Findings {
+        let mut findings = Findings::new();
+        let mut failing = Duration::ZERO;
         for revert in batch {
-            let findings = match self.examine(history, &[revert]).await {
-                Ok(findings) => findings,
-                Err(error) => self.give_up(history.id(revert), &error),
-            };
-            graph.add_findings(findings).await;
+            let began = Instant::now();
+            let outcome =
+                if failing < FAILING_TIME_MAX { self.examine(history, &[revert]).await } else { Err(of_batch.clone()) };
+            match outcome {
+                Ok(found) => findings.extend(found),
+                Err(error) => {
+                    failing += began.elapsed();
+                    findings.extend(self.give_up(history.id(revert), &error));
+                }
+            }
         }
+        findings
     }
 
     fn give_up(&mut self, commit: CommitId, error: &ScmError) -> Findings {

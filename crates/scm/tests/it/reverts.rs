@@ -83,6 +83,10 @@ async fn a_named_change_is_reverted_by_the_diff_and_never_plainly_running_withou
         "fix: (revert) keep carts",
         "Emergency rollback of #1",
         "Rolling back keep carts",
+        "Roll #1 back",
+        "fix(revert): keep carts",
+        "Reland the search and revert #1",
+        "Repair the shop\n\nIt broke. This is a rollback of #1.",
         "Repair the shop\n\nThis rolls back the work of #1",
         "Repair the shop\n\n* Revert \"fix: keep carts\"\n",
     ] {
@@ -137,6 +141,9 @@ async fn work_on_a_feature_called_rollback_causes_no_doubt() {
         "put rollback new; commit 'Add rollback support'",
         "put deploy commands=up,down; commit 'Add rollback support, on top of #1'",
         "rm deploy; put deploy.py one two three; commit 'Add a revert button'",
+        "put deploy commands=up,down; commit 'Document upgrade and rollback'",
+        "put button new; commit 'fix(rollback): #1 broke the button'",
+        "add deploy abort; commit 'Roll back the transaction on errors, after #1'",
         "mv deploy rollback; commit 'Rollback: rename the script'",
         "put deploy commands=up,down one two; commit 'feat(rollback): deploy'",
     ] {
@@ -149,6 +156,12 @@ async fn work_on_a_feature_called_rollback_causes_no_doubt() {
 async fn a_partial_or_rewritten_revert_is_a_doubt() {
     for script in [
         "put cart one; put sweep two; put mail three; merged Shop; rm sweep; commit 'Revert the sweeping'",
+        "put config timeout=10; merged Tune; put config timeout=5 '# a' '# b' '# c'; commit 'Revert the timeout'",
+        "add app cache; merged Cache; put app start; put test a b c; commit 'Quick rollback of the cache'",
+        "add app 'f(a,b)'; merged Cache; put app start 'f(a, b)' end; commit Format; put app start end; commit 'Revert the cache of #1'",
+        "add app cache; merged Cache; put app start; add config cache; commit Move; put config timeout=5; commit 'Revert it'",
+        "put app retry start; merged One; add app retry; commit Two; put app start retry; commit 'Revert it'",
+        "add app end; commit End; put app end start; merged Swap; add app more; commit More; put app start end more; commit 'Revert it'",
         "put config timeout=10; merged Tune; put config timeout=6; commit 'Roll back the timeout'",
         "put config timeout=10; merged Tune; put config timeout=20; commit More; put config timeout=6; commit 'Undo the idea of #1'",
         "add app cache; merged Cache; put app start; add config cache one two; commit Move
@@ -200,4 +213,13 @@ async fn a_change_that_landed_twice_is_reverted_twice() {
 async fn reverting_an_unnamed_revert_brings_the_change_back() {
     let script = "put cart week; merged Cart; rm cart; commit 'Roll back yesterday'; git revert --no-edit HEAD";
     assert_eq!(examine(script).await.by_diff, [Running]);
+}
+
+#[tokio::test]
+async fn a_revert_without_a_recent_target_is_compared_with_older_commits() {
+    let script = r"put cart week; merged Cart
+        { echo reset refs/heads/main; echo from $(git rev-parse main)
+          printf 'commit refs/heads/main\ncommitter A <a@example.com> %s +0000\ndata 0\n' $(seq 3100); } | git fast-import
+        rm cart; commit 'Revert the old idea'";
+    assert_eq!(examine(script).await.by_diff, [Reverted]);
 }

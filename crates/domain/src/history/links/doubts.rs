@@ -49,7 +49,11 @@ impl Linker<'_> {
             return;
         }
         // To revert a revert would make its target count as running again, and a diff alone is not trusted with that.
-        let is_certain = extent == Extent::Whole && !self.all_reverts.contains_key(&commit);
+        let is_revert = self.all_reverts.contains_key(&commit);
+        // A later commit of the revert's own pull request may put the change back.
+        let merge = self.graph.merged_by(revert).filter(|merge| Some(*merge) != self.graph.merged_by(commit));
+        let may_be_temporary = merge.is_some_and(|merge| !self.graph.parents(merge).contains(&revert));
+        let is_certain = extent == Extent::Whole && !is_revert && !may_be_temporary;
         self.link(if is_certain { Effect::Reverts } else { Effect::Doubts }, commit, revert, false);
         // Sometimes only the merge of a backport leads to the original.
         self.links.doubts.0.extend(self.graph.merged_by(commit).map(|merge| (merge, revert)));

@@ -1,16 +1,13 @@
 //! Reads the body of a revert. The body is in lower case.
 
-use super::undoing::Undoing;
+use super::undoing::begins_clause;
 use super::{CLUES_MAX, sign_of};
-use crate::history::clue::{Key, Target};
+use crate::history::clue::{Key, RevertClaim, Target};
 use crate::history::forms::{Form, forms};
 use crate::history::references::{References, clip, places, split_word};
 
 /// The most bytes of a body that are searched for the changes that it names.
 const BODY_MAX: usize = 16 << 10;
-
-/// The word for a revert must be within this many bytes from the start of its line.
-const DECLARATION_MAX: usize = 48;
 
 /// The ids in the lines `This reverts commit 4f1c2e9`.
 pub(super) fn reverted_ids(body: &str, references: References<'_>) -> Vec<Target> {
@@ -25,15 +22,39 @@ pub(super) fn reverted_ids(body: &str, references: References<'_>) -> Vec<Target
     ids
 }
 
-/// Whether a line says that the commit is a revert: `This rolls back the cache`, or `* Revert "Log in"` in a squash.
-pub(super) fn declares_revert(body: &str) -> bool {
-    let is_declaration = |line: &str| {
-        // Prose is wrapped, so a line may begin in the middle of a sentence.
-        let begins_sentence = ["this ", "reverts ", "revert \""].iter().any(|start| line.starts_with(start));
-        begins_sentence
-            && Undoing::of(clip(line, DECLARATION_MAX)).is_some_and(|word| word.is_leading && !word.is_reapply)
+/// The text before and after each word for a revert.
+pub(super) fn revert_words(body: &str) -> Vec<(&str, &str)> {
+    // Each such word has one of these, and most bodies have none.
+    if !["revert", "back", "undo"].iter().any(|part| body.contains(part)) {
+        return Vec::new();
+    }
+    let mut found = Vec::new();
+    for form in forms() {
+        let Form::RevertWord(word) = form else { continue };
+        let inflected = places(body, word).take(CLUES_MAX).filter_map(|(before, rest)| {
+            let (ending, after) = split_word(rest);
+            ["", "s", "es", "ed", "ing"].contains(&ending).then_some((before, after))
+        });
+        found.extend(inflected);
+    }
+    found
+}
+
+/// What the [`revert_words`] of a body say of its commit.
+pub(super) fn claim_of_body(body: &str, words: &[(&str, &str)]) -> RevertClaim {
+    // A squash lists its commits, and these mostly revert each other.
+    let is_squash = !words.is_empty() && body.lines().any(|line| line.starts_with("* "));
+    let claim = |(before, _): &(&str, &str)| {
+        let sentence = before.rsplit(['\n', '.']).next().unwrap_or_default().trim_start();
+        if !begins_clause(sentence) {
+            RevertClaim::None
+        } else if !is_squash && (sentence.starts_with("this ") || before.trim().is_empty()) {
+            RevertClaim::Declared
+        } else {
+            RevertClaim::Possible
+        }
     };
-    body.lines().map(|line| line.trim_start_matches(['*', ' '])).any(is_declaration)
+    words.iter().map(claim).max().unwrap_or(RevertClaim::None)
 }
 
 /// The numbers and ids in a body, without the parent that stays after the revert of a merge: `reversing changes made to 9a9a9a9`.

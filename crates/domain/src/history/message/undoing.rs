@@ -1,11 +1,12 @@
 //! Finds the word with which a text calls its commit a revert or a reapplication. The text is in lower case.
 
-use crate::history::clue::{Link, Rank};
+use crate::history::clue::{Link, Rank, RevertClaim};
 use crate::history::forms::{Form, forms};
 use crate::history::references::places;
 
 /// Words that can open a clause before its verb, as in `This commit reverts`. So can adverbs.
-const OPENING_WORDS: [&str; 9] = ["this", "commit", "pr", "change", "patch", "we", "also", "partial", "hotfix"];
+const OPENING_WORDS: [&str; 13] =
+    ["this", "commit", "pr", "change", "patch", "is", "a", "we", "also", "partial", "hotfix", "emergency", "urgent"];
 
 /// A title or the name of a branch, around its first word for a revert or a reapply.
 ///
@@ -20,6 +21,8 @@ pub(super) struct Undoing<'a> {
     pub(super) is_partial: bool,
     /// Whether the word is also a common name of a feature, as in `feat(rollback): Add a button`.
     pub(super) may_be_topic: bool,
+    /// `fix(revert): Log in`.
+    pub(super) is_scope: bool,
 }
 
 impl<'a> Undoing<'a> {
@@ -47,7 +50,21 @@ impl<'a> Undoing<'a> {
             }
             _ => false,
         });
-        Some(Self { before, after, is_reapply, is_leading: begins_clause(before), is_partial, may_be_topic })
+        let is_scope = before.strip_suffix('(').is_some_and(|kind| kind.ends_with(char::is_alphabetic));
+        // `feat(rollback): Add a button`, `Document upgrade and rollback`.
+        let is_topic = may_be_topic && (is_scope || last == Some("and"));
+        let is_leading = begins_clause(before) && !is_topic;
+        Some(Self { before, after, is_reapply, is_leading, is_partial, may_be_topic, is_scope })
+    }
+
+    /// What a title or a branch with this word says of its commit.
+    pub(super) fn claim(&self) -> RevertClaim {
+        if self.is_reapply {
+            // `Reland the mail and revert the cache`.
+            let has_revert = Self::of(self.after).is_some_and(|next| !next.is_reapply);
+            return if has_revert { RevertClaim::Possible } else { RevertClaim::None };
+        }
+        if self.is_leading { RevertClaim::Declared } else { RevertClaim::Possible }
     }
 
     /// Only a `[tag]` and a `scope:` may be before a word for a reapply: `[1.2] fix(ui): Reland "A"` counts, and `Soon we reland "A"` does not.
@@ -84,10 +101,17 @@ impl<'a> Undoing<'a> {
 }
 
 /// Whether the word after this text begins a clause. Tags, scopes, tickets and emoji may come first: `[1.2] WEB-12 ui: `.
-fn begins_clause(before: &str) -> bool {
+pub(super) fn begins_clause(before: &str) -> bool {
     let clause = before.rsplit([':', ',', ';', '(', ')', '[', ']', '/', '|']).next().unwrap_or_default();
     let words =
-        clause.split_whitespace().rev().take_while(|word| !matches!(*word, "and" | "-") && !word.ends_with('.'));
+        clause.split_whitespace().rev().take_while(|word| !matches!(*word, "and" | "-" | "*") && !word.ends_with('.'));
     let mut words = words.filter(|word| word.contains(char::is_alphabetic) && !word.contains(char::is_numeric));
     words.all(|word| word.ends_with("ly") || OPENING_WORDS.contains(&word))
+}
+
+/// Whether a title has the verb in two parts: `Roll the cache back`.
+pub(super) fn rolls_something_back(title: &str) -> bool {
+    places(title, "roll ")
+        .next()
+        .is_some_and(|(before, rest)| begins_clause(before) && rest.split(' ').any(|word| word == "back"))
 }
