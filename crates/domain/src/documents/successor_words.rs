@@ -1,14 +1,17 @@
 //! How records name their successors, in each language whose label *Status* is read. All words are in lower case.
 
 /// These say that the record was replaced, also without *by*. They have no endings for gender and number.
-pub(super) const PASSIVE: &str = "successor,abgelöst,überholt,nachfolger,vervangen,opgevolgd,opvolger,remplacé,supplanté,supersédé,\
-    successeur,reemplazad,remplazad,sustituid,superad,supersedid,sucesor,substituíd,substituid,sucessor,sostituit,superat,rimpiazzat,\
-    substituït,substituïd,reemplaçat,reemplaçad,zastąpion,następca,nahrazen,nahraden,ersatt,ersätts,erstattes,korvattu,digantikan,diganti,\
-    felváltva,leváltva,lecserélve,felülírva,helyettesítve,utód,yerini alan,yerine geçen,değiştirildi,заменен,заменён,замещен,замещён,\
-    вытеснен,замінен,преемник,αντικαταστάθηκε,αντικαθίσταται,αντικατασταθεί,置換,置換済み,置換済,置換先,置き換え,置き換え済み,置き換え先,\
-    後継,被取代,被替代,已取代,已替代,대체됨,được thay thế,bị thay thế,ถูกแทนที่,ถูกแทนที่โดย,ถูกแทนที่ด้วย,แทนที่โดย,แทนที่ด้วย,\
+pub(super) const PASSIVE: &str = "abgelöst,überholt,vervangen,opgevolgd,remplacé,supplanté,supersédé,\
+    reemplazad,remplazad,sustituid,superad,supersedid,substituíd,substituid,sostituit,superat,rimpiazzat,\
+    substituït,substituïd,reemplaçat,reemplaçad,zastąpion,nahrazen,nahraden,ersatt,ersätts,erstattes,korvattu,digantikan,diganti,\
+    felváltva,leváltva,lecserélve,felülírva,helyettesítve,yerini alan,yerine geçen,değiştirildi,заменен,заменён,замещен,замещён,\
+    вытеснен,замінен,αντικαταστάθηκε,αντικαθίσταται,αντικατασταθεί,置換,置換済み,置換済,置換先,置き換え,置き換え済み,置き換え先,\
+    被取代,被替代,已取代,已替代,대체됨,được thay thế,bị thay thế,ถูกแทนที่,ถูกแทนที่โดย,ถูกแทนที่ด้วย,แทนที่โดย,แทนที่ด้วย,\
     تم استبداله,تم استبدالها,تم الاستبدال,استبدل,استُبدل,مستبدل,مستبدلة,حل محله,جایگزین شده,جایگزین شد,הוחלף,הוחלפ,प्रतिस्थापित,\
     felváltotta,leváltotta,felülírta,thay thế bởi,thay thế bằng";
+
+/// These need a colon: `Successor of ADR 3` names a predecessor.
+pub(super) const NOUNS: &str = "successor nachfolger opvolger successeur sucesor sucessor następca utód преемник 後継";
 
 /// These need *by*: `Ersetzt ADR 3` names a predecessor, and `Ersetzt durch ADR 9` a successor.
 pub(super) const TWO_WAY: &str = "superseded superceded replaced obsoleted deprecated ersetzt erstattet remplace";
@@ -47,9 +50,14 @@ pub(super) const AUXILIARIES: &str = "a ha has";
 
 /// What people write for a successor that does not exist.
 pub(super) const NOTHING: &str = "false if link n na nil no none not nothing null optional tbd aucun aucune néant rien sans kein keine keinen \
-    keiner keins nichts entfällt geen nada ninguna ninguno nenhum nenhuma não nessuna nessuno cap brak ingen inget tidak нет không";
+    keiner keins nichts entfällt geen nada ninguna ninguno nenhum nenhuma não nessuna nessuno cap brak ingen inget tidak нет không \
+    pending unknown tba todo s žádné žádný nincs yok ei なし 無し 該当なし 未定 无 無 暂无 없음";
 
-/// These statuses stay as they are. All but *final* say that the record is out of use, and that one that its status no longer changes.
+/// These may follow such a word: `N/A`, `none so far`, `link to the new ADR`.
+pub(super) const AFTER_NOTHING: &str = "a adr any applicable at currently date decision far for known moment new newer now o one present \
+    record replacement so successor superseded superseding the this time to yet ainda bisher có encore instant l le objet pour";
+
+/// These statuses stay as they are. *Final* means that the status no longer changes. The others mean that the record is out of use.
 pub(super) const ENDED: &str = "abandoned closed declined discontinued final obsolete rejected retired retracted withdrawn abandonné \
     abgelehnt veraltet déprécié dépréciée obsolète rejeté rejetée obsoleta obsoleto rechazada rechazado устарело 却下 廃止 非推奨 已废弃 폐기됨";
 

@@ -8,7 +8,7 @@ use super::header::Header;
 use super::markup::{without_bullets, words};
 use super::outline::Outline;
 use super::successor_words::{
-    AUXILIARIES, BY, ENCLOSING, ENDED, NOTHING, OTHER_SUBJECTS, PASSIVE, TWO_WAY, WHOLE_RECORD,
+    AFTER_NOTHING, AUXILIARIES, BY, ENCLOSING, ENDED, NOTHING, NOUNS, OTHER_SUBJECTS, PASSIVE, TWO_WAY, WHOLE_RECORD,
 };
 use super::vocabulary::{self, has, lower_words};
 use super::written::Written;
@@ -16,6 +16,8 @@ use super::{languages, neighbours, section, wording};
 
 const CLAUSE_ENDS: [&str; 18] =
     [",", ";", ". ", "(", " - ", "–", "—", "→", "->", "|", " / ", "·", "（", "、", "，", "。", "；", "،"];
+
+const COLONS: [char; 2] = [':', '：'];
 
 /// How far below the header a notice such as `> Superseded by ADR 9` may stand.
 const NOTICE_LINES_MAX: usize = 4;
@@ -45,12 +47,19 @@ pub(super) fn instead_of(status: &str, header: &Header, prose: &Outline<'_>, lab
         // A line in lower case goes on with a sentence, whose subject is not known.
         let mut sentences =
             parts.into_iter().flatten().filter(|part| !part.starts_with(char::is_lowercase) && !part.starts_with('|'));
-        sentences.find_map(|sentence| in_statement(&words(sentence), own_number))
+        sentences.find_map(|sentence| in_notice(sentence, own_number))
     };
     in_status(status, own_number)
         .or_else(|| prose.above_sections().iter().take(prose.header().len() + NOTICE_LINES_MAX).find_map(in_line))
         .or_else(|| header.iter().find_map(in_field))
         .or_else(|| labels.iter().find_map(|label| in_statement(&section::status(prose, label)?, own_number)))
+}
+
+/// Prose needs a number or a link, because `This API is replaced by a queue` is not about the record. A field needs neither.
+fn in_notice(sentence: &str, own_number: Option<u32>) -> Option<String> {
+    let has_link = ["](", "][", "]]", "`_", ".md"].iter().any(|mark| sentence.contains(mark));
+    in_statement(&words(sentence), own_number)
+        .filter(|statement| has_link || statement.contains(char::is_numeric) || statement.contains(COLONS))
 }
 
 fn field_as_statement(name: &str, value: &Written) -> Option<String> {
@@ -79,8 +88,12 @@ pub(super) fn in_status(status: &str, own_number: Option<u32>) -> Option<String>
 pub(super) fn in_statement(text: &str, own_number: Option<u32>) -> Option<String> {
     let Phrase { start, successor, has_direction } = phrase(text)?;
     let (subject, rest) = text.split_at_checked(start)?;
-    let is_earlier = wording::first_number(&successor) <= own_number;
-    let is_predecessor = (is_earlier && !has_direction) || supersedes_another(subject, &successor, own_number);
+    let may_be_later = match wording::first_number(&successor) {
+        Some(number) => own_number.is_none_or(|own| number > own),
+        // A title, as opposed to the last word of `Remplacé partiellement`.
+        None => rest.contains(COLONS) || rest.chars().skip(1).any(char::is_uppercase),
+    };
+    let is_predecessor = !(has_direction || may_be_later) || supersedes_another(subject, &successor, own_number);
     if is_predecessor || !is_whole_record(subject) || !is_named(&successor) {
         return None;
     }
@@ -111,12 +124,18 @@ fn phrase(text: &str) -> Option<Phrase> {
 
 /// `Remplacée le 2024-05-01 par ADR 9`, `Заменено ADR 9`, `置換: ADR 9`.
 fn before_successor(text: &str) -> Option<Phrase> {
-    let verbs = PASSIVE.split(',').chain(TWO_WAY.split(' ')).filter(|verb| text.contains(verb));
+    let verbs = PASSIVE.split(',').chain(TWO_WAY.split(' ')).chain(NOUNS.split(' ')).filter(|verb| text.contains(verb));
     let at = |(start, verb): (usize, &str)| {
         let rest = after_ending(&text[start + verb.len()..])?;
+        let has_colon = rest.trim_start_matches(" adr").trim_start().starts_with(COLONS);
+        if has(NOUNS, verb) && !has_colon {
+            return None;
+        }
         let successor = after_by(rest);
         let is_reference = lower_words(rest.split(char::is_numeric).next()?).len() <= 2;
-        let is_passive = !has(TWO_WAY, verb) || rest.trim_start().starts_with(['→', '-', '—', ',', '(']);
+        let is_passive = !has(TWO_WAY, verb)
+            || (has_colon && has("superseded superceded", verb))
+            || rest.trim_start().starts_with(['→', '-', '—', ',', '(']);
         let has_direction = successor.is_some();
         let successor = successor.unwrap_or(rest).to_owned();
         (has_direction || (is_passive && is_reference)).then_some(Phrase { start, successor, has_direction })
@@ -134,7 +153,9 @@ fn after_ending(text: &str) -> Option<&str> {
 
 /// What follows *by*. A date may stand before that word.
 fn after_by(text: &str) -> Option<&str> {
-    let dated = vocabulary::date_in(text).and_then(|date| text.split_once(date));
+    let separators = ['-', '.', '/'];
+    let mut numbers = text.split(|character: char| !character.is_ascii_digit() && !separators.contains(&character));
+    let dated = numbers.find(|number| number.split(separators).count() == 3).and_then(|date| text.split_once(date));
     let after_date = dated.filter(|(before, _)| lower_words(before).len() <= 1).map(|(_, after)| after);
     [text].into_iter().chain(after_date).find_map(|text| {
         let text = text.trim_start_matches([' ', '-', '_', ')']);
@@ -147,15 +168,15 @@ fn around_successor(text: &str) -> Option<Phrase> {
     ENCLOSING.iter().find_map(|(openings, closings)| {
         let closing = closings.split(',').find(|closing| text.contains(closing))?;
         let (before, after) = text.split_once(closing)?;
-        let start = if openings.is_empty() {
-            start_of_reference(before)?
+        let (start, opening) = if openings.is_empty() {
+            (start_of_reference(before)?, "")
         } else {
-            openings.split(',').filter_map(|opening| before.find(opening)).min()?
+            openings.split(',').filter_map(|opening| Some((before.find(opening)?, opening))).min()?
         };
-        let successor = &before[start..];
+        let successor = &before[start + opening.len()..];
         let ending = after.split(['.', '。', '(', '（', ',', '、', '，']).next()?;
         let is_whole = !OTHER_SUBJECTS.split(',').any(|word| successor.contains(word) || ending.contains(word));
-        let is_phrase = is_whole && successor.contains(char::is_numeric);
+        let is_phrase = is_whole && successor.contains(char::is_alphanumeric);
         is_phrase.then(|| Phrase { start, successor: successor.to_owned(), has_direction: true })
     })
 }
@@ -199,6 +220,19 @@ fn is_named(successor: &str) -> bool {
     if successor.starts_with(['{', '<']) || words.iter().any(is_placeholder) {
         return false;
     }
-    let is_nothing = words.first().is_some_and(|word| has(NOTHING, word)) && !successor.starts_with(char::is_numeric);
-    !is_nothing && (successor.starts_with(char::is_alphabetic) || successor.contains(char::is_numeric))
+    let name = successor.trim_start_matches(|character: char| !character.is_alphanumeric());
+    // `(leave blank)` and `— still in force`.
+    let is_remark = successor.starts_with(['(', '（', '-', '–', '—']) && !name.contains(char::is_numeric);
+    !name.is_empty() && !is_remark && !is_nothing(name)
+}
+
+/// The whole value has to say so, apart from a remark: `None (still in force)`, but not `No more queues` or `No. 9`.
+fn is_nothing(value: &str) -> bool {
+    let ends = CLAUSE_ENDS.iter().flat_map(|end| value.match_indices(end));
+    let ends = ends.filter(|(at, end)| *end != ". " || !value[at + end.len()..].starts_with(char::is_numeric));
+    let value = &value[..ends.map(|(at, _)| at).min().unwrap_or(value.len())];
+    let words = lower_words(value);
+    !value.contains(char::is_numeric)
+        && words.first().is_some_and(|word| has(NOTHING, word))
+        && words.iter().all(|word| has(NOTHING, word) || has(AFTER_NOTHING, word))
 }

@@ -80,3 +80,45 @@ fn a_predecessor_a_replaced_part_and_an_empty_field_leave_the_status_alone() {
     }
     check(Some("Akzeptiert"), &["## Status\n\nErsetzt [1. Dateien](1.md)\n\nAkzeptiert\n"]);
 }
+
+#[test]
+fn a_successor_may_have_any_name_and_follow_a_colon_or_a_date() {
+    for line in [
+        "Superseded by \"Use Kafka\"",
+        "Superseded by [Optional fields](9.md)",
+        "Superseded by [Link shortener](9.md)",
+        "Superseded by [.NET upgrade](9.md)",
+        "Superseded by ../use-kafka.md",
+        "Superseded by No. 9",
+        "Remplacé par n° 9",
+        "Superseded: ADR-9",
+        "Successor: ADR-9",
+        "Ersetzt am 01.05.2024 durch ADR-9",
+        "Remplacé le 01/05/2024 par ADR-9",
+        "置換: [Kafka](9.md)",
+        "已被 [使用Kafka](9.md) 取代",
+        "Nahrazeno [Kafka](9.md)",
+    ] {
+        let status = line.replace('[', "").replace("](9.md)", "");
+        check(Some(&status), &[&format!("# 3. Queues\n\n## Status\n\nAccepted\n\n{line}\n")]);
+    }
+}
+
+#[test]
+fn a_noun_without_a_colon_and_a_word_for_nothing_name_no_successor() {
+    for start in ["# 3. Queues\n\n## Status\n\nAccepted\n\n", "# 3. Queues\n\nStatus: Accepted\n"] {
+        for line in ["Nachfolger von ADR-1", "Sucessor da ADR-1", "Successor of RFC 2616"] {
+            check(Some("Accepted"), &[&format!("{start}{line}\n")]);
+        }
+        for value in ["なし", "无", "없음", "pending", "unknown", "N/A", "none yet", "None (2024)", "(leave blank)"]
+        {
+            check(Some("Accepted"), &[&format!("{start}Superseded by: {value}\n")]);
+        }
+    }
+}
+
+#[test]
+fn opening_prose_needs_a_number_or_a_link() {
+    check(Some("Accepted"), &["Status: Accepted\n\nThis API is replaced by a queue in this proposal.\n"]);
+    check(Some("Replaced by Queues"), &["Status: Accepted\n\n> Replaced by [Queues](queues.md)\n"]);
+}
