@@ -43,7 +43,16 @@ pub(super) struct Checkbox<'a> {
     pub(super) mark: Mark,
     /// The text before it in its item, heading or cell.
     pub(super) before: &'a str,
+    inside: &'a str,
     pub(super) after: &'a str,
+}
+
+impl Checkbox<'_> {
+    /// A single word that is no status, such as `[MVP]` or `[Backend]`.
+    pub(super) fn may_be_tag(&self) -> bool {
+        let is_word = self.inside.len() > 1 && self.inside.chars().all(|letter| letter.is_ascii_alphanumeric());
+        self.mark == Mark::Unknown && is_word
+    }
 }
 
 /// What the whole file tells about its brackets, in lower case.
@@ -51,37 +60,42 @@ pub(super) struct Checkbox<'a> {
 pub(super) struct Context {
     /// `plan` for `[plan]: plan.md`.
     links: BTreeSet<String>,
-    /// `t001` and `api` for `- [x] T001 [API] Add the route`.
-    labels: BTreeSet<String>,
+    /// `t001` for `- [x] T001 Add the route`.
+    task_ids: BTreeSet<String>,
+    /// Without ticks in a table, a cell with only `[]` is an empty array.
+    has_ticked_cell: bool,
 }
 
 impl Context {
     pub(super) fn of(lines: &[&str]) -> Self {
         let mut context = Self::default();
         for line in lines {
+            let mut cells = line.split('|').skip(1).filter_map(|cell| brackets(without_bullets(cell)));
+            context.has_ticked_cell |= cells.any(|(inside, _)| mark(inside, "") == Mark::Ticked);
             let Some((inside, after)) = brackets(without_bullets(line)) else { continue };
             if after.starts_with(':') && !is_item(line) {
                 context.links.insert(inside.to_lowercase());
             } else if matches!(mark(inside, ""), Mark::Ticked | Mark::Empty) {
-                let words = after.split_whitespace().skip_while(|word| task_id(word).is_some());
-                let labels = words.map_while(brackets).map(|(label, _)| label);
-                context.labels.extend(labels.chain(task_id(after)).map(str::to_lowercase));
+                context.task_ids.extend(task_id(after).map(str::to_lowercase));
             }
         }
         context
     }
 
-    /// A row of a table can have one box in each cell.
+    /// A row of a table can have one box in each line of each cell.
     pub(super) fn checkboxes<'a>(&self, line: &'a str) -> Vec<Checkbox<'a>> {
         let line = &line[..line.floor_char_boundary(LINE_BYTES_MAX)];
         let text = without_bullets(line.split("<!--").next().unwrap_or_default());
         let is_task = is_item(line) || text.starts_with(['-', '+']) || text.starts_with("*[") || text.starts_with("##");
         if !is_task && text.contains('|') {
-            return text.split('|').filter_map(|cell| self.first_in(without_bullets(cell))).collect();
+            let cells = text.split('|').filter(|cell| self.has_ticked_cell || cell.trim() != "[]");
+            let lines = cells.flat_map(|cell| cell.split("<br")).map(|line| line.trim_start_matches([' ', '/', '>']));
+            return lines.filter_map(|line| self.first_in(without_bullets(line), false)).collect();
         }
-        let found = self.first_in(without_bullets(text.trim_start_matches(['#', '-', '+'])));
+        let found = self.first_in(without_bullets(text.trim_start_matches(['#', '-', '+'])), is_task);
         // Prose and titles have brackets for many reasons: `[TOC]`, `# [Shop] Tasks`, `Open tasks have [ ]`.
         let counts = |found: &Checkbox<'_>| match found.mark {
+            Mark::Unknown if text.starts_with('#') && is_full_count(found.inside) => false,
             _ if is_task || drawn_box(text).is_some() => true,
             Mark::Unknown => found.before.is_empty() && task_id(found.after).is_some(),
             _ => found.before.split_whitespace().count() <= 2,
@@ -89,12 +103,12 @@ impl Context {
         found.into_iter().filter(counts).collect()
     }
 
-    fn first_in<'a>(&self, text: &'a str) -> Option<Checkbox<'a>> {
+    fn first_in<'a>(&self, text: &'a str, is_task: bool) -> Option<Checkbox<'a>> {
         let text = text.trim_start_matches(EMPHASIS);
-        drawn_box(text).or_else(|| text.match_indices(['[', '［']).find_map(|(at, _)| self.at(text, at)))
+        drawn_box(text).or_else(|| text.match_indices(['[', '［']).find_map(|(at, _)| self.at(text, at, is_task)))
     }
 
-    fn at<'a>(&self, text: &'a str, at: usize) -> Option<Checkbox<'a>> {
+    fn at<'a>(&self, text: &'a str, at: usize, is_task: bool) -> Option<Checkbox<'a>> {
         let (before, rest) = text.split_at(at);
         let (inside, after) = brackets(rest)?;
         let mark = mark(inside, after);
@@ -107,16 +121,20 @@ impl Context {
         let is_box = match mark {
             Mark::Unknown => (is_first || is_numbered_name(before)) && !self.is_label(inside, after),
             _ if is_first => true,
+            _ if is_task && matches!(inside, " " | "-" | "~") && !is_instruction(before, after) => true,
             _ if lower_words(inside).first().is_some_and(|word| has(FINISHED, word)) => false,
             _ => !matches!(inside, "" | "..." | "…") && is_beside_task(mark, before, after),
         };
-        is_box.then_some(Checkbox { mark, before, after })
+        is_box.then_some(Checkbox { mark, before, inside, after })
     }
 
     fn is_link(&self, inside: &str, after: &str) -> bool {
         let target = after.strip_prefix('(').and_then(|rest| rest.split(')').next());
-        // `[B](needs access)` is a box with a remark.
-        let is_inline = target.is_some_and(|target| !target.contains(' ') || target.contains(['/', '.', '"']));
+        // `[B](needs access)` and `[-](deferred)` are boxes with remarks.
+        let has_text = inside.contains(char::is_alphanumeric);
+        let is_inline = target.is_some_and(|target| {
+            (has_text && !target.contains(' ')) || target.starts_with('#') || target.contains(['/', '.', '"'])
+        });
         let reference = brackets(after).map(|(name, _)| name).filter(|name| !name.is_empty()).unwrap_or(inside);
         let is_footnote_or_alert = inside.starts_with(['^', '!']) && inside.contains(char::is_alphanumeric);
         let is_defined = self.links.contains(&reference.to_lowercase());
@@ -128,9 +146,19 @@ impl Context {
         let inside = inside.to_lowercase();
         let is_usual = has(LABELS, inside.trim_end_matches(|character: char| !character.is_alphabetic()));
         let is_citation_or_date = inside.parse::<u32>().is_ok() || vocabulary::date_in(&inside) == Some(&inside);
-        let is_new_task = task_id(after).is_some_and(|id| !self.labels.contains(&id.to_lowercase()));
-        (is_usual || is_citation_or_date || self.labels.contains(&inside)) && !is_new_task
+        let is_new_task = task_id(after).is_some_and(|id| !self.task_ids.contains(&id.to_lowercase()));
+        (is_usual || is_citation_or_date) && !is_new_task
     }
+}
+
+/// `3/3`.
+fn is_full_count(text: &str) -> bool {
+    text.split_once('/').is_some_and(|(done, all)| done == all && all.parse::<u32>().is_ok())
+}
+
+/// `Legend: [ ] open` and `Change [ ] to [x]`.
+fn is_instruction(before: &str, after: &str) -> bool {
+    is_legend_label(before.split('[').next().unwrap_or_default()) || after.starts_with(" to [")
 }
 
 /// `Task 2:`.
@@ -158,7 +186,7 @@ pub(super) fn is_legend_label(text: &str) -> bool {
 
 fn drawn_box(text: &str) -> Option<Checkbox<'_>> {
     let after = DRAWN_BOXES.iter().find_map(|drawn| text.strip_prefix(drawn))?;
-    Some(Checkbox { mark: Mark::Unknown, before: "", after })
+    Some(Checkbox { mark: Mark::Unknown, before: "", inside: "", after })
 }
 
 /// If the text begins with brackets: what is inside, and what follows.

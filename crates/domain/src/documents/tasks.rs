@@ -16,6 +16,10 @@ use crate::id::Title;
 const GENERIC_WORDS: &str = "and breakdown checklist development do document execution implementation items list md overview plan \
     steps task tasklist tasks to todo todos work";
 
+/// What a legend calls its marks, beside the usual statuses.
+const MEANINGS: &str = "failed incomplete optional parallel partial skipped unchecked unstarted erledigt offen 未着手 未完了 進行中 完了 \
+    未开始 未完成 待办 进行中 已完成";
+
 /// The minimum extra indentation of a nested item, in columns.
 const NESTED_INDENT: usize = 2;
 
@@ -62,10 +66,12 @@ impl Legend {
     }
 
     /// `[B] = blocked` anywhere, and `[B] Blocked` in a legend. A section *Legend* may also have the tasks for that of a chart.
-    fn explains(self, checkbox: &Checkbox<'_>) -> bool {
+    fn explains(self, checkbox: &Checkbox<'_>, line: &str) -> bool {
         let text = checkbox.after.trim_start_matches(['*', ' ']);
-        let is_meaning = || wording::is_known_status(text) || lower_words(text).len() <= 1;
-        text.starts_with("= ") || text.starts_with("means ") || (self == Self::Inside && is_meaning())
+        let is_meaning = |text: &str| wording::is_known_status(text) || has(MEANINGS, &lower_words(text).concat());
+        // In a table, the meaning has a cell of its own.
+        let has_meaning = || if text.is_empty() { line.split('|').any(is_meaning) } else { is_meaning(text) };
+        text.starts_with("= ") || text.starts_with("means ") || (self == Self::Inside && has_meaning())
     }
 }
 
@@ -89,8 +95,11 @@ impl TaskList {
                 continue;
             }
             let mut boxes = context.checkboxes(line);
-            boxes.retain(|checkbox| !legend.explains(checkbox));
+            boxes.retain(|checkbox| !legend.explains(checkbox, line));
             let is_heading = line.starts_with('#');
+            if is_heading {
+                boxes.retain(|checkbox| !(checkbox.may_be_tag() && has_tasks(line, &lines[index + 1..], &context)));
+            }
             let begins_item = !is_heading && (!boxes.is_empty() || is_item(line));
             if begins_item || is_heading || !is_in_paragraph {
                 items.retain(|item| item.indent + NESTED_INDENT <= indent);
@@ -137,6 +146,13 @@ impl TaskList {
         let end = self.first_line.into_iter().chain(first_group).min().unwrap_or(outline.lines.len());
         Outline::of(outline.lines[..end].to_vec())
     }
+}
+
+/// Whether the section of a heading has boxes. If it has none, the heading itself may be the task.
+fn has_tasks(heading: &str, below: &[&str], context: &Context) -> bool {
+    let level = |line: &str| line.len() - line.trim_start_matches('#').len();
+    let mut section = below.iter().take_while(|line| !(1..=level(heading)).contains(&level(line)));
+    section.any(|line| !context.checkboxes(line).is_empty())
 }
 
 fn begins_group(heading: &Heading<'_>) -> bool {

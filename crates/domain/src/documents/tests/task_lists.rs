@@ -122,7 +122,7 @@ fn any_box_without_a_tick_is_open_wherever_it_stands() {
 #[test]
 fn links_labels_and_legends_are_no_tasks() {
     for other in [
-        "- [Story] names a story\n- [US1] comes first\n- [P] T1 can run early\n- [API] marks the server",
+        "- [Story] names a story\n- [US1] comes first\n- [P] T1 can run early\n- [API] means the server",
         "- [Plan][p]\n- [p]\n- [[Notes]]\n- ![open](a.png)\n\n[p]: plan.md",
         "- [^1] A note\n- [1] A book\n- [2024-05-01] Began\n\n> [!NOTE]\n\n[TOC]",
         "## Format: `[ID] [P?] [Story] Text`\n\n- **[P]**: parallel",
@@ -149,4 +149,31 @@ fn a_started_task_starts_the_list() {
         &["- [-] a\n- [ ] b\n", "- [In progress] a\n- [ ] b\n", "- [-] a\n  - [ ] b\n  - [ ] c\n"],
     );
     check("Not started (0/2)", &["- [todo] a\n- [not started] b\n"]);
+}
+
+#[test]
+fn a_task_that_resembles_a_legend_a_link_or_a_tag_is_open() {
+    for open in [
+        "## Format\n- [ ] JSON",
+        "## Format\n- [ ] 添加图例颜色",
+        "## Format\n| CSV | [ ] |",
+        "### Phase two [ ] Deploy",
+        "### Task 2.1: Add page [ ] (2h)",
+        "- Backend [ ] add route",
+        "- [-](deferred) b",
+        "- [MANUAL] b",
+        "## [MANUAL] b",
+    ] {
+        check("In progress (1/2)", &[&format!("- [x] [MANUAL] a\n\n{open}\n")]);
+    }
+    check("In progress (1/2)", &["| [x] b<br>[ ] c |\n", "| a | [x] |\n| b | [] |\n"]);
+}
+
+#[test]
+fn a_tag_above_finished_tasks_is_no_task_unless_it_looks_open() {
+    for other in ["## Phase 1 [MVP]", "## Phase 1 [3/3]", "## [Backend] Routes", "| tags | [] |", "- Change [ ] to [x]"]
+    {
+        check("Done (1/1)", &[&format!("{other}\n\n- [x] a\n")]);
+    }
+    check("In progress (1/2)", &["## [DEFERRED] Phase 3\n- [x] a\n", "## Phase 1 [2/3]\n- [x] a\n"]);
 }
