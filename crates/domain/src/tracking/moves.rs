@@ -63,7 +63,7 @@ fn with_folders<'a>(commit: &'a FileCommit, folders: &BTreeMap<&[u8], &[u8]>) ->
     added(commit).filter_map(with_source).collect()
 }
 
-/// Files that keep their names in a folder further down, if just one deleted and one added file have that name.
+/// Files that keep their names and gain a date or go to a folder further down, if just one deleted and one added file have that name.
 fn into_archives(commit: &FileCommit) -> BTreeMap<&[u8], &[u8]> {
     let mut by_name: BTreeMap<_, (Vec<_>, Vec<_>)> = BTreeMap::new();
     let key = |path: &[u8]| (Place::of(path).name, without_date(split(path).1));
@@ -76,7 +76,7 @@ fn into_archives(commit: &FileCommit) -> BTreeMap<&[u8], &[u8]> {
     let mut moves = BTreeMap::new();
     for (deleted, added) in by_name.values() {
         if let (&[from], &[to]) = (&deleted[..], &added[..])
-            && Place::of(to).is_below(&Place::of(from))
+            && Place::of(to).is_archive_of(&Place::of(from))
         {
             moves.insert(to, from);
         }
@@ -92,6 +92,7 @@ struct Place<'a> {
     name: String,
     /// Whether the name is that of the folder, because the file has one such as `spec.md`.
     is_folder: bool,
+    is_dated: bool,
 }
 
 impl<'a> Place<'a> {
@@ -99,21 +100,44 @@ impl<'a> Place<'a> {
         let (folder, file) = split(stem(path));
         let file_name = String::from_utf8_lossy(file);
         let is_generic = specific_words(&file_name).is_empty() && !file_name.contains(char::is_numeric);
-        match folder.strip_suffix(b"/").map(split) {
-            Some((parent, name)) if is_generic => Self { parent, name: without_date(name), is_folder: true },
-            _ => Self { parent: folder, name: without_date(file), is_folder: false },
-        }
+        let (parent, written, is_folder) = match folder.strip_suffix(b"/").map(split) {
+            Some((parent, name)) if is_generic => (parent, name, true),
+            _ => (folder, file, false),
+        };
+        let name = without_date(written);
+        Self { parent, is_dated: name != String::from_utf8_lossy(written), name, is_folder }
     }
 
-    fn is_below(&self, other: &Self) -> bool {
-        self.parent.starts_with(other.parent) && self.parent != other.parent
+    fn is_archive_of(&self, other: &Self) -> bool {
+        let is_below = self.parent.starts_with(other.parent) && self.parent != other.parent;
+        is_below || (self.is_dated && !other.is_dated)
+    }
+
+    /// `adr-` and `004` for `adr-004-cart`. A number without zeros in front may have several parts, as in `1-2-cart`.
+    fn prefix_and_number(&self) -> Option<(&str, &str)> {
+        let separators = ['-', '_', ' '];
+        let start = if self.name.starts_with(char::is_numeric) { 0 } else { self.name.find(separators)? + 1 };
+        let (prefix, rest) = self.name.split_at(start);
+        let mut words = rest.split(separators);
+        let first = words.next().filter(|word| word.starts_with(char::is_numeric))?;
+        let parts = words.take_while(|word| !first.starts_with('0') && word.parse::<u32>().is_ok());
+        Some((prefix, &rest[..first.len() + parts.map(|part| part.len() + 1).sum::<usize>()]))
     }
 
     /// `4` for `0004-cart` and `adr-4-cart`. Drafts share the number 0.
     fn number(&self) -> Option<&str> {
-        let mut words = self.name.split(['-', '_', ' ']).take(2);
-        let number = words.find(|word| word.starts_with(char::is_numeric))?;
-        Some(number.trim_start_matches('0')).filter(|number| !number.is_empty())
+        Some(self.prefix_and_number()?.1.trim_start_matches('0')).filter(|number| !number.is_empty())
+    }
+
+    /// `sprint` for `sprint-3-cart`, and nothing for `adr-3-cart`.
+    fn prefix_words(&self) -> Vec<String> {
+        specific_words(self.prefix_and_number().unwrap_or_default().0)
+    }
+
+    /// Many documents may have the number of a year or a sprint.
+    fn may_share_number(&self) -> bool {
+        let is_year = self.number().is_some_and(|number| matches!(number.parse(), Ok(1990..2100_u32)));
+        is_year || !self.prefix_words().is_empty()
     }
 }
 
@@ -159,7 +183,8 @@ impl Pair<'_> {
             return old == new;
         }
         // Each folder counts from 1, and spec-kit gives the number of a deleted spec to the next one.
-        let is_same_series = old.place.parent == new.place.parent && !old.place.is_folder;
+        let is_same_series =
+            old.place.parent == new.place.parent && !old.place.is_folder && !old.place.may_share_number();
         old.place.number().is_some()
             && old.place.number() == new.place.number()
             && (is_same_series || self.shares_a_word())
@@ -188,6 +213,7 @@ impl Pair<'_> {
         if old.name_words.is_empty()
             || old.name_words.concat() != new.name_words.concat()
             || self.has_other_id_and_title()
+            || self.has_other_subject()
         {
             return false;
         }
@@ -211,11 +237,29 @@ impl Pair<'_> {
     fn has_same_text(&self) -> bool {
         let Self { old, new } = self;
         let is_related = old.title_words.is_empty() || self.shares_a_word();
-        is_related && !self.has_other_id_and_title() && old.document.fingerprint.is_kept_in(&new.document.fingerprint)
+        is_related
+            && !self.has_other_subject()
+            && !self.has_other_id_and_title()
+            && old.document.fingerprint.is_kept_in(&new.document.fingerprint)
     }
 
     fn shares_a_word(&self) -> bool {
-        overlap(&self.old.name_words, &self.new.name_words) || overlap(&self.old.title_words, &self.new.title_words)
+        let Self { old, new } = self;
+        let prefix = old.place.prefix_words();
+        let share =
+            |old: &[String], new: &[String]| old.iter().any(|word| new.contains(word) && !prefix.contains(word));
+        share(&old.name_words, &new.name_words) || share(&old.title_words, &new.title_words)
+    }
+
+    /// A name such as `security-review` is used again and again. Then each title has a word that the other lacks.
+    fn has_other_subject(&self) -> bool {
+        let Self { old, new } = self;
+        let says_more = |one: &Version<'_>, other: &Version<'_>| {
+            one.title_words.iter().any(|word| !other.title_words.contains(word))
+        };
+        let has_id = old.id().or(new.id()).is_some();
+        let keeps_folder = old.place.is_folder && old.place.name == new.place.name;
+        !has_id && !keeps_folder && old.name_words == new.name_words && says_more(old, new) && says_more(new, old)
     }
 
     fn has_other_id(&self) -> bool {

@@ -6,6 +6,10 @@ type File<'a> = (&'a str, &'a str);
 
 /// The number of moves in a commit in which git sees these.
 fn count_moves(pairs: &[(File<'_>, File<'_>)]) -> usize {
+    count_moves_if(true, pairs)
+}
+
+fn count_moves_if(is_paired_by_git: bool, pairs: &[(File<'_>, File<'_>)]) -> usize {
     let read = |(path, text): File<'_>| Document::read(text.as_bytes(), Format::of(path.as_bytes()), &Field::status());
     let documents: Vec<_> = pairs.iter().map(|(old, new)| (read(*old), read(*new))).collect();
     let mut commit = commits(&[(1, "other=draft")]).remove(0);
@@ -19,7 +23,7 @@ fn count_moves(pairs: &[(File<'_>, File<'_>)]) -> usize {
         commit.changes.push(FileChange {
             path: (*to).into(),
             is_added: true,
-            moved_from: Some((*from).into()),
+            moved_from: is_paired_by_git.then(|| (*from).into()),
             ..written
         });
     }
@@ -72,4 +76,33 @@ fn a_false_move_of_an_earlier_release_is_corrected_once() {
     assert_eq!(whole(&steps).on(&mut store).1, []);
     assert_eq!(store.shown(), "1-cart=removed@5 2-mail=draft@5");
     assert_eq!(whole(&steps).on(&mut store).0, 0);
+}
+
+#[test]
+fn a_shared_part_of_the_name_is_no_move_if_the_titles_differ() {
+    for (from, to) in [
+        ("1-2-cart.md", "1-3-mail.md"),
+        ("sprint-3-cart.md", "sprint-3-mail.md"),
+        ("2024-cart.md", "2024-mail.md"),
+        ("cart/security-review.md", "mail/security-review.md"),
+    ] {
+        for new in ["# Mail\nSend it", "# Mail\nFill this in"] {
+            assert_eq!(count_moves(&[((from, "# Cart\nFill this in"), (to, new))]), 0, "{from} {new}");
+        }
+    }
+    let upgrades = (("upgrade-node-20.md", "# Move to Node 20"), ("upgrade-node-22.md", "# Move to Node 22"));
+    assert_eq!(count_moves(&[upgrades]), 0);
+}
+
+#[test]
+fn a_name_that_gains_a_date_is_a_move_wherever_it_goes() {
+    for pair in [
+        (("active/sso.md", "# Single sign-on\nOld"), ("archive/2026-03-09-sso.md", "# Single sign-on\nNew")),
+        (("cart/tasks.md", "- [ ] a"), ("2026-03-09-cart/tasks.md", "- [x] a")),
+        (("active/cart/tasks.md", "- [ ] a"), ("archive/2026-03-09-cart/tasks.md", "- [x] a")),
+    ] {
+        for is_paired in [true, false] {
+            assert_eq!(count_moves_if(is_paired, &[pair]), 1, "{pair:?}");
+        }
+    }
 }
