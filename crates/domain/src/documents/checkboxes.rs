@@ -100,7 +100,10 @@ impl Context {
             Mark::Unknown => found.before.is_empty() && task_id(found.after).is_some(),
             _ => found.before.split_whitespace().count() <= 2,
         };
-        found.into_iter().filter(counts).collect()
+        // `- [x] Linux [ ] Windows`.
+        let ticked = found.as_ref().filter(|first| is_task && first.mark == Mark::Ticked);
+        let second = ticked.and_then(|first| self.first_in(first.after, true)).filter(|second| second.inside == " ");
+        found.into_iter().filter(counts).chain(second).collect()
     }
 
     fn first_in<'a>(&self, text: &'a str, is_task: bool) -> Option<Checkbox<'a>> {

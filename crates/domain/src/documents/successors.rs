@@ -155,8 +155,10 @@ fn after_ending(text: &str) -> Option<&str> {
 fn after_by(text: &str) -> Option<&str> {
     let separators = ['-', '.', '/'];
     let mut numbers = text.split(|character: char| !character.is_ascii_digit() && !separators.contains(&character));
-    let dated = numbers.find(|number| number.split(separators).count() == 3).and_then(|date| text.split_once(date));
-    let after_date = dated.filter(|(before, _)| lower_words(before).len() <= 1).map(|(_, after)| after);
+    let is_date =
+        |number: &&str| number.split(separators).count() == 3 || (number.len() == 4 && number.starts_with("20"));
+    let dated = numbers.find(is_date).and_then(|date| text.split_once(date));
+    let after_date = dated.filter(|(before, _)| lower_words(before).len() <= 2).map(|(_, after)| after);
     [text].into_iter().chain(after_date).find_map(|text| {
         let text = text.trim_start_matches([' ', '-', '_', ')']);
         BY.split(',').filter_map(|by| text.strip_prefix(by)).find(|rest| !rest.starts_with(char::is_alphabetic))

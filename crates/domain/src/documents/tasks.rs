@@ -71,7 +71,9 @@ impl Legend {
         let is_meaning = |text: &str| wording::is_known_status(text) || has(MEANINGS, &lower_words(text).concat());
         // In a table, the meaning has a cell of its own.
         let has_meaning = || if text.is_empty() { line.split('|').any(is_meaning) } else { is_meaning(text) };
-        text.starts_with("= ") || text.starts_with("means ") || (self == Self::Inside && has_meaning())
+        let is_defined =
+            text.strip_prefix("means ").is_some_and(|rest| checkbox.mark != Mark::Empty || is_meaning(rest));
+        text.starts_with("= ") || is_defined || (self == Self::Inside && has_meaning())
     }
 }
 

@@ -87,6 +87,7 @@ fn a_successor_may_have_any_name_and_follow_a_colon_or_a_date() {
         "Superseded by \"Use Kafka\"",
         "Superseded by [Optional fields](9.md)",
         "Superseded by [Link shortener](9.md)",
+        "Superseded in March 2024 by ADR-9",
         "Superseded by [.NET upgrade](9.md)",
         "Superseded by ../use-kafka.md",
         "Superseded by No. 9",

@@ -161,12 +161,13 @@ fn a_task_that_resembles_a_legend_a_link_or_a_tag_is_open() {
         "### Task 2.1: Add page [ ] (2h)",
         "- Backend [ ] add route",
         "- [-](deferred) b",
+        "- [ ] means of payment",
         "- [MANUAL] b",
         "## [MANUAL] b",
     ] {
         check("In progress (1/2)", &[&format!("- [x] [MANUAL] a\n\n{open}\n")]);
     }
-    check("In progress (1/2)", &["| [x] b<br>[ ] c |\n", "| a | [x] |\n| b | [] |\n"]);
+    check("In progress (1/2)", &["- [x] b [ ] c\n", "| [x] b<br>[ ] c |\n", "| a | [x] |\n| b | [] |\n"]);
 }
 
 #[test]
