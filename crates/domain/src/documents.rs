@@ -32,6 +32,7 @@ mod parts;
 mod section;
 mod successor_words;
 mod successors;
+mod supersession;
 mod tables;
 mod task_examples;
 mod tasks;
@@ -96,7 +97,7 @@ impl Document {
             labels.iter().any(|label| tables::is_index(top, label) && (status.is_none() || is_of_single_row(label)));
         let header = header::read(&parts, format, &labels);
         let successor =
-            status.as_ref().and_then(|status| successors::instead_of(status, &header, &parts.prose, &labels));
+            status.as_ref().and_then(|status| supersession::instead_of(status, &header, &parts.prose, &labels));
         let status = successor.or(status).and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
         let title = title::find(&parts.data, &parts.prose);
         let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());

@@ -24,6 +24,9 @@ const DRAWN_BOXES: [&str; 6] = ["☐", "□", "⬜", "◻", "🔲", ":white_larg
 /// The labels that spec-kit explains in each list, without their numbers: `[P]`, `[US1]`.
 const LABELS: &str = "id p story us usn usx";
 
+/// The alerts of GitHub, which may have a title after them.
+const ALERTS: &str = "!caution !important !note !tip !warning";
+
 const EMPHASIS: [char; 5] = ['*', '_', '~', '\\', ' '];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -139,7 +142,8 @@ impl Context {
             (has_text && !target.contains(' ')) || target.starts_with('#') || target.contains(['/', '.', '"'])
         });
         let reference = brackets(after).map(|(name, _)| name).filter(|name| !name.is_empty()).unwrap_or(inside);
-        let is_footnote_or_alert = inside.starts_with(['^', '!']) && inside.contains(char::is_alphanumeric);
+        let is_alert = inside.starts_with('!') && (after.trim().is_empty() || has(ALERTS, &inside.to_lowercase()));
+        let is_footnote_or_alert = (inside.starts_with('^') || is_alert) && inside.contains(char::is_alphanumeric);
         let is_defined = self.links.contains(&reference.to_lowercase());
         !inside.trim().is_empty() && (is_inline || is_defined || is_footnote_or_alert)
     }

@@ -123,7 +123,7 @@ fn choose(statements: &[String], outline: &Outline<'_>) -> Option<String> {
     // adr-tools adds this line at the end of the section.
     if let Some(successor) = usable().rev().find_map(|statement| successors::in_statement(statement, outline.number()))
     {
-        return Some(successor);
+        return Some(neighbours::split_value(&successor).0.to_owned());
     }
     let own =
         usable().filter(|statement| !vocabulary::refers_to_another(statement) && !successors::is_denied(statement));
@@ -144,7 +144,7 @@ fn choose(statements: &[String], outline: &Outline<'_>) -> Option<String> {
         return Some(first.clone());
     }
     if let Some(successor) = successors::in_status(first, outline.number()) {
-        return Some(successor);
+        return Some(neighbours::split_value(&successor).0.to_owned());
     }
     // After prose, a single status is that of the document. Several are a list that the prose introduces.
     let names = statements[1..].iter().filter(|statement| wording::reads_as_status(statement));

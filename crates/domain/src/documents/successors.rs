@@ -3,24 +3,16 @@
 //! A statement has a subject, a phrase such as *superseded by*, and the successor. Only the words differ between languages. The subject
 //! has to be the whole record: any other word before the phrase may mean *partly*, *not* or *section 3*.
 
-use super::fields::Field;
-use super::header::Header;
-use super::markup::{without_bullets, words};
-use super::outline::Outline;
 use super::successor_words::{
-    AFTER_NOTHING, AUXILIARIES, BY, ENCLOSING, ENDED, NOTHING, NOUNS, OTHER_SUBJECTS, PASSIVE, TWO_WAY, WHOLE_RECORD,
+    AFTER_NOTHING, AUXILIARIES, BY, ENCLOSING, NOTHING, NOUNS, OTHER_SUBJECTS, PASSIVE, TWO_WAY, WHOLE_RECORD,
 };
 use super::vocabulary::{self, has, lower_words};
-use super::written::Written;
-use super::{languages, neighbours, section, wording};
+use super::wording;
 
 const CLAUSE_ENDS: [&str; 18] =
     [",", ";", ". ", "(", " - ", "–", "—", "→", "->", "|", " / ", "·", "（", "、", "，", "。", "；", "،"];
 
-const COLONS: [char; 2] = [':', '：'];
-
-/// How far below the header a notice such as `> Superseded by ADR 9` may stand.
-const NOTICE_LINES_MAX: usize = 4;
+pub(super) const COLONS: [char; 2] = [':', '：'];
 
 /// A phrase that names a successor.
 struct Phrase {
@@ -29,46 +21,6 @@ struct Phrase {
     successor: String,
     /// Whether a word such as *by* tells which record replaces which.
     has_direction: bool,
-}
-
-/// The statement about a successor that replaces this status: from the status itself, the header, or a section *Status*.
-pub(super) fn instead_of(status: &str, header: &Header, prose: &Outline<'_>, labels: &[Field]) -> Option<String> {
-    let is_status =
-        labels.iter().any(|label| has("stage state", label.as_str()) || languages::is_status_label(label.as_str()));
-    let has_ended = lower_words(status).first().is_some_and(|word| has(ENDED, word) || has(TWO_WAY, word));
-    if !is_status || has_ended {
-        return None;
-    }
-    let own_number = prose.number();
-    let in_field = |(name, value): (&String, &Written)| in_statement(&field_as_statement(name, value)?, own_number);
-    let in_line = |line: &&str| {
-        let line = without_bullets(line);
-        let parts = [Some(line), neighbours::split_value(line.split_once(':').map_or("", |(_, value)| value)).1];
-        // A line in lower case goes on with a sentence, whose subject is not known.
-        let mut sentences =
-            parts.into_iter().flatten().filter(|part| !part.starts_with(char::is_lowercase) && !part.starts_with('|'));
-        sentences.find_map(|sentence| in_notice(sentence, own_number))
-    };
-    in_status(status, own_number)
-        .or_else(|| prose.above_sections().iter().take(prose.header().len() + NOTICE_LINES_MAX).find_map(in_line))
-        .or_else(|| header.iter().find_map(in_field))
-        .or_else(|| labels.iter().find_map(|label| in_statement(&section::status(prose, label)?, own_number)))
-}
-
-/// Prose needs a number or a link, because `This API is replaced by a queue` is not about the record. A field needs neither.
-fn in_notice(sentence: &str, own_number: Option<u32>) -> Option<String> {
-    let has_link = ["](", "][", "]]", "`_", ".md"].iter().any(|mark| sentence.contains(mark));
-    in_statement(&words(sentence), own_number)
-        .filter(|statement| has_link || statement.contains(char::is_numeric) || statement.contains(COLONS))
-}
-
-fn field_as_statement(name: &str, value: &Written) -> Option<String> {
-    let name = name.replace(['_', '-'], " ").replace("edby", "ed by");
-    match value {
-        Written::Text(text) => Some(format!("{name}: {}", words(text))),
-        Written::List(items) => Some(format!("{name}: {}", words(&items.join(", ")))),
-        _ => None,
-    }
 }
 
 /// `nahrazeno ADR 9` for `Přijato, nahrazeno ADR 9`. The text begins with a status, which therefore need not be a known one.
@@ -100,7 +52,7 @@ pub(super) fn in_statement(text: &str, own_number: Option<u32>) -> Option<String
     let statement = if subject.contains(char::is_alphabetic) { rest } else { text };
     let is_unopened = statement.matches([')', '）']).count() > statement.matches(['(', '（']).count();
     let statement = if is_unopened { statement.rsplit_once([')', '）'])?.0 } else { statement };
-    Some(neighbours::split_value(statement).0.to_owned()).filter(|statement| !statement.is_empty())
+    (!statement.is_empty()).then(|| statement.to_owned())
 }
 
 /// Whether a text has such a phrase about a whole record, which may be another one.
@@ -219,7 +171,10 @@ fn is_named(successor: &str) -> bool {
     let successor = successor.trim_start_matches([':', '：', ' ']);
     let words = lower_words(successor);
     let is_placeholder = |word: &String| word.len() > 2 && word.trim_matches(['x', 'n', 'y']).is_empty();
-    if successor.starts_with(['{', '<']) || words.iter().any(is_placeholder) {
+    // Within a title, the same letters are an ordinary word.
+    let first_word = words.iter().find(|word| *word != "adr");
+    let is_template = first_word.into_iter().chain(words.last()).any(is_placeholder);
+    if successor.starts_with(['{', '<']) || is_template {
         return false;
     }
     let name = successor.trim_start_matches(|character: char| !character.is_alphanumeric());

@@ -72,7 +72,7 @@ fn a_predecessor_a_replaced_part_and_an_empty_field_leave_the_status_alone() {
         "Erweitert durch ADR-9",
         "Remplacé par : aucun",
         "Ersetzt durch: —",
-        "Superseded by: ADR-XXXX",
+        "Superseded by: ADR-NNNN",
     ] {
         for start in ["## Status\n\nAccepted\n\n", "- Status: Accepted\n- "] {
             check(Some("Accepted"), &[&format!("# 3. Queues\n\n{start}{other}\n")]);
@@ -87,6 +87,7 @@ fn a_successor_may_have_any_name_and_follow_a_colon_or_a_date() {
         "Superseded by \"Use Kafka\"",
         "Superseded by [Optional fields](9.md)",
         "Superseded by [Link shortener](9.md)",
+        "Superseded by the Nynn design",
         "Superseded in March 2024 by ADR-9",
         "Superseded by [.NET upgrade](9.md)",
         "Superseded by ../use-kafka.md",

@@ -161,6 +161,7 @@ fn a_task_that_resembles_a_legend_a_link_or_a_tag_is_open() {
         "### Task 2.1: Add page [ ] (2h)",
         "- Backend [ ] add route",
         "- [-](deferred) b",
+        "- [!blocked] b",
         "- [ ] means of payment",
         "- [MANUAL] b",
         "## [MANUAL] b",
