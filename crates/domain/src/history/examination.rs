@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::attribution::{Attribution, RevertedFile, WHOLE};
 use super::clue::{Clue, Link, RevertClaim, Target};
-use super::containment::Containment;
+use super::containment::{Containment, Presence};
 use super::diffs::{Diffs, Edit, FileChange};
 use super::finding::{Extent, Finding, Findings};
 use super::graph::Vertex;
@@ -61,8 +61,8 @@ struct Tally {
     /// The sum over the commit's files.
     shares: usize,
     lines: usize,
-    /// Whether all that the commit did to one of its files is undone.
-    has_whole_file: bool,
+    /// The files in which all of its changes are undone.
+    whole_files: usize,
     restores: bool,
     /// Whether a match is ambiguous, or the revert writes new lines into one of the files. They may be the change in another form.
     is_inexact: bool,
@@ -83,6 +83,7 @@ impl History {
             };
             reverts.extend(self.reverts.iter().filter(may_undo));
         }
+        reverts.retain(|revert| change.at(*revert).presence == Presence::Present);
         reverts
     }
 
@@ -224,7 +225,7 @@ impl<'a> Examination<'a> {
                 let tally = tallies.entry(edit.commit).or_default();
                 tally.shares += edit.share;
                 tally.lines += edit.lines;
-                tally.has_whole_file |= edit.share == WHOLE && !is_maintenance;
+                tally.whole_files += usize::from(edit.share == WHOLE && !is_maintenance);
                 tally.restores |= edit.restores;
                 tally.is_inexact |= is_rewritten || edit.is_ambiguous;
             }
@@ -239,11 +240,13 @@ impl<'a> Examination<'a> {
         if share >= WHOLE && !tally.is_inexact && (self.is_declared || is_named) {
             return Some(Extent::Whole);
         }
+        let smaller = self.files_of(commit).len().min(attribution.files.len());
+        let has_many_files = tally.whole_files * 4 >= smaller;
         let is_substantial = if self.is_declared {
             let is_much_of_revert = tally.lines * 4 > attribution.reversed_lines;
-            (tally.has_whole_file || is_much_of_revert) && (tally.restores || !tally.is_inexact)
+            (has_many_files || is_much_of_revert) && (tally.restores || !tally.is_inexact)
         } else {
-            tally.has_whole_file && tally.restores
+            has_many_files && tally.restores
         };
         (is_named || share >= WHOLE / 2 || is_substantial).then_some(Extent::Part)
     }

@@ -1,8 +1,8 @@
 //! The habits of forges and people in the messages of commits. A new habit is one row.
 
 use self::Form::{
-    BackportWord, BareOrigin, ChangeId, Closing, CopiedId, DoubtWord, Group, Origin, OtherWord, ReapplyWord,
-    RevertLine, RevertWord, RevertedId, Trailer, Wrapper,
+    BackportWord, BareOrigin, ChangeId, Closing, CopiedId, DoubtWord, Group, Origin, ReapplyWord, RevertLine,
+    RevertWord, RevertedId, Trailer, Wrapper,
 };
 use super::clue::Sign::{self, Bang, Hash};
 
@@ -37,8 +37,6 @@ pub(super) enum Form {
     RevertLine(&'static str),
     /// Right before or after the word for a revert, or in its scope, it makes a revert a doubt.
     DoubtWord(&'static str),
-    /// Begins like a word for a revert, and is none.
-    OtherWord(&'static str),
 }
 
 pub(super) fn forms() -> impl Iterator<Item = Form> {
@@ -107,8 +105,6 @@ static FORMS: &[(Form, &str, &str)] = &[
     (RevertWord("backs out"), "Backs out \"A\"", "Reverts(QuotedTitle) 'A'"),
     (RevertWord("backing out"), "Backing out \"A\"", "Reverts(QuotedTitle) 'A'"),
     (RevertWord("autorevert"), "Autorevert \"A\"", "Reverts(QuotedTitle) 'A'"),
-    (OtherWord("undoc"), "Drop the undocumented \"A\"\n\nBackport of #7", "Backports #7"),
-    (OtherWord("undoable"), "Add an undoable \"A\"", ""),
     (ReapplyWord("reapply"), "Reapply \"A\"\n\nThis reverts commit 4f1c2e9a.", "Reverts(Id) 4f1c2e9a, Reapplies(QuotedTitle) 'A'"),
     (ReapplyWord("re-apply"), "Re-apply \"A\"", "Reapplies(QuotedTitle) 'A'"),
     (ReapplyWord("reland"), "Reland: A", "Reapplies(Title) 'A'"),
@@ -145,6 +141,8 @@ mod tests {
         ("A\n\nSee merge request https://gitlab.com/acme/web/-/merge_requests/7", "Merges !7"),
         ("A\n\nThis reverts commit 4f1c2e9a, which broke #7.", "MayRevert 4f1c2e9a, Mentions #7"),
         ("A (#9)\n\n* Revert \"B\"\n\nThis reverts commit 4f1c2e9a.", "Merges #9, MayRevert 4f1c2e9a, Mentions 'B'"),
+        ("Drop the undocumented \"A\"\n\nBackport of #7", "Backports #7"),
+        ("Add an undoable \"A\"", ""),
         ("Do not revert \"A\"", "MayRevert 'A'"),
         ("Prepare for revert of #7", "MayRevert #7, MayRevert 'of #7'"),
         ("WEB-12 Temporarily revert \"A\"", "Reverts(QuotedTitle) 'A'"),

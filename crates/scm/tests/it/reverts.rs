@@ -213,6 +213,8 @@ async fn a_change_that_landed_twice_is_reverted_twice() {
 async fn reverting_an_unnamed_revert_brings_the_change_back() {
     let script = "put cart week; merged Cart; rm cart; commit 'Roll back yesterday'; git revert --no-edit HEAD";
     assert_eq!(examine(script).await.by_diff, [Running]);
+    let script = "put cart week; merged Cart; git revert --no-edit HEAD; put cart week; commit 'Undo the revert'";
+    assert_eq!(examine(script).await.by_diff, [Running]);
 }
 
 #[tokio::test]

@@ -34,10 +34,12 @@ impl Linker<'_> {
     pub(super) fn link_doubts(&mut self, revert: Vertex, finding: Option<&Finding>) {
         let graph = self.graph;
         if let Some(Finding::Undoes(commits)) = finding {
+            let undoes_several = commits.len() > 1 || self.all_reverts.contains_key(&revert);
             for (commit, extent) in commits {
-                if let Some(commit) = graph.vertex_of(commit) {
-                    self.link_undone(commit, revert, *extent);
-                }
+                let Some(commit) = graph.vertex_of(commit) else { continue };
+                // To undo a revert makes its target count as running again. That is certain only if nothing else is undone.
+                let is_one_of_several = self.all_reverts.contains_key(&commit) && undoes_several;
+                self.link_undone(commit, revert, if is_one_of_several { Extent::Part } else { *extent });
             }
         } else if graph.may_be_revert(revert) {
             self.link_named(revert);
@@ -48,12 +50,10 @@ impl Linker<'_> {
         if self.links.is_reverted_by(self.graph, commit, revert) {
             return;
         }
-        // To revert a revert would make its target count as running again, and a diff alone is not trusted with that.
-        let is_revert = self.all_reverts.contains_key(&commit);
         // A later commit of the revert's own pull request may put the change back.
         let merge = self.graph.merged_by(revert).filter(|merge| Some(*merge) != self.graph.merged_by(commit));
         let may_be_temporary = merge.is_some_and(|merge| !self.graph.parents(merge).contains(&revert));
-        let is_certain = extent == Extent::Whole && !is_revert && !may_be_temporary;
+        let is_certain = extent == Extent::Whole && !may_be_temporary;
         self.link(if is_certain { Effect::Reverts } else { Effect::Doubts }, commit, revert, false);
         // Sometimes only the merge of a backport leads to the original.
         self.links.doubts.0.extend(self.graph.merged_by(commit).map(|merge| (merge, revert)));

@@ -1,6 +1,6 @@
 //! Reads the body of a revert. The body is in lower case.
 
-use super::undoing::begins_clause;
+use super::undoing::{begins_clause, is_inflection};
 use super::{CLUES_MAX, sign_of};
 use crate::history::clue::{Key, RevertClaim, Target};
 use crate::history::forms::{Form, forms};
@@ -31,11 +31,8 @@ pub(super) fn revert_words(body: &str) -> Vec<(&str, &str)> {
     let mut found = Vec::new();
     for form in forms() {
         let Form::RevertWord(word) = form else { continue };
-        let inflected = places(body, word).take(CLUES_MAX).filter_map(|(before, rest)| {
-            let (ending, after) = split_word(rest);
-            ["", "s", "es", "ed", "ing"].contains(&ending).then_some((before, after))
-        });
-        found.extend(inflected);
+        let verbs = places(body, word).take(CLUES_MAX).filter(|(_, rest)| is_inflection(rest));
+        found.extend(verbs.map(|(before, rest)| (before, split_word(rest).1)));
     }
     found
 }
@@ -68,8 +65,9 @@ pub(super) fn references_in(body: &str, references: References<'_>) -> Vec<Targe
 /// The texts that may be titles of changes: those in quotes, and the items of a list.
 pub(super) fn titles_in(text: &str) -> impl Iterator<Item = Target> {
     let lines = clip(text, BODY_MAX).lines();
-    let quoted =
-        lines.clone().filter(|line| !line.contains("\"\"")).flat_map(|line| line.split('"').skip(1).step_by(2));
+    let quoted = lines.clone().flat_map(|line| line.split('"').skip(1).step_by(2));
+    // In `Revert "Add a "Save" button"`, the second quote opens and does not close.
+    let quoted = quoted.filter(|text| !text.is_empty() && text.trim() == *text);
     let listed = lines.filter_map(|line| line.trim_start().strip_prefix("- "));
     quoted.chain(listed).map(|title| Target::Text(Key::of([title.trim()])))
 }

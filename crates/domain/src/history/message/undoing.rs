@@ -2,7 +2,7 @@
 
 use crate::history::clue::{Link, Rank, RevertClaim};
 use crate::history::forms::{Form, forms};
-use crate::history::references::places;
+use crate::history::references::{places, split_word};
 
 /// Words that can open a clause before its verb, as in `This commit reverts`. So can adverbs.
 const OPENING_WORDS: [&str; 13] =
@@ -27,12 +27,8 @@ pub(super) struct Undoing<'a> {
 
 impl<'a> Undoing<'a> {
     pub(super) fn of(text: &'a str) -> Option<Self> {
-        // `undocumented` begins like `undo`.
-        let is_meant = |(before, _): &(&str, &str)| {
-            !forms().any(|form| matches!(form, Form::OtherWord(word) if text[before.len()..].starts_with(word)))
-        };
         let found = forms().filter_map(|form| match form {
-            Form::RevertWord(word) => Some((places(text, word).find(is_meant)?, false)),
+            Form::RevertWord(word) => Some((places(text, word).find(|(_, rest)| is_inflection(rest))?, false)),
             Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
             _ => None,
         });
@@ -103,8 +99,10 @@ impl<'a> Undoing<'a> {
 /// Whether the word after this text begins a clause. Tags, scopes, tickets and emoji may come first: `[1.2] WEB-12 ui: `.
 pub(super) fn begins_clause(before: &str) -> bool {
     let clause = before.rsplit([':', ',', ';', '(', ')', '[', ']', '/', '|']).next().unwrap_or_default();
-    let words =
-        clause.split_whitespace().rev().take_while(|word| !matches!(*word, "and" | "-" | "*") && !word.ends_with('.'));
+    let words = clause
+        .split_whitespace()
+        .rev()
+        .take_while(|word| !matches!(*word, "and" | "so" | "-" | "*") && !word.ends_with('.'));
     let mut words = words.filter(|word| word.contains(char::is_alphabetic) && !word.contains(char::is_numeric));
     words.all(|word| word.ends_with("ly") || OPENING_WORDS.contains(&word))
 }
@@ -114,4 +112,10 @@ pub(super) fn rolls_something_back(title: &str) -> bool {
     places(title, "roll ")
         .next()
         .is_some_and(|(before, rest)| begins_clause(before) && rest.split(' ').any(|word| word == "back"))
+}
+
+/// Whether the text after a verb begins with an ending of that verb, or with none. `undocumented` only begins like `undo`.
+pub(super) fn is_inflection(rest: &str) -> bool {
+    let ending = split_word(rest).0.trim_end_matches(char::is_numeric);
+    ["", "s", "es", "ed", "ing", "ne"].contains(&ending)
 }
