@@ -58,7 +58,7 @@ async fn a_node_that_missed_a_purge_is_fenced_and_both_sides_report_it() {
     let trouble = |member: &Member| member.cluster.members().iter().find_map(|member| member.trouble.clone());
     let says = |member: &Member, what: &str| trouble(member).is_some_and(|trouble| trouble.contains(what));
     until("the one that was offline says so", || says(&members[1], "an empty data directory")).await;
-    until("the other one, too", || says(&members[0], "it has not purged")).await;
+    until("the other one, too", || says(&members[0], "it has not yet purged")).await;
     members[0].post("lives", "l-2").await;
     tokio::time::sleep(Duration::from_secs(4)).await;
     assert_eq!(members[1].projections.fingerprint().unwrap().count, 1);
