@@ -119,10 +119,13 @@ fn a_pre_release_is_shown_until_there_is_a_release_and_does_not_end_a_wait() {
 #[test]
 fn a_doubt_passes_a_wait_unless_it_is_strict_and_a_revert_does_not() {
     let team = follow(1);
+    team.trunk.write("web/logout", "after an hour");
     let merge = change(&team, "login", "Log in (#7)");
+    team.trunk.git(&["rm", "logout"]);
     change(&team, "session", "Keep the session (#9)\n\nThis reverts a part of #7, which logged people out.");
     team.trunk.git(&["tag", "v1.1.0"]);
     team.succeeds(&["deployed", "v1.1.0", "--to", "eu"]);
+    team.succeeds(&["where", "acme/web#7", "--wait", "running:eu", "--timeout", "30s"]);
     let answer = until_step(&team, "acme/web#7", "running running eu");
     assert_eq!(step(&answer, "eu")["doubt"], "may be reverted by #9");
     let wait = |options: &[&str]| {

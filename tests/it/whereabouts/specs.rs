@@ -114,12 +114,12 @@ fn each_pull_request_must_run_in_the_environment_of_its_own_repository_at_the_sa
 fn pending_refs_unfollowed_repositories_and_a_truncated_list_block_the_wait() {
     let team = with_commits(&["Queue jobs (#7)"]);
     deploy(&team, "web", "HEAD", "production");
-    let issues: Vec<_> = (100..200).map(|number| format!("api/issues/{number}")).collect();
+    let many: Vec<_> = (100..200).map(|number| format!("api/pull/{number}")).collect();
     for (spec, more, reason, awaited) in [
         ("pending", vec!["api"], "a pull request in acme/api is pending", "a pending pull request in acme/api"),
         ("foreign", vec!["app/pull/7"], "acme/app is not followed", "acme/app, which is not followed"),
         ("unmerged", vec!["api/pull/8"], "acme/api#8: no merge commit", "the merge of acme/api#8"),
-        ("long", issues.iter().map(String::as_str).collect(), "truncated after 100", "truncated list (1 of 101 refs)"),
+        ("long", many.iter().map(String::as_str).collect(), "truncated after 100", "truncated list (1 of 101 refs)"),
     ] {
         link(&team, spec, &[&["web/pull/7"], &more[..]].concat());
         assert_ends(&wait(&team, &[spec]), 3, reason);
@@ -177,7 +177,7 @@ fn a_spec_has_a_doubt_while_the_writes_of_a_member_are_missing() {
 
     team.trunk.kill_node(2);
     until("the strict wait fails", || wait(&team, &["queue", "--strict"]).code == 4);
-    assert_ends(&wait(&team, &["queue"]), 0, "its status and links may be stale");
+    assert_ends(&wait(&team, &["queue", "--output", "text"]), 0, "its status and links may be stale");
     assert_eq!(wait(&team, &["acme/web#7", "--strict"]).code, 0);
 }
 
