@@ -31,6 +31,9 @@ const REVERTED: usize = 53;
 
 const QUESTIONS: usize = 5_000;
 
+/// In pull requests. It is less than the range in which reverts are examined for one change.
+const FIRST_QUESTION_EVERY: usize = 2_000;
+
 /// For each kind of change. In the large repository, git takes seconds for one.
 const SAMPLES: usize = 3;
 
@@ -132,6 +135,9 @@ fn ask(node: &Node, number: usize) -> (Value, f64) {
 
 /// Returns the processor time of an answer and the p99, in milliseconds.
 fn ask_all(table: &mut Table, node: &Node, pull_requests: usize) -> (f64, f64) {
+    // The first question about an old change waits for the diffs of the reverts after it.
+    let first = (1..=pull_requests).rev().step_by(FIRST_QUESTION_EVERY).map(|number| ask(node, number).1);
+    table.row("a first answer, which reads diffs, median", format!("{} ms", digits(median(first.collect()))));
     let before = processor(node.process_id());
     // The factor is prime, so no change is asked for twice.
     let mut taken: Vec<f64> = (0..QUESTIONS).map(|turn| ask(node, turn * 7_919 % pull_requests + 1).1).collect();
