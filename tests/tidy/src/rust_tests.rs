@@ -17,6 +17,21 @@ const TEST_THREADS_MIN: usize = 4;
 /// load, and the second writes over 30 GiB.
 const HEAVY_TESTS: [&str; 2] = ["partition::planes::", "partition::sizes::"];
 
+/// These end-to-end tests take over a minute, so only the long run has them. A test that the page of guarantees names always runs.
+const LONG_TESTS: [&str; 11] = [
+    "backup::a_file_that_no_node_has_is_taken_from_an_earlier_backup_or_else_left_out",
+    "cli::mirror::a_file_is_compared_with_the_listing_where_changes_were_missed",
+    "damage::files_that_are_damaged_or_missing_everywhere_are_pushed_again",
+    "partition::only_projections::a_node_with_only_projections_keeps_its_seat",
+    "partition::packages::a_package_outlives_the_node_that_took_it",
+    "partition::phases::a_node_recovers_from_a_kill_in_any_phase",
+    "partition::phases::a_node_recovers_from_a_pause_in_any_phase",
+    "partition::sizes::packages_of_any_size_are_pulled_at_each_other_node",
+    "partition::uploads::an_upload_goes_on_at_any_node",
+    "process::a_blocked_log_pipe_delays_neither_requests_nor_shutdown",
+    "slow_readers::responses_that_are_not_read_are_counted_over_https_too",
+];
+
 /// A script that runs the program `$0` with a tmpfs as its temporary folder.
 const IN_MEMORY: &str = concat!(
     r#"export TMPDIR="$(mktemp -d)"; "#,
@@ -37,8 +52,12 @@ const SIMULATOR: Suite = Suite { name: "simulator", folder: "sim" };
 const GIT: Suite = Suite { name: "git", folder: "crates/scm" };
 
 /// What a newcomer runs, at full size.
-pub(crate) fn quick(_: Depth) -> Result<(), Trouble> {
-    run(cargo_with_clippy().args(["test", "--locked", "--no-fail-fast"]))
+pub(crate) fn quick(depth: Depth) -> Result<(), Trouble> {
+    let mut cargo = cargo_with_clippy();
+    if depth == Depth::Long {
+        cargo.env("PLIMSOLL_TEST_LONG", "1");
+    }
+    run(cargo.args(["test", "--locked", "--no-fail-fast"]))
 }
 
 /// Runs the small sizes of the tests, in the build that they share with the demo.
@@ -79,7 +98,7 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     let of_servers = run(GIT.command().args(["ssh::", "git_lfs"]));
     let tests = || end_to_end_command(depth);
     let of_nodes = match depth {
-        Depth::Usual => run(&mut tests()),
+        Depth::Usual => run(tests().args(LONG_TESTS.iter().flat_map(|name| ["--skip", name]))),
         Depth::Long => {
             let light = run(tests().args(HEAVY_TESTS.iter().flat_map(|name| ["--skip", name])));
             let heavy = run(tests().args(HEAVY_TESTS).arg("--test-threads=1"));

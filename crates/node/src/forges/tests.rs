@@ -13,7 +13,7 @@ use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{FakeRepository, Repository as _};
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::small_or_long;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -139,12 +139,12 @@ async fn an_idle_hour_costs_at_most_400_requests_and_no_poll_sends_over_20_in_a_
         (Forge::Gitlab, &["pipeline"], 40),
         (Forge::Gitea, &["ci"], 0),
     ];
-    for &(kind, checks, environments) in small_or_full(&set_ups[..1], &set_ups[..]) {
+    for &(kind, checks, environments) in small_or_long(&set_ups[..1], &set_ups[..]) {
         let team = Team::at(kind, checks, environments, None).await;
         sleep(5 * MINUTE).await;
         let first = team.forge.take_cost();
         team.assert_knows_the_head().await;
-        team.work_for(small_or_full(6, 60)).await;
+        team.work_for(small_or_long(6, 60)).await;
         let busy = team.forge.take_cost();
         team.assert_knows_the_head().await;
         sleep(60 * MINUTE).await;

@@ -3,7 +3,7 @@
 mod history;
 mod oracle;
 
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::small_or_long;
 use proptest::prelude::*;
 
 use self::history::{History, Operation, PULL_REQUESTS, Style, url_of};
@@ -57,7 +57,7 @@ async fn check(operations: Vec<Operation>) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: small_or_full(6, 64), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: small_or_long(6, 64), ..ProptestConfig::default() })]
 
     #[test]
     fn the_answer_is_the_one_that_the_raw_events_give(operations in prop::collection::vec(operation(), 1..50)) {

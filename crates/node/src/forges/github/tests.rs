@@ -14,7 +14,7 @@ use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequest
 use plimsoll_domain::ledger::validation::{CommitId, QueueName};
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_scm::FakeRepository;
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::small_or_long;
 use plimsoll_wire::peer::NEWEST;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -458,7 +458,7 @@ async fn a_typo_in_the_repository_of_a_directive_does_not_fail_the_source() {
 #[tokio::test(start_paused = true)]
 async fn ten_thousand_open_pull_requests_are_within_the_limit() {
     let (github, ledger) = begin().await;
-    let (count, minutes) = small_or_full((2, 9), (40, 59));
+    let (count, minutes) = small_or_long((2, 9), (40, 59));
     let repositories: Vec<String> = (0..count).map(|number| format!("acme/repository-{number}")).collect();
     for repository in &repositories {
         let path = format!("/repos/{repository}");
