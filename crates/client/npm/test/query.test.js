@@ -149,6 +149,8 @@ test("a page knows whether it is live, and catches up after a break", async (t) 
   await other.post("broken", "merged");
   await dev("start", "eu");
   await until("the page shows it", () => shown().data.status === "merged");
+  // A poll can bring the change before the feed is back.
+  await until("the page is live again", () => page.live.isLive());
   assert.deepEqual(heard, [true, false, true]);
 });
 
