@@ -148,13 +148,13 @@ impl<'a> Examination<'a> {
 
     fn run(&self) -> Result<Finding, Need> {
         self.require_files(self.named.iter().chain([&self.revert]))?;
-        if self.files_of(self.revert).is_empty() {
+        let own = self.files_of(self.revert);
+        if own.is_empty() {
             return Ok(Finding::EmptyDiff);
         }
-        let own = self.files_of(self.revert);
         let mut attribution = self.attribute(own, &self.named)?;
         let mut undone = BTreeMap::new();
-        if !attribution.is_complete() {
+        if !attribution.is_complete() || self.may_have_landed_again() {
             let mut searched = self.searched_commits(SEARCHED_COMMITS);
             attribution = self.attribute(own, &searched)?;
             if attribution.files.iter().all(|file| file.undone.is_empty()) && self.history.lacks_target(self.revert) {
@@ -176,6 +176,14 @@ impl<'a> Examination<'a> {
         }
         undone.retain(|commit, _| !self.is_settled(*commit));
         Ok(Finding::Undoes(undone.into_iter().map(|(commit, extent)| (self.history.id(commit), extent)).collect()))
+    }
+
+    /// Whether an earlier revert without a known target may have undone a named commit. The diff then belongs to a second attempt.
+    fn may_have_landed_again(&self) -> bool {
+        let History { graph, links, reverts, .. } = self.history;
+        let Some(&oldest) = self.named.first() else { return false };
+        let mut between = reverts.iter().copied().filter(|other| oldest < *other && *other < self.revert);
+        between.any(|other| links.reverted.of(other).next().is_none() && graph.is_ancestor(other, self.revert))
     }
 
     /// The named commits, and the latest ancestors of the revert, without merges. On another branch, its own commits come on top of `count`.

@@ -207,6 +207,8 @@ async fn only_the_merge_may_say_that_it_is_a_revert() {
 async fn a_change_that_landed_twice_is_reverted_twice() {
     let script = "put cart week; merged Cart; git revert --no-edit HEAD; put cart week; merged 'Second try'; rm cart; commit 'Revert #1 again'";
     assert_eq!(examine(script).await.by_diff, [Reverted, Reverted]);
+    let script = script.replace("git revert --no-edit HEAD", "rm cart; commit 'Roll back yesterday'");
+    assert_eq!(examine(&script).await.by_diff, [Reverted, Reverted]);
 }
 
 #[tokio::test]
