@@ -51,17 +51,22 @@ pub(super) struct Checkbox<'a> {
 }
 
 impl Checkbox<'_> {
-    /// A single word that is no status, such as `[MVP]` or `[Backend]`.
-    pub(super) fn may_be_tag(&self) -> bool {
-        let is_word = self.inside.len() > 1 && self.inside.chars().all(|letter| letter.is_ascii_alphanumeric());
-        self.mark == Mark::Unknown && is_word
+    /// A single word that is no status, such as `[MVP]` or `[Backend]`. A title may have any name, such as `[SHOP-12]`.
+    pub(super) fn may_be_tag_of(&self, heading: &str) -> bool {
+        let is_word = self.inside.chars().all(|letter| letter.is_ascii_alphanumeric());
+        let is_title = heading.starts_with("# ");
+        self.mark == Mark::Unknown && !self.is_letter() && (is_word || is_title)
+    }
+
+    fn is_letter(&self) -> bool {
+        self.inside.parse().is_ok_and(char::is_alphabetic)
     }
 }
 
 /// What the whole file tells about its brackets, in lower case.
 #[derive(Default)]
 pub(super) struct Context {
-    /// `plan` for `[plan]: plan.md`.
+    /// `plan` for `[plan]: plan.md`, and `1` for the citation in `See [1].`
     links: BTreeSet<String>,
     /// `t001` for `- [x] T001 Add the route`.
     task_ids: BTreeSet<String>,
@@ -75,6 +80,7 @@ impl Context {
         for line in lines {
             let mut cells = line.split('|').skip(1).filter_map(|cell| brackets(without_bullets(cell)));
             context.has_ticked_cell |= cells.any(|(inside, _)| mark(inside, "") == Mark::Ticked);
+            context.links.extend(citations(line).map(str::to_owned));
             let Some((inside, after)) = brackets(without_bullets(line)) else { continue };
             if after.starts_with(':') && !is_item(line) {
                 context.links.insert(inside.to_lowercase());
@@ -89,18 +95,19 @@ impl Context {
     pub(super) fn checkboxes<'a>(&self, line: &'a str) -> Vec<Checkbox<'a>> {
         let line = &line[..line.floor_char_boundary(LINE_BYTES_MAX)];
         let text = without_bullets(line.split("<!--").next().unwrap_or_default());
-        let is_task = is_item(line) || text.starts_with(['-', '+']) || text.starts_with("*[") || text.starts_with("##");
+        let is_heading = text.starts_with("##") || (text.starts_with("# ") && !text.contains('|'));
+        let is_task = is_item(line) || text.starts_with(['-', '+']) || text.starts_with("*[") || is_heading;
         if !is_task && text.contains('|') {
             let cells = text.split('|').filter(|cell| self.has_ticked_cell || cell.trim() != "[]");
             let lines = cells.flat_map(|cell| cell.split("<br")).map(|line| line.trim_start_matches([' ', '/', '>']));
             return lines.filter_map(|line| self.first_in(without_bullets(line), false)).collect();
         }
         let found = self.first_in(without_bullets(text.trim_start_matches(['#', '-', '+'])), is_task);
-        // Prose and titles have brackets for many reasons: `[TOC]`, `# [Shop] Tasks`, `Open tasks have [ ]`.
+        // Prose has brackets for many reasons: `[TOC]`, `[1] A book`, `Open tasks have [ ]`.
         let counts = |found: &Checkbox<'_>| match found.mark {
-            Mark::Unknown if text.starts_with('#') && is_full_count(found.inside) => false,
+            Mark::Unknown if is_heading && is_full_count(found.inside) => false,
             _ if is_task || drawn_box(text).is_some() => true,
-            Mark::Unknown => found.before.is_empty() && task_id(found.after).is_some(),
+            Mark::Unknown => found.before.is_empty() && (found.is_letter() || task_id(found.after).is_some()),
             _ => found.before.split_whitespace().count() <= 2,
         };
         // `- [x] Linux [ ] Windows`.
@@ -152,10 +159,17 @@ impl Context {
     fn is_label(&self, inside: &str, after: &str) -> bool {
         let inside = inside.to_lowercase();
         let is_usual = has(LABELS, inside.trim_end_matches(|character: char| !character.is_alphabetic()));
-        let is_citation_or_date = inside.parse::<u32>().is_ok() || vocabulary::date_in(&inside) == Some(&inside);
+        let is_date = vocabulary::date_in(&inside) == Some(&inside);
         let is_new_task = task_id(after).is_some_and(|id| !self.task_ids.contains(&id.to_lowercase()));
-        (is_usual || is_citation_or_date) && !is_new_task
+        (is_usual || is_date) && !is_new_task
     }
+}
+
+/// The numbers in brackets that follow other text.
+fn citations(line: &str) -> impl Iterator<Item = &str> {
+    let after_brackets = without_bullets(line.trim_start_matches('#')).split(" [").skip(1);
+    let insides = after_brackets.filter_map(|text| Some(text.split_once(']')?.0));
+    insides.filter(|inside| inside.parse::<u32>().is_ok())
 }
 
 /// `3/3`.
@@ -192,6 +206,13 @@ pub(super) fn is_legend_label(text: &str) -> bool {
 }
 
 fn drawn_box(text: &str) -> Option<Checkbox<'_>> {
+    if let Some((attributes, after)) = text.strip_prefix("<input ").and_then(|tag| tag.split_once('>'))
+        && attributes.contains("checkbox")
+    {
+        let is_checked = attributes.split([' ', '=', '/']).any(|word| word == "checked");
+        let mark = if is_checked { Mark::Ticked } else { Mark::Empty };
+        return Some(Checkbox { mark, before: "", inside: "", after });
+    }
     let after = DRAWN_BOXES.iter().find_map(|drawn| text.strip_prefix(drawn))?;
     Some(Checkbox { mark: Mark::Unknown, before: "", inside: "", after })
 }

@@ -71,9 +71,12 @@ impl Legend {
         let is_meaning = |text: &str| wording::is_known_status(text) || has(MEANINGS, &lower_words(text).concat());
         // In a table, the meaning has a cell of its own.
         let has_meaning = || if text.is_empty() { line.split('|').any(is_meaning) } else { is_meaning(text) };
-        let is_defined =
-            text.strip_prefix("means ").is_some_and(|rest| checkbox.mark != Mark::Empty || is_meaning(rest));
-        text.starts_with("= ") || is_defined || (self == Self::Inside && has_meaning())
+        match text.strip_prefix("= ").or_else(|| text.strip_prefix("means ")) {
+            Some(rest) => {
+                checkbox.mark != Mark::Empty || self == Self::Inside || is_meaning(rest) || line.contains("[x]")
+            }
+            None => self == Self::Inside && has_meaning(),
+        }
     }
 }
 
@@ -100,7 +103,9 @@ impl TaskList {
             boxes.retain(|checkbox| !legend.explains(checkbox, line));
             let is_heading = line.starts_with('#');
             if is_heading {
-                boxes.retain(|checkbox| !(checkbox.may_be_tag() && has_tasks(line, &lines[index + 1..], &context)));
+                boxes.retain(|checkbox| {
+                    !(checkbox.may_be_tag_of(line) && has_tasks(line, &lines[index + 1..], &context))
+                });
             }
             let begins_item = !is_heading && (!boxes.is_empty() || is_item(line));
             if begins_item || is_heading || !is_in_paragraph {

@@ -124,11 +124,12 @@ fn links_labels_and_legends_are_no_tasks() {
     for other in [
         "- [Story] names a story\n- [US1] comes first\n- [P] T1 can run early\n- [API] means the server",
         "- [Plan][p]\n- [p]\n- [[Notes]]\n- ![open](a.png)\n\n[p]: plan.md",
-        "- [^1] A note\n- [1] A book\n- [2024-05-01] Began\n\n> [!NOTE]\n\n[TOC]",
+        "See [1].\n\n[2] A paper\n\n- [^1] A note\n- [1] A book\n- [2024-05-01] Began\n\n> [!NOTE]\n\n[TOC]",
         "## Format: `[ID] [P?] [Story] Text`\n\n- **[P]**: parallel",
         "## Legend\n\n- [ ] Not started\n- [-] In progress\n- [x] Done",
         "## Phase 1 [COMPLETE]\n\nOpen tasks begin with [ ].",
         "Legend: [ ] open, [x] done\n\n- [B] = blocked",
+        "- [ ] = Not started\n- [x] = Done\n\n[ ] = to be done, [x] = done",
         "- Returns `[ ]`, string[] or []\n\nChange [ ] to [x].",
     ] {
         check("Done (1/1)", &[&format!("# [Shop] Tasks\n\n{other}\n\n- [x] T1 [API] a\n")]);
@@ -163,6 +164,13 @@ fn a_task_that_resembles_a_legend_a_link_or_a_tag_is_open() {
         "- [-](deferred) b",
         "- [!blocked] b",
         "- [ ] means of payment",
+        "- [ ] = operator for prices",
+        "- [1] b",
+        "- [0] b",
+        "# [B] Deploy",
+        "# [needs access] Deploy",
+        "[B] Deploy",
+        "- <input type=\"checkbox\" disabled> b",
         "- [MANUAL] b",
         "## [MANUAL] b",
     ] {
@@ -173,8 +181,16 @@ fn a_task_that_resembles_a_legend_a_link_or_a_tag_is_open() {
 
 #[test]
 fn a_tag_above_finished_tasks_is_no_task_unless_it_looks_open() {
-    for other in ["## Phase 1 [MVP]", "## Phase 1 [3/3]", "## [Backend] Routes", "| tags | [] |", "- Change [ ] to [x]"]
-    {
+    for other in [
+        "## Phase 1 [MVP]",
+        "## Phase 1 [3/3]",
+        "## [Backend] Routes",
+        "# [SHOP-12] Tasks",
+        "# Tasks: [FEATURE NAME]",
+        "## [1] Setup",
+        "| tags | [] |",
+        "- Change [ ] to [x]",
+    ] {
         check("Done (1/1)", &[&format!("{other}\n\n- [x] a\n")]);
     }
     check("In progress (1/2)", &["## [DEFERRED] Phase 3\n- [x] a\n", "## Phase 1 [2/3]\n- [x] a\n"]);
