@@ -75,10 +75,7 @@ impl<'a> Attribution<'a> {
             needed.push(file.change.edit);
             needed.extend(file.earlier.iter().map(|(_, edit)| *edit));
         }
-        needed.retain(|edit| !diffs.lines.contains_key(edit));
-        if !needed.is_empty() {
-            return Err(needed);
-        }
+        diffs.require_lines(needed)?;
         attribution.compare_lines(diffs);
         Ok(attribution)
     }

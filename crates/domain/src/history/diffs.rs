@@ -73,6 +73,12 @@ impl Diffs {
         self.lines.insert(edit, lines);
     }
 
+    /// Fails with those of the edits whose lines have not been fetched.
+    pub(super) fn require_lines(&self, mut edits: Vec<Edit>) -> Result<(), Vec<Edit>> {
+        edits.retain(|edit| !self.lines.contains_key(edit));
+        if edits.is_empty() { Ok(()) } else { Err(edits) }
+    }
+
     /// The number of changed files and lines in it.
     pub fn size(&self) -> usize {
         let files: usize = self.files.values().map(|files| files.len().max(1)).sum();

@@ -95,15 +95,17 @@ impl History {
             .filter(move |revert| self.is_ancestor(*revert, one) != self.is_ancestor(*revert, other))
     }
 
-    /// Returns a finding for each of the reverts.
+    /// Adds a finding for each of the reverts that has none yet.
     ///
     /// # Errors
     /// What is missing from `diffs`. More may be missing once that is there.
-    pub fn examine(&self, reverts: &[Vertex], diffs: &Diffs) -> Result<Findings, MissingDiffs> {
-        let mut findings = Findings::new();
+    pub fn examine(&self, reverts: &[Vertex], diffs: &Diffs, findings: &mut Findings) -> Result<(), MissingDiffs> {
         let mut commits = BTreeSet::new();
         let mut edits = BTreeSet::new();
         for &revert in reverts {
+            if findings.contains_key(&self.id(revert)) {
+                continue;
+            }
             match Examination::new(self, diffs, revert).run() {
                 Ok(finding) => drop(findings.insert(self.id(revert), finding)),
                 Err(Need::Files(more)) => commits.extend(more),
@@ -111,7 +113,7 @@ impl History {
             }
         }
         if commits.is_empty() && edits.is_empty() {
-            return Ok(findings);
+            return Ok(());
         }
         let with_parent = |commit| (self.id(commit), self.id(self.graph.parents(commit)[0]));
         Err(MissingDiffs { commits: commits.into_iter().map(with_parent).collect(), edits: Vec::from_iter(edits) })
@@ -130,8 +132,13 @@ impl History {
 
     /// Whether a commit declares itself a revert, and is not known to revert anything.
     fn lacks_target(&self, revert: Vertex) -> bool {
-        self.graph.record(revert).revert_claim == RevertClaim::Declared
-            && self.links.reverted.of(revert).next().is_none()
+        self.graph.record(revert).revert_claim == RevertClaim::Declared && !self.has_target(revert)
+    }
+
+    /// A merge has the targets of the commits that it brings in.
+    fn has_target(&self, revert: Vertex) -> bool {
+        let reverts_any = |commit| self.links.reverted.of(commit).next().is_some();
+        reverts_any(revert) || self.graph.brought_in(revert).into_iter().any(reverts_any)
     }
 
     fn oldest_searched(&self, revert: Vertex, count: u32) -> Vertex {
@@ -180,10 +187,10 @@ impl<'a> Examination<'a> {
 
     /// Whether an earlier revert without a known target may have undone a named commit. The diff then belongs to a second attempt.
     fn may_have_landed_again(&self) -> bool {
-        let History { graph, links, reverts, .. } = self.history;
+        let History { graph, reverts, .. } = self.history;
         let Some(&oldest) = self.named.first() else { return false };
         let mut between = reverts.iter().copied().filter(|other| oldest < *other && *other < self.revert);
-        between.any(|other| links.reverted.of(other).next().is_none() && graph.is_ancestor(other, self.revert))
+        between.any(|other| !self.history.has_target(other) && graph.is_ancestor(other, self.revert))
     }
 
     /// The named commits, and the latest ancestors of the revert, without merges. On another branch, its own commits come on top of `count`.
@@ -276,7 +283,8 @@ impl<'a> Examination<'a> {
                 moves.extend(sources.map(|source| (file.change, undone, source)));
             }
         }
-        self.require_lines(moves.iter().flat_map(|(_, undone, source)| [undone.edit, source.edit]).collect())?;
+        let edits = moves.iter().flat_map(|(_, undone, source)| [undone.edit, source.edit]).collect();
+        self.diffs.require_lines(edits).map_err(Need::Lines)?;
         let mut origins = Vec::new();
         for (change, undone, source) in moves {
             let removal = &self.diffs.lines[&source.edit];
@@ -320,7 +328,7 @@ impl<'a> Examination<'a> {
         if edits.len() > NAMED_FILES_MAX {
             return Ok(open);
         }
-        self.require_lines(edits)?;
+        self.diffs.require_lines(edits).map_err(Need::Lines)?;
         let is_touched = |earlier: &FileChange| {
             unclear.iter().any(|file| {
                 let own = &self.diffs.lines[&file.change.edit];
@@ -351,11 +359,6 @@ impl<'a> Examination<'a> {
         };
         let missing: Vec<_> = commits.copied().filter(is_missing).collect();
         if missing.is_empty() { Ok(()) } else { Err(Need::Files(missing)) }
-    }
-
-    fn require_lines(&self, mut edits: Vec<Edit>) -> Result<(), Need> {
-        edits.retain(|edit| !self.diffs.lines.contains_key(edit));
-        if edits.is_empty() { Ok(()) } else { Err(Need::Lines(edits)) }
     }
 
     fn files_of(&self, commit: Vertex) -> &'a [FileChange] {

@@ -146,18 +146,20 @@ impl Examiner<'_> {
         if self.diffs.size() > KEPT_DIFFS_MAX {
             self.diffs = Diffs::default();
         }
+        let mut findings = Findings::new();
         loop {
             let history = Arc::clone(history);
             let reverts = reverts.to_vec();
             let diffs = take(&mut self.diffs);
-            let examination = spawn_blocking(move || (history.examine(&reverts, &diffs), diffs)).await;
-            let (outcome, diffs) =
-                examination.map_err(|error| ScmError::failed(format!("cannot examine it: {error}")))?;
+            let examination = spawn_blocking(move || {
+                let outcome = history.examine(&reverts, &diffs, &mut findings);
+                (outcome, diffs, findings)
+            });
+            let (outcome, diffs, found) =
+                examination.await.map_err(|error| ScmError::failed(format!("cannot examine it: {error}")))?;
             self.diffs = diffs;
-            let missing = match outcome {
-                Ok(findings) => return Ok(findings),
-                Err(missing) => missing,
-            };
+            findings = found;
+            let Err(missing) = outcome else { return Ok(findings) };
             let files = self.source.changed_files(&missing.commits).await?;
             for ((commit, _), files) in missing.commits.iter().zip(files) {
                 self.diffs.insert_files(commit, files);

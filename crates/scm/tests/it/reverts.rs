@@ -39,11 +39,8 @@ async fn examine_in<const CHANGES: usize>(source: &Source, scheme: &str, script:
     let history = with(&Findings::new());
     let mut diffs = Diffs::default();
     let mut commits_read = 0;
-    let findings = loop {
-        let missing = match history.examine(history.reverts(), &diffs) {
-            Ok(findings) => break findings,
-            Err(missing) => missing,
-        };
+    let mut findings = Findings::new();
+    while let Err(missing) = history.examine(history.reverts(), &diffs, &mut findings) {
         commits_read += missing.commits.len();
         for ((commit, _), files) in missing.commits.iter().zip(git.changed_files(&missing.commits).await.unwrap()) {
             diffs.insert_files(commit, files);
@@ -51,7 +48,7 @@ async fn examine_in<const CHANGES: usize>(source: &Source, scheme: &str, script:
         for (edit, lines) in missing.edits.iter().zip(git.changed_lines(&missing.edits).await.unwrap()) {
             diffs.insert_lines(*edit, lines);
         }
-    };
+    }
     let outcome = Outcome { by_message: states(&history), by_diff: states(&with(&findings)), commits_read };
     let is_rebuilt = findings.iter().any(|(revert, finding)| history.is_changed_by(revert, finding));
     assert!(is_rebuilt || outcome.by_message == outcome.by_diff, "a node would miss {findings:?}");
