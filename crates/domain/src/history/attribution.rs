@@ -45,7 +45,7 @@ pub(super) struct UndoneEdit {
 pub(super) struct Attribution<'a> {
     pub(super) files: Vec<RevertedFile<'a>>,
     /// The lines that the revert adds and no earlier commit has removed. Both counts are 0 if it only restores versions.
-    pub(super) new_lines: usize,
+    new_lines: usize,
     /// The lines that it removes or restores.
     pub(super) reversed_lines: usize,
 }
@@ -83,6 +83,10 @@ impl<'a> Attribution<'a> {
     /// Whether the earlier commits account for the whole diff.
     pub(super) fn is_complete(&self) -> bool {
         self.files.iter().all(|file| file.unexplained.is_empty())
+    }
+
+    pub(super) const fn is_mostly_new(&self) -> bool {
+        self.new_lines > self.reversed_lines
     }
 
     fn compare_lines(&mut self, diffs: &Diffs) {

@@ -221,7 +221,7 @@ impl<'a> Examination<'a> {
     /// Any edit replaces lines of earlier commits, and that alone undoes nothing. So the more a commit writes, and the less clearly it
     /// calls itself a revert, the more evidence is needed.
     fn tally(&self, attribution: &Attribution<'_>) -> BTreeMap<Vertex, Tally> {
-        let is_mostly_new = attribution.new_lines > attribution.reversed_lines;
+        let is_mostly_new = attribution.is_mostly_new();
         let mut tallies = BTreeMap::<Vertex, Tally>::new();
         for file in &attribution.files {
             let is_rewritten = file.unexplained.added() > 0;
@@ -261,7 +261,7 @@ impl<'a> Examination<'a> {
             let is_much_of_revert = tally.lines * 4 > attribution.reversed_lines;
             (has_many_files || is_much_of_revert) && (tally.restores || !tally.is_inexact)
         } else {
-            has_many_files && tally.restores
+            has_many_files && tally.restores && !attribution.is_mostly_new()
         };
         (is_named || share >= WHOLE / 2 || is_substantial).then_some(Extent::Part)
     }

@@ -81,6 +81,8 @@ async fn a_named_change_is_reverted_by_the_diff_and_never_plainly_running_withou
         "Emergency rollback of #1",
         "Rolling back keep carts",
         "Roll #1 back",
+        "Reverte #1",
+        "Revertir \"fix: keep carts (#1)\"",
         "fix(revert): keep carts",
         "Reland the search and revert #1",
         "Repair the shop\n\nIt broke. This is a rollback of #1.",
@@ -147,6 +149,13 @@ async fn work_on_a_feature_called_rollback_causes_no_doubt() {
         let outcome = examine(&format!("put deploy commands=up; merged 'Add a script'; {work}")).await;
         assert_eq!(outcome.by_diff, [Running], "{work}");
     }
+}
+
+#[tokio::test]
+async fn new_work_with_a_revert_plan_causes_no_doubt_by_restoring_one_line() {
+    let script = "put app; put cart a; put mail b; merged Rework
+        put app start; put design one two three; commit 'Add a design\n\nIt has three parts.\n## Revert plan\nNone is needed'";
+    assert_eq!(examine(script).await.by_diff, [Running]);
 }
 
 #[tokio::test]

@@ -31,7 +31,7 @@ pub(super) fn revert_words(body: &str) -> Vec<(&str, &str)> {
     let mut found = Vec::new();
     for form in forms() {
         let Form::RevertWord(word) = form else { continue };
-        let verbs = places(body, word).take(CLUES_MAX).filter(|(_, rest)| is_inflection(rest));
+        let verbs = places(body, word).take(CLUES_MAX).filter(|(_, rest)| is_inflection(word, rest));
         found.extend(verbs.map(|(before, rest)| (before, split_word(rest).1)));
     }
     found

@@ -28,7 +28,7 @@ pub(super) struct Undoing<'a> {
 impl<'a> Undoing<'a> {
     pub(super) fn of(text: &'a str) -> Option<Self> {
         let found = forms().filter_map(|form| match form {
-            Form::RevertWord(word) => Some((places(text, word).find(|(_, rest)| is_inflection(rest))?, false)),
+            Form::RevertWord(word) => Some((places(text, word).find(|(_, rest)| is_inflection(word, rest))?, false)),
             Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
             _ => None,
         });
@@ -115,7 +115,11 @@ pub(super) fn rolls_something_back(title: &str) -> bool {
 }
 
 /// Whether the text after a verb begins with an ending of that verb, or with none. `undocumented` only begins like `undo`.
-pub(super) fn is_inflection(rest: &str) -> bool {
+pub(super) fn is_inflection(verb: &str, rest: &str) -> bool {
     let ending = split_word(rest).0.trim_end_matches(char::is_numeric);
+    if verb == "revert" {
+        // Other languages have this verb too: `reverte`, `revertir`, `revertido`.
+        return !ending.starts_with("ib") && !ending.starts_with("ab");
+    }
     ["", "s", "es", "ed", "ing", "ne"].contains(&ending)
 }
