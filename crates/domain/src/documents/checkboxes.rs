@@ -27,6 +27,9 @@ const LABELS: &str = "id p story us usn usx";
 /// The alerts of GitHub, which may have a title after them.
 const ALERTS: &str = "!caution !important !note !tip !warning";
 
+/// No task begins with one of these, so brackets before them are part of a sentence.
+const CONNECTIVES: &str = "and are as instead is means or when";
+
 const EMPHASIS: [char; 5] = ['*', '_', '~', '\\', ' '];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -177,9 +180,11 @@ fn is_full_count(text: &str) -> bool {
     text.split_once('/').is_some_and(|(done, all)| done == all && all.parse::<u32>().is_ok())
 }
 
-/// `Legend: [ ] open` and `Change [ ] to [x]`.
+/// `Legend: [ ] open`, `Change [ ] to [x]` and `Tasks marked [ ] are open`.
 fn is_instruction(before: &str, after: &str) -> bool {
-    is_legend_label(before.split('[').next().unwrap_or_default()) || after.starts_with(" to [")
+    let continues_sentence = after.split_whitespace().next().is_some_and(|word| has(CONNECTIVES, word));
+    let is_in_legend = is_legend_label(before.split('[').next().unwrap_or_default());
+    is_in_legend || continues_sentence || after.starts_with(" to [")
 }
 
 /// `Task 2:`.

@@ -51,10 +51,15 @@ pub(super) const AUXILIARIES: &str = "a ha has";
 /// What people write for a successor that does not exist.
 pub(super) const NOTHING: &str = "false if link n na nil no none not nothing null optional tbd aucun aucune néant rien sans kein keine keinen \
     keiner keins nichts entfällt geen nada ninguna ninguno nenhum nenhuma não nessuna nessuno cap brak ingen inget tidak нет không \
+    blank never number partially partly \
     pending unknown tba todo s žádné žádný nincs yok ei なし 無し 該当なし 未定 无 無 暂无 없음";
 
-/// These may follow such a word: `N/A`, `none so far`, `link to the new ADR`.
-pub(super) const AFTER_NOTHING: &str = "a adr any applicable at currently date decision far for known moment new newer now o one present \
+/// A value that begins like this names no successor, whatever follows.
+pub(super) const DENIALS: [&str; 8] =
+    ["none ", "nothing ", "not yet ", "no other ", "n/a ", "tbd ", "link to the ", "link to a "];
+
+/// These may accompany a word for nothing: `N/A`, `none so far`, `link to the new ADR`.
+pub(super) const AFTER_NOTHING: &str = "a adr any applicable at currently date decision far for known leave moment new newer now o one present \
     record replacement so successor superseded superseding the this time to yet ainda bisher có encore instant l le objet pour";
 
 /// These statuses stay as they are. *Final* means that the status no longer changes. The others mean that the record is out of use.

@@ -4,7 +4,7 @@
 //! has to be the whole record: any other word before the phrase may mean *partly*, *not* or *section 3*.
 
 use super::successor_words::{
-    AFTER_NOTHING, AUXILIARIES, BY, ENCLOSING, NOTHING, NOUNS, OTHER_SUBJECTS, PASSIVE, TWO_WAY, WHOLE_RECORD,
+    AFTER_NOTHING, AUXILIARIES, BY, DENIALS, ENCLOSING, NOTHING, NOUNS, OTHER_SUBJECTS, PASSIVE, TWO_WAY, WHOLE_RECORD,
 };
 use super::vocabulary::{self, has, lower_words};
 use super::wording;
@@ -183,13 +183,16 @@ fn is_named(successor: &str) -> bool {
     !name.is_empty() && !is_remark && !is_nothing(name)
 }
 
-/// The whole value has to say so, apart from a remark: `None (still in force)`, but not `No more queues` or `No. 9`.
+/// An ambiguous word has to be the whole value, apart from a remark: `None (still in force)`, but not `No more queues` or `No. 9`.
 fn is_nothing(value: &str) -> bool {
+    if DENIALS.iter().any(|denial| value.starts_with(denial)) {
+        return true;
+    }
     let ends = CLAUSE_ENDS.iter().flat_map(|end| value.match_indices(end));
     let ends = ends.filter(|(at, end)| *end != ". " || !value[at + end.len()..].starts_with(char::is_numeric));
     let value = &value[..ends.map(|(at, _)| at).min().unwrap_or(value.len())];
     let words = lower_words(value);
     !value.contains(char::is_numeric)
-        && words.first().is_some_and(|word| has(NOTHING, word))
+        && words.iter().any(|word| has(NOTHING, word))
         && words.iter().all(|word| has(NOTHING, word) || has(AFTER_NOTHING, word))
 }

@@ -71,7 +71,7 @@ impl Legend {
         let is_meaning = |text: &str| wording::is_known_status(text) || has(MEANINGS, &lower_words(text).concat());
         // In a table, the meaning has a cell of its own.
         let has_meaning = || if text.is_empty() { line.split('|').any(is_meaning) } else { is_meaning(text) };
-        match text.strip_prefix("= ").or_else(|| text.strip_prefix("means ")) {
+        match ["= ", "means ", "marks "].iter().find_map(|verb| text.strip_prefix(verb)) {
             Some(rest) => {
                 checkbox.mark != Mark::Empty || self == Self::Inside || is_meaning(rest) || line.contains("[x]")
             }

@@ -237,8 +237,11 @@ impl Pair<'_> {
     fn has_same_text(&self) -> bool {
         let Self { old, new } = self;
         let is_related = old.title_words.is_empty() || self.shares_a_word();
+        let mut beyond_name = old.title_words.iter().filter(|word| !old.name_words.contains(word));
+        let is_reworded = old.place.name == new.place.name
+            && beyond_name.any(|word| new.title_words.iter().any(|other| has_same_stem(word, other)));
         is_related
-            && !self.has_other_subject()
+            && (is_reworded || !self.has_other_subject())
             && !self.has_other_id_and_title()
             && old.document.fingerprint.is_kept_in(&new.document.fingerprint)
     }
@@ -273,6 +276,11 @@ impl Pair<'_> {
 
 fn overlap(words: &[String], others: &[String]) -> bool {
     words.iter().any(|word| others.contains(word))
+}
+
+/// `postgres` and `postgresql`.
+fn has_same_stem(word: &str, other: &str) -> bool {
+    word.starts_with(other) || other.starts_with(word)
 }
 
 /// The folder with its last slash, and the rest.

@@ -109,11 +109,33 @@ fn a_successor_may_have_any_name_and_follow_a_colon_or_a_date() {
 #[test]
 fn a_noun_without_a_colon_and_a_word_for_nothing_name_no_successor() {
     for start in ["# 3. Queues\n\n## Status\n\nAccepted\n\n", "# 3. Queues\n\nStatus: Accepted\n"] {
-        for line in ["Nachfolger von ADR-1", "Sucessor da ADR-1", "Successor of RFC 2616"] {
+        for line in [
+            "Nachfolger von ADR-1",
+            "Sucessor da ADR-1",
+            "Successor of RFC 2616",
+            "Superseded: never",
+            "Superseded: partially",
+        ] {
             check(Some("Accepted"), &[&format!("{start}{line}\n")]);
         }
-        for value in ["なし", "无", "없음", "pending", "unknown", "N/A", "none yet", "None (2024)", "(leave blank)"]
-        {
+        for value in [
+            "なし",
+            "无",
+            "없음",
+            "pending",
+            "unknown",
+            "N/A",
+            "none yet",
+            "None (2024)",
+            "(leave blank)",
+            "[leave blank]",
+            "[ADR number]",
+            "none at this stage",
+            "None as of 2024-05-01",
+            "not yet decided",
+            "no other ADR",
+            "link to the ADR that replaces this one",
+        ] {
             check(Some("Accepted"), &[&format!("{start}Superseded by: {value}\n")]);
         }
     }

@@ -122,7 +122,8 @@ fn any_box_without_a_tick_is_open_wherever_it_stands() {
 #[test]
 fn links_labels_and_legends_are_no_tasks() {
     for other in [
-        "- [Story] names a story\n- [US1] comes first\n- [P] T1 can run early\n- [API] means the server",
+        "- [Story] names a story\n- [US1] comes first\n- [P] T1 can run early\n- [API] marks the server",
+        "- [API] means the server\n- Tasks marked [ ] are open",
         "- [Plan][p]\n- [p]\n- [[Notes]]\n- ![open](a.png)\n\n[p]: plan.md",
         "See [1].\n\n[2] A paper\n\n- [^1] A note\n- [1] A book\n- [2024-05-01] Began\n\n> [!NOTE]\n\n[TOC]",
         "## Format: `[ID] [P?] [Story] Text`\n\n- **[P]**: parallel",
@@ -134,6 +135,7 @@ fn links_labels_and_legends_are_no_tasks() {
     ] {
         check("Done (1/1)", &[&format!("# [Shop] Tasks\n\n{other}\n\n- [x] T1 [API] a\n")]);
     }
+    check("Done (1/1)", &["- [x] Return [ ] when empty\n", "- [x] Render [ ] as an empty box\n"]);
 }
 
 #[test]

@@ -106,3 +106,13 @@ fn a_name_that_gains_a_date_is_a_move_wherever_it_goes() {
         }
     }
 }
+
+#[test]
+fn a_document_that_keeps_its_name_and_text_may_reword_its_title() {
+    for (old, new) in
+        [("Caching in Postgres", "Caching in PostgreSQL"), ("Proposed page caching", "Shared page caching")]
+    {
+        let [old, new] = [old, new].map(|title| format!("# {title}\nPages are slow.\nKeep them for a minute."));
+        assert_eq!(count_moves(&[(("proposed/caching.md", &old), ("accepted/caching.md", &new))]), 1, "{new}");
+    }
+}
