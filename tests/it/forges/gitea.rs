@@ -155,3 +155,21 @@ fn a_stacked_pull_request_is_found_with_its_parent_after_both_branches_are_delet
     until_step(&node, "acme/web#2", "merged", parent["merge_commit_sha"].as_str().unwrap());
     assert_eq!(run(&node.node().url, &["where", "2"]).json()["title"], "Add the top");
 }
+
+#[test]
+fn the_diff_of_a_rollback_that_names_nothing_is_fetched_from_the_server() {
+    let Some(gitea) = with_repository() else { return };
+    let path = "/repos/acme/web/contents/app";
+    let mut file = gitea.post(path, &json!({"content": "YQo=", "message": "Begin"}));
+    // In Base64, the lines `a b`, then `a b c`, and then `a c`.
+    for (content, title) in
+        [("YQpiCg==", "Cache pages (#7)"), ("YQpiCmMK", "Send mail (#8)"), ("YQpjCg==", "Roll back the speed-up")]
+    {
+        let edit = json!({"content": content, "message": title, "sha": file["content"]["sha"]});
+        file = gitea.send("PUT", path, &edit).json();
+    }
+    let node = node(&gitea, 1);
+    until_step(&node, "acme/web#7", "reverted", file["commit"]["sha"].as_str().unwrap());
+    let other = run(&node.node().url, &["where", "acme/web#8"]);
+    assert!(other.code == 0 && !other.answers.contains("reverted"), "{other:?}");
+}
