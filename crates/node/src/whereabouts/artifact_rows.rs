@@ -38,6 +38,7 @@ pub(super) async fn add(
     let repository = repository.map(|name| full_name(lookup, name));
     let links = links_of(lookup, artifact, repository.as_ref());
     let mut rows = Vec::new();
+    let mut reverted = Vec::new();
     for link in links.iter().take(ROWS_MAX) {
         let mut row = link.to_row(lookup);
         if let Some(pull_request) = &link.pull_request {
@@ -48,6 +49,9 @@ pub(super) async fn add(
             row.followed |= add_steps_from_merge(lookup, &change, &mut builder).await?;
             let is_reverted = builder.is_reverted;
             let own = builder.finish(row.name.clone(), None).unwrap_or_default();
+            if is_reverted {
+                reverted.push(row.name.clone());
+            }
             row.counts = own.steps.iter().all(|step| step.state() != StepState::Closed);
             row.message = row_summary::progress(&own, is_reverted);
             row.title = own.title;
@@ -65,9 +69,8 @@ pub(super) async fn add(
     }
     let unlisted = links[rows.len()..].iter().filter(|link| link.kind() != RefKind::Issue).count();
     let waiting_for = if unlisted > 0 || rows.iter().any(|row| row.counts) {
-        let has_revert = rows.iter().any(row_summary::is_blocked_by_revert);
-        let advice = if has_revert { format!(". {}", how_to_remove(id)) } else { String::new() };
-        row_summary::waiting_for(&rows, unlisted).map(|obstacles| obstacles + &advice)
+        let advice = if reverted.is_empty() { String::new() } else { format!(". {}", how_to_remove(id)) };
+        row_summary::waiting_for(&rows, &reverted, unlisted).map(|obstacles| obstacles + &advice)
     } else {
         let place = repository.map(|name| format!(" in {name}")).unwrap_or_default();
         let lack = if rows.is_empty() { "none is linked" } else { "issues and closed pull requests do not count" };

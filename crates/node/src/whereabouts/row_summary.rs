@@ -34,8 +34,8 @@ pub(super) fn progress(answer: &Whereabouts, is_reverted: bool) -> String {
     text
 }
 
-/// What the rows that count still lack. `unlisted` is the number of refs without a row, apart from issues.
-pub(super) fn waiting_for(rows: &[WhereRef], unlisted: usize) -> Option<String> {
+/// What the rows that count still lack. `reverted` has names of rows. `unlisted` is the number of refs without a row, apart from issues.
+pub(super) fn waiting_for(rows: &[WhereRef], reverted: &[String], unlisted: usize) -> Option<String> {
     let has_environment = |row: &WhereRef| row.steps.iter().any(|step| step.kind() == StepKind::Running);
     let is_deployed_elsewhere = rows.iter().any(has_environment);
     let mut obstacles = Vec::new();
@@ -52,7 +52,7 @@ pub(super) fn waiting_for(rows: &[WhereRef], unlisted: usize) -> Option<String> 
                 (WaitKind::Environment, Some(environment)) => format!("{name} to run in {environment}"),
                 (WaitKind::Validation, Some(queue)) => format!("{name} to be green in {queue}"),
                 (WaitKind::Package, _) => format!("a package with {name}"),
-                _ if is_blocked_by_revert(row) => {
+                _ if reverted.contains(name) => {
                     format!("{name}, which is reverted")
                 }
                 _ => format!("the merge of {name}"),
@@ -67,11 +67,6 @@ pub(super) fn waiting_for(rows: &[WhereRef], unlisted: usize) -> Option<String> 
         }
     }
     (!obstacles.is_empty()).then(|| first_few(obstacles, "; "))
-}
-
-pub(super) fn is_blocked_by_revert(row: &WhereRef) -> bool {
-    let needs_merge = row.waiting_for.as_ref().is_some_and(|next| next.kind() == WaitKind::Merge);
-    needs_merge && row.steps.iter().any(|step| step.state() == StepState::Reverted)
 }
 
 fn names(steps: &[&WhereStep]) -> String {
