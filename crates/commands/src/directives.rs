@@ -90,9 +90,10 @@ Examples:
         consistency: ConsistencyArguments,
     },
     /// Delete a directive and keep its revisions
+    #[command(name = "delete", alias = "retire")]
     #[command(after_help = "\
 Example:
-  $ plimsoll directives retire login")]
+  $ plimsoll directives delete login")]
     Retire {
         /// The directive.
         id: String,

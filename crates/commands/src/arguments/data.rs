@@ -203,8 +203,8 @@ Examples:
     List(ListArguments),
     /// Follow changes as they happen
     ///
-    /// Each line shows a change's position, artifact, version, status and attributes, or "deleted". After a lost connection, the command
-    /// resumes on any member without a gap, but may repeat a change.
+    /// Each line shows a change's position, artifact, version, status and attributes, or "retired" if it was deleted. After a lost
+    /// connection, the command resumes on any member without a gap, but may repeat a change.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts watch --prefix docs/decisions/

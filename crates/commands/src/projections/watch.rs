@@ -44,7 +44,8 @@ pub(crate) async fn watch(
                     "retired_version": change.retired_version,
                 });
                 printer.answer(&value, || {
-                    let token = change.committed_version.as_deref().unwrap_or("deleted");
+                    // Scripts match this word, which the help of earlier releases has promised.
+                    let token = change.committed_version.as_deref().unwrap_or("retired");
                     let line = format!("{}  {}  {token}", event.position, change.artifact_id);
                     let attributes = change.attributes.iter().map(|(name, value)| attribute_text(name, value));
                     change.status.iter().cloned().chain(attributes).fold(line, |line, part| line + "  " + &part)

@@ -255,7 +255,7 @@ fn stamps_ahead(app: &App) -> Option<String> {
     };
     let latest = app.projections.latest_time().ok()?;
     Some(format!(
-        "the clock was ahead: {refused} until {latest}, the time of the latest timestamp. A backup and a restore give new timestamps"
+        "the clock was ahead: {refused} until {latest}, the latest timestamp. A backup and a restore give new timestamps"
     ))
 }
 
