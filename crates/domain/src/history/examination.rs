@@ -299,7 +299,7 @@ impl<'a> Examination<'a> {
         Ok(origins)
     }
 
-    /// Whether a number or an id follows the word: `Prepare the rollback of #7`.
+    /// Whether a number or an id is given as the target: `Prepare the rollback of #7`, `Revert the column from #7`.
     fn has_direct_target(&self) -> bool {
         let is_direct = |clue: &Clue| clue.link == Link::MayRevert && !matches!(clue.target, Target::Text(_));
         self.history.graph.clues(self.revert).iter().any(is_direct)
@@ -321,6 +321,10 @@ impl<'a> Examination<'a> {
         let mut open: Vec<_> = self.named.iter().copied().filter(is_open).collect();
         if unclear.is_empty() || open.is_empty() {
             return Ok(Vec::new());
+        }
+        // A new migration or a flag undoes a change without touching its lines.
+        if tallies.is_empty() && self.history.lacks_target(self.revert) && self.has_direct_target() {
+            return Ok(open);
         }
         let compared =
             open.iter().flat_map(|commit| self.files_of(*commit)).chain(unclear.iter().map(|file| file.change));

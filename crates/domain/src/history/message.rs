@@ -360,6 +360,13 @@ impl Reader<'_> {
         let words = revert_words(body);
         let of_body = claim_of_body(body, &words);
         self.doubts_near(&words);
+        if of_title == RevertClaim::Declared {
+            // `Revert the column added in #7`. A quoted title has references of its own.
+            let unquoted = title.split('"').next().unwrap_or_default();
+            for (_, origin) in ["from ", "in ", "of ", "by "].iter().flat_map(|word| places(unquoted, word)) {
+                self.add(Link::MayRevert, self.references.leading(origin, false));
+            }
+        }
         if of_title != RevertClaim::None {
             self.add(Link::Mentions, self.references.within(title, TITLE_MAX).into_iter().chain(titles_in(title)));
         }

@@ -172,7 +172,7 @@ pub(super) fn places<'a>(text: &'a str, start: &'a str) -> impl Iterator<Item = 
     // `contains` is much faster than setting up a search.
     let found = text.contains(start).then(|| text.match_indices(start)).into_iter().flatten();
     let around = found.map(|(place, _)| (&text[..place], &text[place + start.len()..]));
-    around.filter(|(before, _)| !before.ends_with(char::is_alphanumeric))
+    around.filter(|(before, _)| !before.ends_with(|letter: char| letter.is_ascii_alphanumeric()))
 }
 
 pub(super) fn clip(text: &str, length: usize) -> &str {

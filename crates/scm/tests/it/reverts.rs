@@ -163,11 +163,13 @@ async fn a_partial_or_rewritten_revert_is_a_doubt() {
     for script in [
         "put cart one; put sweep two; put mail three; merged Shop; rm sweep; commit 'Revert the sweeping'",
         "put config timeout=10; merged Tune; put config timeout=5 '# a' '# b' '# c'; commit 'Revert the timeout'",
-        "add app cache; merged Cache; put app start; put test a b c; commit 'Quick rollback of the cache'",
         "add app 'f(a,b)'; merged Cache; put app start 'f(a, b)' end; commit Format; put app start end; commit 'Revert the cache of #1'",
         "add app cache; merged Cache; put app start; add config cache; commit Move; put config timeout=5; commit 'Revert it'",
         "put app retry start; merged One; add app retry; commit Two; put app start retry; commit 'Revert it'",
         "add app end; commit End; put app end start; merged Swap; add app more; commit More; put app start end more; commit 'Revert it'",
+        "put first add-column; merged Column; put second drop-column; commit 'Revert the column added in #1'",
+        "put cache on; merged Cache; add config cache=off; commit 'Revert caching from #1'",
+        "put lib v1; commit Lib; put lib v2; merged Bump; put lib 'v1 # v2 leaks'; commit 'Emergency lib rollback'",
         "put config timeout=10; merged Tune; put config timeout=6; commit 'Roll back the timeout'",
         "put config timeout=10; merged Tune; put config timeout=20; commit More; put config timeout=6; commit 'Undo the idea of #1'",
         "add app cache; merged Cache; put app start; add config cache one two; commit Move
@@ -232,4 +234,38 @@ async fn a_revert_without_a_recent_target_is_compared_with_older_commits() {
           printf 'commit refs/heads/main\ncommitter A <a@example.com> %s +0000\ndata 0\n' $(seq 3100); } | git fast-import
         rm cart; commit 'Revert the old idea'";
     assert_eq!(examine(script).await.by_diff, [Reverted]);
+}
+
+/// Users of semantic-release, release-please, commitlint and similar tools have reported that these forms were missed.
+#[tokio::test]
+async fn reverts_that_changelog_tools_miss_are_found() {
+    for message in [
+        "revert: no more caching\n\nRefs: $id",
+        "Revert \\\"feat: cache pages\\\"",
+        "Revert caching\n\nThis reverts commit $(printf %.6s $id).",
+        "reverts: no more caching\n\nRevert: $id",
+        "revert: Revert \\\"feat: cache pages\\\"",
+        "revert: no more caching\n\nThis commit reverts $(printf %.5s $id)",
+        "Revert what made pages stale",
+        "revert(web): cache pages",
+    ] {
+        let script = format!(
+            "put cache on; merged 'feat: cache pages'; id=$(git rev-parse HEAD); rm cache; commit \"{message}\""
+        );
+        assert_eq!(examine(&script).await.by_diff, [Reverted], "{message}");
+    }
+}
+
+#[tokio::test]
+async fn the_word_for_a_revert_need_not_come_first() {
+    for (state, revert) in [
+        (Reverted, "put test a b c; commit 'Quick rollback of the cache'"),
+        (Reverted, "put test a b c; commit 'Cache rollback'"),
+        (Reverted, "put test a b c; commit 'Cache rollback and a regression test'"),
+        (Doubted, "commit 'Fix the outage\n\nWe had to revert the caching.'"),
+        (Doubted, "commit 'キャッシュをrevertする'"),
+    ] {
+        let script = format!("add app cache; merged Speed; put app start; {revert}");
+        assert_eq!(examine(&script).await.by_diff, [state], "{revert}");
+    }
 }

@@ -6,6 +6,9 @@ use crate::history::clue::{Key, RevertClaim, Target};
 use crate::history::forms::{Form, forms};
 use crate::history::references::{References, clip, places, split_word};
 
+/// Within a sentence, these introduce what the commit itself does: `Fix it by reverting the cache`.
+const BEFORE_OWN_ACTION: [&str; 6] = [" by ", "had to ", "have to ", "need to ", "decided to ", "let's "];
+
 /// The most bytes of a body that are searched for the changes that it names.
 const BODY_MAX: usize = 16 << 10;
 
@@ -43,7 +46,9 @@ pub(super) fn claim_of_body(body: &str, words: &[(&str, &str)]) -> RevertClaim {
     let is_squash = !words.is_empty() && body.lines().any(|line| line.starts_with("* "));
     let claim = |(before, _): &(&str, &str)| {
         let sentence = before.rsplit(['\n', '.']).next().unwrap_or_default().trim_start();
-        if !begins_clause(sentence) {
+        if BEFORE_OWN_ACTION.iter().any(|words| sentence.ends_with(words)) {
+            RevertClaim::Possible
+        } else if !begins_clause(sentence) {
             RevertClaim::None
         } else if !is_squash && (sentence.starts_with("this ") || before.trim().is_empty()) {
             RevertClaim::Declared

@@ -8,6 +8,14 @@ use crate::history::references::{places, split_word};
 const OPENING_WORDS: [&str; 13] =
     ["this", "commit", "pr", "change", "patch", "is", "a", "we", "also", "partial", "hotfix", "emergency", "urgent"];
 
+/// After one of these, a rollback is a feature that the commit works on.
+const FEATURE_WORDS: &str = "add added adds after allow and avoid before better disable doc docs document drop during enable faster feat \
+    feature fix fixed fixes for handle implement improve in not on perf prevent refactor remove rename simplify support test tests the to \
+    up update with";
+
+/// The most words before the noun in a title such as `Urgent page cache rollback`.
+const QUALIFIERS_MAX: usize = 3;
+
 /// A title or the name of a branch, around its first word for a revert or a reapply.
 ///
 /// In `ui: revert "log in"`, `before` is `ui: ` and `after` is ` "log in"`.
@@ -60,7 +68,17 @@ impl<'a> Undoing<'a> {
             let has_revert = Self::of(self.after).is_some_and(|next| !next.is_reapply);
             return if has_revert { RevertClaim::Possible } else { RevertClaim::None };
         }
-        if self.is_leading { RevertClaim::Declared } else { RevertClaim::Possible }
+        if self.is_leading || self.is_main_noun() { RevertClaim::Declared } else { RevertClaim::Possible }
+    }
+
+    /// `Emergency cache rollback` and `Temporary revert of the cache`, but not `Fix the rollback`.
+    fn is_main_noun(&self) -> bool {
+        let ends_phrase = !self.after.contains(char::is_alphabetic)
+            || [" of ", " and "].iter().any(|word| self.after.starts_with(word));
+        let words: Vec<_> =
+            self.before.split(|letter: char| !letter.is_alphabetic()).filter(|word| !word.is_empty()).collect();
+        let is_about_feature = words.iter().any(|word| FEATURE_WORDS.split(' ').any(|other| other == *word));
+        ends_phrase && words.len() <= QUALIFIERS_MAX && !is_about_feature
     }
 
     /// Only a `[tag]` and a `scope:` may be before a word for a reapply: `[1.2] fix(ui): Reland "A"` counts, and `Soon we reland "A"` does not.
