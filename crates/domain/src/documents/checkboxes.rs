@@ -6,8 +6,12 @@ use std::collections::BTreeSet;
 
 use super::markup::{LINE_BYTES_MAX, is_item, without_bullets};
 use super::vocabulary::{self, Opening, has, lower_words};
+use super::wording;
 
 const TICKS: &str = "x х ｘ ✓ ✔ ✅ ☑ √";
+
+/// These are boxes even in the middle of a line.
+const PLAIN_OPEN_MARKS: [&str; 4] = [" ", "-", "~", "/"];
 
 /// Marks, or words in a mark, that say that work has begun.
 const STARTED: &str = "- ~ / > … ... 🔄 🚧 ⏳ active doing ongoing partial progress review running started wip";
@@ -15,14 +19,14 @@ const STARTED: &str = "- ~ / > … ... 🔄 🚧 ⏳ active doing ongoing partia
 /// In place of a tick, these count as started. After a name, as in `## Phase 1 [done]`, they are only a remark.
 const FINISHED: &str = "complete completed done finished implemented resolved";
 
-/// Words for work that is put off, beside the usual statuses.
-const PUT_OFF: &str = "failed hold later skip skipped tbd";
+/// Words for work that is put off.
+const PUT_OFF: &str = "blocked deferred failed hold later skip skipped tbd todo";
 
 /// Empty boxes that need no brackets.
-const DRAWN_BOXES: [&str; 6] = ["☐", "□", "⬜", "◻", "🔲", ":white_large_square:"];
+const DRAWN_BOXES: [&str; 9] = ["( )", "【 】", "⏳", "☐", "□", "⬜", "◻", "🔲", ":white_large_square:"];
 
-/// The labels that spec-kit explains in each list, without their numbers: `[P]`, `[US1]`.
-const LABELS: &str = "id p story us usn usx";
+/// The labels that spec-kit explains in each list, and names of documents, without their numbers: `[P]`, `[US1]`, `[RFC 7231]`.
+const LABELS: &str = "adr id p rfc story us usn usx";
 
 /// The alerts of GitHub, which may have a title after them.
 const ALERTS: &str = "!caution !important !note !tip !warning";
@@ -103,25 +107,39 @@ impl Context {
         if !is_task && text.contains('|') {
             let cells = text.split('|').filter(|cell| self.has_ticked_cell || cell.trim() != "[]");
             let lines = cells.flat_map(|cell| cell.split("<br")).map(|line| line.trim_start_matches([' ', '/', '>']));
-            return lines.filter_map(|line| self.first_in(without_bullets(line), false)).collect();
+            return lines
+                .filter_map(|line| self.first_in(without_bullets(line), false))
+                .flat_map(|first| self.with_next(first))
+                .collect();
         }
         let found = self.first_in(without_bullets(text.trim_start_matches(['#', '-', '+'])), is_task);
         // Prose has brackets for many reasons: `[TOC]`, `[1] A book`, `Open tasks have [ ]`.
         let counts = |found: &Checkbox<'_>| match found.mark {
             Mark::Unknown if is_heading && is_full_count(found.inside) => false,
             _ if is_task || drawn_box(text).is_some() => true,
+            Mark::Empty | Mark::Started if found.before.trim_end().ends_with([':', '*']) => true,
             Mark::Unknown => found.before.is_empty() && (found.is_letter() || task_id(found.after).is_some()),
             _ => found.before.split_whitespace().count() <= 2,
         };
-        // `- [x] Linux [ ] Windows`.
-        let ticked = found.as_ref().filter(|first| is_task && first.mark == Mark::Ticked);
-        let second = ticked.and_then(|first| self.first_in(first.after, true)).filter(|second| second.inside == " ");
-        found.into_iter().filter(counts).chain(second).collect()
+        match found.filter(counts) {
+            Some(first) if is_task => self.with_next(first),
+            first => Vec::from_iter(first),
+        }
+    }
+
+    /// A tick does not hide an open box after it: `- [x] Linux [ ] Windows`.
+    fn with_next<'a>(&self, first: Checkbox<'a>) -> Vec<Checkbox<'a>> {
+        let next = if first.mark == Mark::Ticked { self.first_in(first.after, true) } else { None };
+        match next {
+            Some(next) if PLAIN_OPEN_MARKS.contains(&next.inside) && !first.after.contains("`[") => vec![first, next],
+            _ => vec![first],
+        }
     }
 
     fn first_in<'a>(&self, text: &'a str, is_task: bool) -> Option<Checkbox<'a>> {
         let text = text.trim_start_matches(EMPHASIS);
-        drawn_box(text).or_else(|| text.match_indices(['[', '［']).find_map(|(at, _)| self.at(text, at, is_task)))
+        let in_brackets = || text.match_indices(['[', '［']).find_map(|(at, _)| self.at(text, at, is_task));
+        html_box(text).or_else(in_brackets).or_else(|| drawn_box(text)).or_else(|| box_in_code(text))
     }
 
     fn at<'a>(&self, text: &'a str, at: usize, is_task: bool) -> Option<Checkbox<'a>> {
@@ -137,7 +155,8 @@ impl Context {
         let is_box = match mark {
             Mark::Unknown => (is_first || is_numbered_name(before)) && !self.is_label(inside, after),
             _ if is_first => true,
-            _ if is_task && matches!(inside, " " | "-" | "~") && !is_instruction(before, after) => true,
+            _ if is_task && PLAIN_OPEN_MARKS.contains(&inside) && !is_instruction(before, after) => true,
+            _ if is_task && has(PUT_OFF, &inside.to_lowercase()) && !is_instruction(before, after) => true,
             _ if lower_words(inside).first().is_some_and(|word| has(FINISHED, word)) => false,
             _ => !matches!(inside, "" | "..." | "…") && is_beside_task(mark, before, after),
         };
@@ -162,7 +181,7 @@ impl Context {
     fn is_label(&self, inside: &str, after: &str) -> bool {
         let inside = inside.to_lowercase();
         let is_usual = has(LABELS, inside.trim_end_matches(|character: char| !character.is_alphabetic()));
-        let is_date = vocabulary::date_in(&inside) == Some(&inside);
+        let is_date = vocabulary::date_in(&inside).is_some_and(|date| inside.starts_with(date));
         let is_new_task = task_id(after).is_some_and(|id| !self.task_ids.contains(&id.to_lowercase()));
         (is_usual || is_date) && !is_new_task
     }
@@ -196,7 +215,8 @@ fn is_numbered_name(text: &str) -> bool {
 fn is_beside_task(mark: Mark, before: &str, after: &str) -> bool {
     let name = before.trim_end_matches(EMPHASIS);
     let is_short = name.split_whitespace().count() <= 2;
-    let follows_name = is_short && !name.ends_with(char::is_alphabetic) && !is_legend_label(name);
+    let is_field = name.ends_with(':') && mark != Mark::Ticked && !after.contains('[');
+    let follows_name = (is_short || is_field) && !name.ends_with(char::is_alphabetic) && !is_legend_label(name);
     let is_last = !after.contains(char::is_alphanumeric) && !before.contains("[ ]");
     follows_name || (is_last && mark != Mark::Ticked)
 }
@@ -210,16 +230,34 @@ pub(super) fn is_legend_label(text: &str) -> bool {
     words.iter().any(names_legend) && words.iter().all(|word| names_legend(word) || has("status task", word))
 }
 
+fn html_box(text: &str) -> Option<Checkbox<'_>> {
+    let (attributes, after) = text.strip_prefix("<input ")?.split_once('>')?;
+    let is_checked = attributes.split([' ', '=', '/']).any(|word| word == "checked");
+    let mark = if is_checked { Mark::Ticked } else { Mark::Empty };
+    attributes.contains("checkbox").then_some(Checkbox { mark, before: "", inside: "", after })
+}
+
 fn drawn_box(text: &str) -> Option<Checkbox<'_>> {
-    if let Some((attributes, after)) = text.strip_prefix("<input ").and_then(|tag| tag.split_once('>'))
-        && attributes.contains("checkbox")
-    {
-        let is_checked = attributes.split([' ', '=', '/']).any(|word| word == "checked");
-        let mark = if is_checked { Mark::Ticked } else { Mark::Empty };
-        return Some(Checkbox { mark, before: "", inside: "", after });
-    }
-    let after = DRAWN_BOXES.iter().find_map(|drawn| text.strip_prefix(drawn))?;
-    Some(Checkbox { mark: Mark::Unknown, before: "", inside: "", after })
+    let (before, after) = DRAWN_BOXES.iter().find_map(|drawn| text.split_once(drawn))?;
+    let mark = Mark::Unknown;
+    is_beside_task(mark, before, after).then_some(Checkbox { mark, before, inside: "", after })
+}
+
+/// A box in backticks is an example, unless a task follows it, or it is the whole value of a cell or a field.
+fn box_in_code(text: &str) -> Option<Checkbox<'_>> {
+    let (before, code) = text.split_once('`')?;
+    let (inside, after) = brackets(code)?;
+    let after = after.strip_prefix('`')?;
+    let mark = mark(inside, after);
+    let task = after.trim_matches(EMPHASIS);
+    let is_box = if task.is_empty() {
+        before.is_empty() || lower_words(before) == ["status"]
+    } else {
+        let begins_task = task.starts_with(|first: char| first.is_uppercase() || first.is_numeric());
+        before.is_empty() && begins_task && !wording::is_known_status(task)
+    };
+    let is_plain = mark == Mark::Ticked || PLAIN_OPEN_MARKS.contains(&inside);
+    (is_box && is_plain).then_some(Checkbox { mark, before, inside, after })
 }
 
 /// If the text begins with brackets: what is inside, and what follows.

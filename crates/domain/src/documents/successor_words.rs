@@ -1,7 +1,7 @@
 //! How records name their successors, in each language whose label *Status* is read. All words are in lower case.
 
 /// These say that the record was replaced, also without *by*. They have no endings for gender and number.
-pub(super) const PASSIVE: &str = "abgelöst,überholt,vervangen,opgevolgd,remplacé,supplanté,supersédé,\
+pub(super) const PASSIVE: &str = "abgelöst,überholt,vervangen,opgevolgd,remplacé,rendu obsolète,supplanté,supersédé,\
     reemplazad,remplazad,sustituid,superad,supersedid,substituíd,substituid,sostituit,superat,rimpiazzat,\
     substituït,substituïd,reemplaçat,reemplaçad,zastąpion,nahrazen,nahraden,ersatt,ersätts,erstattes,korvattu,digantikan,diganti,\
     felváltva,leváltva,lecserélve,felülírva,helyettesítve,yerini alan,yerine geçen,değiştirildi,заменен,заменён,замещен,замещён,\
@@ -14,7 +14,8 @@ pub(super) const PASSIVE: &str = "abgelöst,überholt,vervangen,opgevolgd,rempla
 pub(super) const NOUNS: &str = "successor nachfolger opvolger successeur sucesor sucessor następca utód преемник 後継";
 
 /// These need *by*: `Ersetzt ADR 3` names a predecessor, and `Ersetzt durch ADR 9` a successor.
-pub(super) const TWO_WAY: &str = "superseded superceded replaced obsoleted deprecated ersetzt erstattet remplace";
+pub(super) const TWO_WAY: &str =
+    "superseded superceded replaced overridden obsoleted deprecated ersetzt erstattet remplace";
 
 pub(super) const BY: &str = "by,with,in favor of,in favour of,durch,von,door,par,por,pelo,pela,per,pel,da,dal,dall,dalla,przez,av,af,oleh,\
     dengan,на,από,bởi,bằng,بواسطة,بـ,توسط,با,על ידי";
@@ -39,6 +40,7 @@ pub(super) const OTHER_SUBJECTS: &str =
 
 /// Words that may stand before the phrase if the whole record is meant: `Update: this decision has been superseded by ADR 9`.
 pub(super) const WHOLE_RECORD: &str = "adr and been but decision document edit fully has is it later note now proposal record rfc since the \
+    annulé annulée caution important warning \
     then this update updated was aber dann diese dieser dieses dokument entscheidung hinweis inzwischen ist später und wird wurde besluit \
     beslissing deze dit werd a ce cet cette décision désormais est et été mais puis decisión es esta este fue ha luego nota pero sido y \
     decisão depois e foi decisione poi questa questo stata stato è aquesta decisió estat decyzja ta został została bylo byl rozhodnutí toto \

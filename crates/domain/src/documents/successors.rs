@@ -38,6 +38,9 @@ pub(super) fn in_status(status: &str, own_number: Option<u32>) -> Option<String>
 
 /// `superseded by ADR 9` for `This record was superseded by ADR 9`, so that its group is `superseded`. `own_number` is that of the title.
 pub(super) fn in_statement(text: &str, own_number: Option<u32>) -> Option<String> {
+    if let Some(successor) = in_active_voice(text) {
+        return Some(format!("Superseded by {successor}"));
+    }
     let Phrase { start, successor, has_direction } = phrase(text)?;
     let (subject, rest) = text.split_at_checked(start)?;
     let may_be_later = match wording::first_number(&successor) {
@@ -53,6 +56,13 @@ pub(super) fn in_statement(text: &str, own_number: Option<u32>) -> Option<String
     let is_unopened = statement.matches([')', '）']).count() > statement.matches(['(', '（']).count();
     let statement = if is_unopened { statement.rsplit_once([')', '）'])?.0 } else { statement };
     (!statement.is_empty()).then(|| statement.to_owned())
+}
+
+/// `ADR 9` for `ADR 9 supersedes this decision.`
+fn in_active_voice(text: &str) -> Option<&str> {
+    let (successor, object) = text.split_once(" supersedes this").or_else(|| text.split_once(" replaces this"))?;
+    let is_reference = successor.split(' ').count() <= 2 && successor.ends_with(char::is_numeric);
+    (is_reference && is_whole_record(object)).then_some(successor)
 }
 
 /// Whether a text has such a phrase about a whole record, which may be another one.
@@ -87,6 +97,7 @@ fn before_successor(text: &str) -> Option<Phrase> {
         let is_reference = lower_words(rest.split(char::is_numeric).next()?).len() <= 2;
         let is_passive = !has(TWO_WAY, verb)
             || (has_colon && has("superseded superceded", verb))
+            || (verb == "superseded" && rest.starts_with(" in adr"))
             || rest.trim_start().starts_with(['→', '-', '—', ',', '(']);
         let has_direction = successor.is_some();
         let successor = successor.unwrap_or(rest).to_owned();
@@ -145,7 +156,10 @@ fn start_of_reference(text: &str) -> Option<usize> {
 }
 
 fn is_whole_record(subject: &str) -> bool {
-    let words = lower_words(subject);
+    // `Update (May 2024): this record is no longer valid and was superseded`.
+    let dated = subject.split_once("):").filter(|(label, _)| label.starts_with("Update") || label.starts_with("Note"));
+    let subject = dated.map_or(subject, |(_, rest)| rest);
+    let words = lower_words(&subject.replace("no longer valid", ""));
     // `This` may be followed by any name for the record, such as `This KEP`.
     let unnamed = if words.first().is_some_and(|word| word == "this") { 2 } else { 0 };
     let is_active = words.last().is_some_and(|word| has(AUXILIARIES, word));

@@ -5,7 +5,7 @@ use super::header::Header;
 use super::markup::{without_bullets, words};
 use super::outline::Outline;
 use super::successor_words::{ENDED, TWO_WAY};
-use super::successors::{COLONS, in_statement, in_status};
+use super::successors::{COLONS, in_statement, in_status, is_denied};
 use super::vocabulary::{has, lower_words};
 use super::written::Written;
 use super::{languages, neighbours, section};
@@ -13,7 +13,7 @@ use super::{languages, neighbours, section};
 /// How far below the header a notice such as `> Superseded by ADR 9` may stand.
 const NOTICE_LINES_MAX: usize = 4;
 
-/// The statement about a successor that replaces this status: from the status itself, the header, or a section *Status*.
+/// The statement about a successor that replaces this status: from the status itself, the header, or a section.
 pub(super) fn instead_of(status: &str, header: &Header, prose: &Outline<'_>, labels: &[Field]) -> Option<String> {
     let is_status =
         labels.iter().any(|label| has("stage state", label.as_str()) || languages::is_status_label(label.as_str()));
@@ -35,7 +35,35 @@ pub(super) fn instead_of(status: &str, header: &Header, prose: &Outline<'_>, lab
         .or_else(|| prose.above_sections().iter().take(prose.header().len() + NOTICE_LINES_MAX).find_map(in_line))
         .or_else(|| header.iter().find_map(in_field))
         .or_else(|| labels.iter().find_map(|label| in_statement(&section::status(prose, label)?, own_number)))
+        .or_else(|| in_sections(prose, labels))
         .map(|statement| neighbours::split_value(&statement).0.to_owned())
+}
+
+/// An item of a section *Links*, or a link below `Superseded by`. That may be a heading, or a line of the section *Status*.
+fn in_sections(prose: &Outline<'_>, labels: &[Field]) -> Option<String> {
+    let own_number = prose.number();
+    let below_phrase = |phrase: &str, line: &str| {
+        let line = without_bullets(line);
+        if !line.starts_with('[') || !is_denied(&words(phrase)) {
+            return None;
+        }
+        in_notice(&format!("{phrase} {line}"), own_number)
+    };
+    prose.headings.iter().filter(|(_, heading)| heading.level <= 2).find_map(|(index, heading)| {
+        let mut lines = prose.section_below(*index).iter().filter(|line| !line.trim().is_empty());
+        let name = heading.name();
+        if name == "links" {
+            // A nested item is about the document above it.
+            lines
+                .filter(|line| !line.starts_with([' ', '\t']))
+                .find_map(|line| in_notice(without_bullets(line), own_number))
+        } else if labels.iter().any(|label| label.is(&name)) {
+            let phrase = lines.find(|line| words(line).ends_with(COLONS))?;
+            below_phrase(phrase, lines.next()?)
+        } else {
+            below_phrase(heading.text, lines.next()?)
+        }
+    })
 }
 
 /// Prose needs a number or a link, because `This API is replaced by a queue` is not about the record. A field needs neither.

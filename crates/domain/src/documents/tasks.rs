@@ -23,8 +23,11 @@ const MEANINGS: &str = "failed incomplete optional parallel partial skipped unch
 /// The minimum extra indentation of a nested item, in columns.
 const NESTED_INDENT: usize = 2;
 
-/// Outside a list, a block with this indent is code.
+/// Outside a list, a block with this indent is code, if the line above it has one of the [`EXAMPLE_WORDS`].
 const CODE_INDENT: usize = 4;
+
+const EXAMPLE_WORDS: &str =
+    "beispiel ejemplo example examples exemple form format like looks sample syntax template write written";
 
 struct Task {
     mark: Mark,
@@ -89,12 +92,12 @@ impl TaskList {
         let mut items: Vec<Item> = Vec::new();
         let mut legend = Legend::Outside;
         let mut is_in_paragraph = false;
-        let mut follows_prose = false;
+        let mut follows_example_label = false;
         for (index, line) in lines.iter().enumerate() {
             let line = line.trim_start_matches('>');
             let indent = indent(line);
             legend = legend.at(line);
-            let is_code = items.is_empty() && follows_prose && !is_in_paragraph && indent >= CODE_INDENT;
+            let is_code = items.is_empty() && follows_example_label && !is_in_paragraph && indent >= CODE_INDENT;
             if line.trim().is_empty() || is_code {
                 is_in_paragraph = false;
                 continue;
@@ -112,7 +115,7 @@ impl TaskList {
                 items.retain(|item| item.indent + NESTED_INDENT <= indent);
             }
             is_in_paragraph = !is_heading;
-            follows_prose = !is_heading;
+            follows_example_label = !is_heading && lower_words(line).iter().any(|word| has(EXAMPLE_WORDS, word));
             if boxes.iter().any(|checkbox| checkbox.before.is_empty()) && !line.starts_with(['|', '#']) {
                 list.first_line.get_or_insert(index);
                 if let Some(parent) = items.iter().rev().find_map(|item| item.task) {

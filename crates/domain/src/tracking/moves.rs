@@ -38,7 +38,13 @@ pub(super) fn moves_of<'a>(
         }
     }
     let mut by_place = with_folders(commit, &folders);
-    by_place.extend(into_archives(commit));
+    for (to, from) in into_archives(commit) {
+        let documents = before.get(from).zip(after.get(to));
+        let pair = documents.map(|(old, new)| Pair { old: Version::new(from, old), new: Version::new(to, new) });
+        if !pair.is_some_and(|pair| pair.only_shares_name()) {
+            by_place.insert(to, from);
+        }
+    }
     let sources: BTreeSet<&[u8]> = by_place.values().copied().collect();
     moves.retain(|_, from| !sources.contains(from));
     moves.extend(by_place);
@@ -156,7 +162,11 @@ impl<'a> Version<'a> {
         let title = document.title.as_ref().map_or("", Title::as_str);
         let mut title_words = specific_words(title);
         // `Upgrade to Node 22`. A number in the first two words is more likely that of the document.
-        let numbers = title.split(' ').skip(2).filter(|word| word.contains(char::is_numeric));
+        // In `Phase 2` or `Q2 plan`, however, the number is all that the title and the name say.
+        let is_only_name = title.to_lowercase().replace(' ', "-") == place.name && title.split(' ').count() == 2;
+        let is_subject = is_only_name && title.starts_with(char::is_alphabetic) && !title.contains('-');
+        let numbers =
+            title.split(' ').skip(if is_subject { 0 } else { 2 }).filter(|word| word.contains(char::is_numeric));
         title_words.extend(numbers.map(str::to_owned));
         Self { path, document, place, name_words, title_words }
     }
@@ -182,12 +192,13 @@ impl Pair<'_> {
         if let (Some(old), Some(new)) = (&old.document.fingerprint.id, &new.document.fingerprint.id) {
             return old == new;
         }
-        // Each folder counts from 1, and spec-kit gives the number of a deleted spec to the next one.
+        // Each folder counts from 1, and tools give the number of a deleted document to the next one.
         let is_same_series =
             old.place.parent == new.place.parent && !old.place.is_folder && !old.place.may_share_number();
+        let keeps_text = old.document.fingerprint.is_kept_in(&new.document.fingerprint);
         old.place.number().is_some()
             && old.place.number() == new.place.number()
-            && (is_same_series || self.shares_a_word())
+            && ((is_same_series && keeps_text) || self.shares_a_word())
     }
 
     /// A title that another document has too is that of a template.
@@ -263,6 +274,17 @@ impl Pair<'_> {
         let has_id = old.id().or(new.id()).is_some();
         let keeps_folder = old.place.is_folder && old.place.name == new.place.name;
         !has_id && !keeps_folder && old.name_words == new.name_words && says_more(old, new) && says_more(new, old)
+    }
+
+    /// `auth` and `mobile/auth`, with unrelated titles and texts. Not every folder further down is an archive.
+    fn only_shares_name(&self) -> bool {
+        let Self { old, new } = self;
+        let is_archived =
+            new.place.is_dated || String::from_utf8_lossy(new.place.parent).to_lowercase().contains("archiv");
+        !is_archived
+            && self.has_other_subject()
+            && !overlap(&old.title_words, &new.title_words)
+            && !old.document.fingerprint.is_kept_in(&new.document.fingerprint)
     }
 
     fn has_other_id(&self) -> bool {

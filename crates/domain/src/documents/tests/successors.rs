@@ -146,3 +146,25 @@ fn opening_prose_needs_a_number_or_a_link() {
     check(Some("Accepted"), &["Status: Accepted\n\nThis API is replaced by a queue in this proposal.\n"]);
     check(Some("Replaced by Queues"), &["Status: Accepted\n\n> Replaced by [Queues](queues.md)\n"]);
 }
+
+#[test]
+fn a_successor_may_stand_in_a_longer_sentence_a_list_or_another_section() {
+    let record =
+        |text: &str| format!("# 3. Queues\n\n## Status\n\nAccepted\n\n{}\n", text.replace('@', "[ADR-9](9.md)"));
+    for (status, text) in [
+        ("Superseded by: ADR-9", "Superseded by:\n\n- @"),
+        ("Superseded by ADR-9", "## Links\n\n* Refines [ADR-1](1.md)\n* Superseded by @"),
+        ("Superseded by ADR-9", "## Superseded by\n\n@"),
+        ("Superseded by ADR-9", "@ supersedes this decision."),
+        ("Superseded by ADR-9", ":warning: Superseded by @"),
+        ("Superseded in ADR-9", "Superseded in @"),
+        ("superseded by ADR-9", "**Update (May 2024):** This decision has been superseded by @"),
+        ("replaced by ADR-9", "This ADR is no longer valid and has been replaced by @"),
+        ("remplacé par ADR-9", "Annulé et remplacé par @"),
+        ("Accepted", "## Links\n\n* [ADR-1](1.md)\n  * Superseded by @"),
+        ("Accepted", "## Superseded by\n\nNone"),
+        ("Accepted", "@ partly supersedes this decision."),
+    ] {
+        check(Some(status), &[&record(text)]);
+    }
+}

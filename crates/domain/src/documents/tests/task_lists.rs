@@ -131,6 +131,8 @@ fn links_labels_and_legends_are_no_tasks() {
         "## Phase 1 [COMPLETE]\n\nOpen tasks begin with [ ].",
         "Legend: [ ] open, [x] done\n\n- [B] = blocked",
         "- [ ] = Not started\n- [x] = Done\n\n[ ] = to be done, [x] = done",
+        "- `[ ]` Not started\n- `[x]` Done\n- `[-]` - under way\n\nLegend: ⬜ open",
+        "- [2024-01-01 10:00] Shipped\n- [RFC 7231] HTTP",
         "- Returns `[ ]`, string[] or []\n\nChange [ ] to [x].",
     ] {
         check("Done (1/1)", &[&format!("# [Shop] Tasks\n\n{other}\n\n- [x] T1 [API] a\n")]);
@@ -173,12 +175,30 @@ fn a_task_that_resembles_a_legend_a_link_or_a_tag_is_open() {
         "# [needs access] Deploy",
         "[B] Deploy",
         "- <input type=\"checkbox\" disabled> b",
+        "- `[ ]` Ship it",
+        "| b | `[/]` |",
+        "**Task 2: Ship the cart** [ ]",
+        "Phase 2 rollout status: [ ] pending",
+        "### Task 2: Ship ⬜",
+        "- T002 ☐ Ship",
+        "- ( ) Ship",
+        "### Ship the cart [BLOCKED] - needs keys",
+        "Remaining:\n\n    - [ ] Ship",
         "- [MANUAL] b",
         "## [MANUAL] b",
     ] {
         check("In progress (1/2)", &[&format!("- [x] [MANUAL] a\n\n{open}\n")]);
     }
-    check("In progress (1/2)", &["- [x] b [ ] c\n", "| [x] b<br>[ ] c |\n", "| a | [x] |\n| b | [] |\n"]);
+    check(
+        "In progress (1/2)",
+        &[
+            "- [x] b [ ] c\n",
+            "- [x] `b` [~] c\n",
+            "| [x] b [ ] c |\n",
+            "| [x] b<br>[ ] c |\n",
+            "| a | [x] |\n| b | [] |\n",
+        ],
+    );
 }
 
 #[test]
