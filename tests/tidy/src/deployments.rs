@@ -6,9 +6,12 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::tools::Python;
-use crate::{Trouble, root, run, tools};
+use crate::{Depth, Trouble, root, run, tools};
 
 const TESTS: &str = "tests/deploy";
+
+/// These tests take over a minute, so only the long run has them.
+const LONG_TESTS: [&str; 2] = ["test_a_cluster_goes_from_installation_to_restore", "test_each_fault_is_reported_once"];
 
 /// Its name does not begin with `test_`, so pytest runs it only if it is named.
 const REGIONS: &str = "tests/deploy/long_regions.py";
@@ -54,7 +57,7 @@ const PROGRAMS: [(&str, &str); 17] = [
 ///
 /// # Errors
 /// [`Trouble::NotRun`] if a tool cannot be installed; [`Trouble::Failed`], with what was found above it.
-pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
+pub(crate) fn check(program: &Path, depth: Depth) -> Result<(), Trouble> {
     tools::programs(&PROGRAMS)?;
     let (python, path) = (tools::deployment_tests()?, tools::path_with_helm()?);
     let scripts = "git grep --untracked -lE '^#!.*sh$' deploy tests/deploy | xargs shellcheck";
@@ -62,7 +65,11 @@ pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
     run(tools::actionlint()?.current_dir(root()))?;
     run(python.program("ruff").args(["check", "--no-cache", TESTS]).current_dir(root()))?;
     run(python.program("ruff").args(["format", "--check", "--no-cache", TESTS]).current_dir(root()))?;
-    run(&mut pytest(&python, TESTS, &path, program))
+    let mut pytest = pytest(&python, TESTS, &path, program);
+    if depth == Depth::Usual {
+        pytest.args(["-k", &format!("not ({})", LONG_TESTS.join(" or "))]);
+    }
+    run(&mut pytest)
 }
 
 /// Installs the chart in three regions, whose pods run this program.

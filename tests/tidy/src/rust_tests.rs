@@ -18,10 +18,12 @@ const TEST_THREADS_MIN: usize = 4;
 const HEAVY_TESTS: [&str; 2] = ["partition::planes::", "partition::sizes::"];
 
 /// These end-to-end tests take over a minute, so only the long run has them. A test that the page of guarantees names always runs.
-const LONG_TESTS: [&str; 11] = [
+const LONG_TESTS: [&str; 13] = [
     "backup::a_file_that_no_node_has_is_taken_from_an_earlier_backup_or_else_left_out",
     "cli::mirror::a_file_is_compared_with_the_listing_where_changes_were_missed",
     "damage::files_that_are_damaged_or_missing_everywhere_are_pushed_again",
+    "engine_damage::a_damaged_leader_reports_it",
+    "forges::gitea::each_pull_request_has_one_true_comment",
     "partition::only_projections::a_node_with_only_projections_keeps_its_seat",
     "partition::packages::a_package_outlives_the_node_that_took_it",
     "partition::phases::a_node_recovers_from_a_kill_in_any_phase",
@@ -123,9 +125,14 @@ fn end_to_end_command(depth: Depth) -> Command {
     tests
 }
 
-pub(crate) fn simulator(_: Depth) -> Result<(), Trouble> {
+pub(crate) fn simulator(depth: Depth) -> Result<(), Trouble> {
     install(&[("chromium", "chromium")]);
-    run(&mut SIMULATOR.command())
+    let mut tests = SIMULATOR.command();
+    if depth == Depth::Usual {
+        // Each of these tests takes minutes.
+        tests.args(["--skip", "regressions::"]);
+    }
+    run(&mut tests)
 }
 
 /// If that fails, the tests that need the programs report that they have not run.

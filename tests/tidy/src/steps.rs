@@ -9,9 +9,6 @@ use crate::{
 /// The step that builds the programs and tests that later steps run.
 pub const BUILD: &str = "build";
 
-/// The simulator and the tests ask more features of the libraries than `plimsoll` does.
-const PACKAGES_WITH_MORE_FEATURES: [&str; 3] = ["plimsoll-sim", "plimsoll-tests", "plimsoll-released"];
-
 /// One check.
 #[derive(Debug)]
 pub struct Step {
@@ -79,12 +76,12 @@ pub static STEPS: [Step; 22] = [
         .long(),
     Step::new(Lane::Computing, "format", "rustfmt", format),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
-    Step::new(Lane::Computing, "docs", "rustdoc", documentation),
+    Step::new(Lane::Computing, "docs", "rustdoc", documentation).long(),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
     Step::new(Lane::Computing, "macos", "the workspace and its tests compile for macOS", macos::check).long(),
     Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
-    Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
+    Step::new(Lane::EndToEnd, "simulator", "its commands, and with --long its regressions", rust_tests::simulator)
         .after_build(),
     Step::new(Lane::EndToEnd, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
         .after_build(),
@@ -92,7 +89,7 @@ pub static STEPS: [Step; 22] = [
     Step::new(Lane::EndToEnd, "regions", "the chart in three regions, with real API servers", regions)
         .after_build()
         .long(),
-    Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |_| deployments::check(&program()))
+    Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |depth| deployments::check(&program(), depth))
         .after_build(),
     Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
     Step::new(Lane::Tools, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
@@ -109,14 +106,10 @@ fn format(_: Depth) -> Result<(), Trouble> {
     run(cargo().args(["fmt", "--all", "--check"]))
 }
 
-fn documentation(depth: Depth) -> Result<(), Trouble> {
+fn documentation(_: Depth) -> Result<(), Trouble> {
     let mut doc = cargo();
     doc.env("RUSTDOCFLAGS", "--deny warnings");
     doc.args(["doc", "--workspace", "--no-deps", "--locked", "--quiet", "--document-private-items"]);
-    if depth == Depth::Usual {
-        // Without these, rustdoc reuses what the step `shipped` has compiled.
-        doc.args(PACKAGES_WITH_MORE_FEATURES.iter().flat_map(|package| ["--exclude", package]));
-    }
     run(&mut doc)
 }
 
