@@ -56,11 +56,11 @@ pub(super) const NOTHING: &str = "false if link n na nil no none not nothing nul
     blank never number partially partly \
     pending unknown tba todo s žádné žádný nincs yok ei なし 無し 該当なし 未定 无 無 暂无 없음";
 
-/// A value that begins like this names no successor, whatever follows.
+/// Prefixes that mean "no successor". The rest of the value is ignored.
 pub(super) const DENIALS: [&str; 8] =
     ["none ", "nothing ", "not yet ", "no other ", "n/a ", "tbd ", "link to the ", "link to a "];
 
-/// These may accompany a word for nothing: `N/A`, `none so far`, `link to the new ADR`.
+/// Filler words that can appear with a word of [`NOTHING`]: `N/A`, `none so far`, `link to the new ADR`.
 pub(super) const AFTER_NOTHING: &str = "a adr any applicable at currently date decision far for known leave moment new newer now o one present \
     record replacement so successor superseded superseding the this time to yet ainda bisher có encore instant l le objet pour";
 

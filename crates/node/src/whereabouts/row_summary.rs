@@ -34,7 +34,8 @@ pub(super) fn progress(answer: &Whereabouts, is_reverted: bool) -> String {
     text
 }
 
-/// What the rows that count still lack. `reverted` has names of rows. `unlisted` is the number of refs without a row, apart from issues.
+/// What the rows that count still lack. `reverted` has the names of the reverted rows.
+/// `unlisted` is the number of refs without a row, apart from issues.
 pub(super) fn waiting_for(rows: &[WhereRef], reverted: &[String], unlisted: usize) -> Option<String> {
     let has_environment = |row: &WhereRef| row.steps.iter().any(|step| step.kind() == StepKind::Running);
     let is_deployed_elsewhere = rows.iter().any(has_environment);
