@@ -129,8 +129,8 @@ pub(crate) fn simulator(depth: Depth) -> Result<(), Trouble> {
     install(&[("chromium", "chromium")]);
     let mut tests = SIMULATOR.command();
     if depth == Depth::Usual {
-        // Each of these tests takes minutes.
-        tests.args(["--skip", "regressions::"]);
+        // This test takes over a minute.
+        tests.args(["--skip", "regressions::regression_scenarios_pass"]);
     }
     run(&mut tests)
 }

@@ -81,7 +81,7 @@ pub static STEPS: [Step; 22] = [
     Step::new(Lane::Computing, "macos", "the workspace and its tests compile for macOS", macos::check).long(),
     Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
-    Step::new(Lane::EndToEnd, "simulator", "its commands, and with --long its regressions", rust_tests::simulator)
+    Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),
     Step::new(Lane::EndToEnd, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
         .after_build(),
