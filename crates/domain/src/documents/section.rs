@@ -12,8 +12,14 @@ const SUBSECTION_LEVEL: usize = 3;
 /// A section is not read beyond so many lines.
 const LINES_MAX: usize = 100;
 
-/// The status in the highest section with this name, or else below a label near the top.
-pub(super) fn status(outline: &Outline<'_>, field: &Field) -> Option<String> {
+/// The lines below a heading, or below a label.
+pub(super) struct Section<'a> {
+    heading: Option<&'a Heading<'a>>,
+    pub(super) lines: &'a [&'a str],
+}
+
+/// The highest section with this name, or else the lines below a label near the top.
+pub(super) fn find<'a>(outline: &'a Outline<'_>, field: &Field) -> Option<Section<'a>> {
     let named = outline.headings.iter().filter(|(_, heading)| is_named(heading, field));
     let Some((line, heading)) = named.min_by_key(|(_, heading)| heading.level) else {
         return below_label(outline, field);
@@ -21,8 +27,18 @@ pub(super) fn status(outline: &Outline<'_>, field: &Field) -> Option<String> {
     if heading.level >= SUBSECTION_LEVEL && outline.is_about_something_else(*line) {
         return None;
     }
+    Some(Section { heading: Some(heading), lines: outline.section_below(*line) })
+}
+
+/// The status in the section with this name.
+pub(super) fn status(outline: &Outline<'_>, field: &Field) -> Option<String> {
+    let section = find(outline, field)?;
+    let in_lines = || choose(&statements(section.lines, field), outline);
+    let Some(heading) = section.heading else {
+        return in_lines();
+    };
     let in_heading = in_heading(heading, field).filter(|status| wording::reads_as_status(status));
-    let status = in_heading.or_else(|| choose(&statements(outline.section_below(*line), field), outline))?;
+    let status = in_heading.or_else(in_lines)?;
     // In many languages, the same word heads a section on the state of a program.
     let is_translated = *field != Field::status() && languages::is_status_label(field.as_str());
     let is_sentence = status.ends_with(['.', '。']) && status.contains(' ') && !wording::is_known_status(&status);
@@ -45,7 +61,7 @@ fn in_heading(heading: &Heading<'_>, field: &Field) -> Option<String> {
 }
 
 /// A label on a line of its own is as good as a heading. A link is an entry of a table of contents.
-fn below_label(outline: &Outline<'_>, field: &Field) -> Option<String> {
+fn below_label<'a>(outline: &'a Outline<'_>, field: &Field) -> Option<Section<'a>> {
     let is_emphasised = |line: &str| line.starts_with(|first: char| "*_".contains(first) || first.is_uppercase());
     let is_label = |line: &&str| is_emphasised(line.trim()) && !line.contains('[') && field.is(line);
     let label = outline.top().iter().position(is_label).filter(|label| !outline.is_about_something_else(*label))?;
@@ -53,7 +69,7 @@ fn below_label(outline: &Outline<'_>, field: &Field) -> Option<String> {
     // The next label or field ends it.
     let is_next = |line: &&str| Found::at(line, &[]).is_some() && vocabulary::opening(&words(line)) == Opening::Other;
     let lines = &lines[..lines.iter().position(is_next).unwrap_or(lines.len())];
-    choose(&statements(lines, field), outline)
+    Some(Section { heading: None, lines })
 }
 
 /// What a section says: its lines as plain words, with those that wrap joined, and without the help of a template.

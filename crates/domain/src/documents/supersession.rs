@@ -2,7 +2,7 @@
 
 use super::fields::Field;
 use super::header::Header;
-use super::markup::{without_bullets, words};
+use super::markup::{is_item, without_bullets, words};
 use super::outline::Outline;
 use super::successor_words::{ENDED, TWO_WAY};
 use super::successors::{COLONS, in_statement, in_status, is_denied};
@@ -32,38 +32,79 @@ pub(super) fn instead_of(status: &str, header: &Header, prose: &Outline<'_>, lab
         sentences.find_map(|sentence| in_notice(sentence, own_number))
     };
     in_status(status, own_number)
-        .or_else(|| prose.above_sections().iter().take(prose.header().len() + NOTICE_LINES_MAX).find_map(in_line))
+        .or_else(|| opening(prose).iter().find_map(in_line))
         .or_else(|| header.iter().find_map(in_field))
         .or_else(|| labels.iter().find_map(|label| in_statement(&section::status(prose, label)?, own_number)))
-        .or_else(|| in_sections(prose, labels))
+        .or_else(|| in_next_line(prose, labels))
+        .or_else(|| in_sections(prose))
         .map(|statement| neighbours::split_value(&statement).0.to_owned())
 }
 
-/// An item of a section *Links*, or a link below `Superseded by`. That may be a heading, or a line of the section *Status*.
-fn in_sections(prose: &Outline<'_>, labels: &[Field]) -> Option<String> {
+/// The header, and the lines after it that can hold a notice.
+fn opening<'a>(prose: &'a Outline<'_>) -> &'a [&'a str] {
+    let lines = prose.above_sections();
+    &lines[..lines.len().min(prose.header().len() + NOTICE_LINES_MAX)]
+}
+
+/// A link below the line `Superseded by:`, in the header or the status section.
+fn in_next_line(prose: &Outline<'_>, labels: &[Field]) -> Option<String> {
     let own_number = prose.number();
-    let below_phrase = |phrase: &str, line: &str| {
-        let line = without_bullets(line);
-        if !line.starts_with('[') || !is_denied(&words(phrase)) {
+    // After an empty field at the end of the header, the first paragraph may begin with an unrelated link.
+    let in_header = two_line_fields(opening(prose)).filter(|(_, value)| is_item(value));
+    let sections = labels.iter().filter_map(|label| section::find(prose, label));
+    let in_status_section = sections.flat_map(|section| two_line_fields(section.lines));
+    in_header.chain(in_status_section).find_map(|(name, value)| below_phrase(name, value, own_number))
+}
+
+/// The names and values of the record's own fields whose value is in the next line with text.
+fn two_line_fields<'a>(lines: &'a [&'a str]) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let names = lines.iter().copied().enumerate().filter(|(_, line)| words(line).ends_with(COLONS));
+    names.filter_map(|(index, name)| {
+        let value = lines[index + 1..].iter().copied().find(|line| !line.trim().is_empty())?;
+        let are_sibling_items = is_item(name) && !is_nested(value);
+        let continues_sentence = name.starts_with(char::is_lowercase);
+        if are_sibling_items || continues_sentence || neighbours::is_about_another_document(lines, index) {
             return None;
         }
-        in_notice(&format!("{phrase} {line}"), own_number)
-    };
+        Some((name, value))
+    })
+}
+
+/// An item of a section *Links*, or a link below the heading *Superseded by*.
+fn in_sections(prose: &Outline<'_>) -> Option<String> {
+    let own_number = prose.number();
     prose.headings.iter().filter(|(_, heading)| heading.level <= 2).find_map(|(index, heading)| {
         let mut lines = prose.section_below(*index).iter().filter(|line| !line.trim().is_empty());
-        let name = heading.name();
-        if name == "links" {
-            // A nested item is about the document above it.
-            lines
-                .filter(|line| !line.starts_with([' ', '\t']))
-                .find_map(|line| in_notice(without_bullets(line), own_number))
-        } else if labels.iter().any(|label| label.is(&name)) {
-            let phrase = lines.find(|line| words(line).ends_with(COLONS))?;
-            below_phrase(phrase, lines.next()?)
+        if heading.name() == "links" {
+            lines.filter(|line| !is_nested(line)).find_map(|line| in_notice(without_bullets(line), own_number))
         } else {
-            below_phrase(heading.text, lines.next()?)
+            below_phrase(heading.text, lines.next()?, own_number)
         }
     })
+}
+
+/// A nested item is about the item above it.
+fn is_nested(line: &str) -> bool {
+    line.starts_with([' ', '\t'])
+}
+
+/// Completes a phrase that names no successor with the link to another document in the next line.
+fn below_phrase(phrase: &str, line: &str, own_number: Option<u32>) -> Option<String> {
+    let phrase = without_bullets(phrase);
+    let line = without_bullets(line);
+    if !starts_with_link_to_document(line) || !is_denied(&words(phrase)) {
+        return None;
+    }
+    in_notice(&format!("{phrase} {line}"), own_number)
+}
+
+/// Neither a checkbox nor an entry of a table of contents is such a link.
+fn starts_with_link_to_document(line: &str) -> bool {
+    let Some((text, rest)) = line.strip_prefix('[').and_then(|line| line.split_once(']')) else {
+        return false;
+    };
+    let is_checkbox = [" ", "x", "X"].contains(&text);
+    !is_checkbox && !rest.starts_with("(#")
 }
 
 /// Prose needs a number or a link, because `This API is replaced by a queue` is not about the record. A field needs neither.

@@ -152,7 +152,10 @@ fn a_successor_may_stand_in_a_longer_sentence_a_list_or_another_section() {
     let record =
         |text: &str| format!("# 3. Queues\n\n## Status\n\nAccepted\n\n{}\n", text.replace('@', "[ADR-9](9.md)"));
     for (status, text) in [
-        ("Superseded by: ADR-9", "Superseded by:\n\n- @"),
+        ("Superseded by: ADR-9", "- Superseded by:\n  - @"),
+        ("Superseded by: ADR-9", " Superseded by:\n\n - @"),
+        ("Superseded by: ADR-9", "Supersedes:\n\n- [ADR-1](1.md)\n\nSuperseded by:\n\n- @"),
+        ("Superseded by ADR-9, see why", "## Superseded by\n\n@, see [why](#why)"),
         ("Superseded by ADR-9", "## Links\n\n* Refines [ADR-1](1.md)\n* Superseded by @"),
         ("Superseded by ADR-9", "## Superseded by\n\n@"),
         ("Superseded by ADR-9", "@ supersedes this decision."),
@@ -167,4 +170,30 @@ fn a_successor_may_stand_in_a_longer_sentence_a_list_or_another_section() {
     ] {
         check(Some(status), &[&record(text)]);
     }
+}
+
+#[test]
+fn a_successor_in_the_next_line_is_found_wherever_the_status_is() {
+    for status in [
+        "## Status\n\nAccepted",
+        "### Status\n\nAccepted",
+        "## Current status\n\nAccepted",
+        "## Status: Accepted",
+        "**Status**\n\nAccepted",
+        "Status: Accepted",
+    ] {
+        for (expected, text) in [
+            ("Superseded by: ADR-9", "Superseded by:\n\n- [ADR-9](9.md)"),
+            ("Accepted", "Superseded by:\n\n- [ ] Security review"),
+            ("Accepted", "The mail design of ADR 1 was\nsuperseded by:\n\n- [ADR-2](2.md)"),
+            ("Accepted", "History of ADR 1:\n\nSuperseded by:\n\n- [ADR-2](2.md)"),
+            ("Accepted", "Supersedes:\n\n- [ADR-1](1.md)"),
+            ("Accepted", "Superseded by:\n\n- [1. Context](#1-context)"),
+            ("Accepted", "- Superseded by:\n- [Ticket 9](https://example.com/9)"),
+            ("Accepted", "- [ADR-1](1.md)\n  - Superseded by:\n    - [ADR-9](9.md)"),
+        ] {
+            check(Some(expected), &[&format!("# 3. Queues\n\n{status}\n\n{text}\n")]);
+        }
+    }
+    check(Some("Accepted"), &["# 3. Queues\n\nStatus: Accepted\nSuperseded by:\n\n[ADR-1](1.md) chose mail.\n"]);
 }
