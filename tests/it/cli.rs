@@ -147,6 +147,12 @@ fn a_watch_sees_what_a_post_changes() {
     let mut resumed = Background::start(command(&node.url, &["watch", "--from", from]));
     let lines = std::iter::from_fn(|| resumed.line());
     assert!(lines.take(100).any(|line| line.contains("another")), "it goes on where the other stopped");
+
+    assert_eq!(run(&node.url, &["delete", "another"]).code, 0);
+    let mut as_text = Background::start(command(&node.url, &["watch", "--from", from, "--output", "text"]));
+    let mut lines = std::iter::from_fn(|| as_text.line());
+    let deletion = lines.find(|line| line.contains("another")).expect("it sees the deletion");
+    assert_eq!(deletion.split_whitespace().last(), Some("retired"));
 }
 
 #[test]

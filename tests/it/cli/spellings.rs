@@ -27,6 +27,7 @@ const PAIRS: &[(&str, &str, i32)] = &[
     ("export --data-dir @/none @/out", "artifacts export --data-dir @/none @/out", 2),
     ("directive get login", "directives get login", 0),
     ("directive list", "directives list", 0),
+    ("directive retire none", "directives delete none", 5),
     ("push @/none --producer ci --subject s", "packages push @/none --producer ci --subject s", 2),
     ("pull PACKAGE @/copy", "packages pull PACKAGE @/copy", 0),
     ("manifest PACKAGE", "packages manifest PACKAGE", 0),
