@@ -33,7 +33,7 @@ pub enum Lane {
     First,
     /// Keeps all cores busy. Of the parallel lanes only this one compiles, as cargo locks the target folder.
     Computing,
-    /// Runs nodes, real or simulated.
+    /// Runs the slow suites, and then short steps, so that it ends at about the same time as [`Lane::Tools`].
     EndToEnd,
     /// Waits for downloads, browsers and other tools.
     Tools,
@@ -75,7 +75,9 @@ pub static STEPS: [Step; 22] = [
         .after_build()
         .long(),
     Step::new(Lane::Computing, "format", "rustfmt", format),
-    Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
+    Step::new(Lane::Computing, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
+        .after_build(),
+    Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped).long(),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation).long(),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
     Step::new(Lane::Computing, "macos", "the workspace and its tests compile for macOS", macos::check).long(),
@@ -83,8 +85,8 @@ pub static STEPS: [Step; 22] = [
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),
-    Step::new(Lane::EndToEnd, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
-        .after_build(),
+    Step::new(Lane::EndToEnd, "api-fuzz", "requests that are drawn from the OpenAPI document", api_fuzz).after_build(),
+    Step::new(Lane::EndToEnd, "manifests", "other encoders write the same manifests", other_encoders).after_build(),
     Step::new(Lane::EndToEnd, "kubernetes", "the chart under three real kubelets", kubernetes).after_build().long(),
     Step::new(Lane::EndToEnd, "regions", "the chart in three regions, with real API servers", regions)
         .after_build()
@@ -93,8 +95,6 @@ pub static STEPS: [Step; 22] = [
         .after_build(),
     Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
     Step::new(Lane::Tools, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
-    Step::new(Lane::Tools, "api-fuzz", "requests that are drawn from the OpenAPI document", api_fuzz).after_build(),
-    Step::new(Lane::Tools, "manifests", "other encoders write the same manifests", other_encoders).after_build(),
     Step::new(Lane::Tools, "licences", "licences and sources of the dependencies", licences),
 ];
 
@@ -114,16 +114,11 @@ fn documentation(_: Depth) -> Result<(), Trouble> {
 }
 
 /// The other steps compile the whole workspace, with each feature that any of its packages asks of a library.
-///
-/// For each program, all our crates are checked once more. So only `--long` checks the simulator, and the feature `otlp`.
-fn shipped(depth: Depth) -> Result<(), Trouble> {
+fn shipped(_: Depth) -> Result<(), Trouble> {
     let check = |selection: &[&str]| run(cargo().args(["check", "--quiet", "--locked"]).args(selection));
     check(&["--package", "plimsoll-cli"])?;
-    if depth == Depth::Long {
-        check(&["--package", "plimsoll-sim"])?;
-        check(&["--package", "plimsoll-commands", "--features", "otlp", "--all-targets"])?;
-    }
-    Ok(())
+    check(&["--package", "plimsoll-sim"])?;
+    check(&["--package", "plimsoll-commands", "--features", "otlp", "--all-targets"])
 }
 
 /// The tests compile and run the targets. Only the long run checks the fuzzer's programs, which are one line each.
