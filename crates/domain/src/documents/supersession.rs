@@ -3,7 +3,7 @@
 use super::fields::Field;
 use super::header::Header;
 use super::markup::{is_item, without_bullets, words};
-use super::outline::Outline;
+use super::outline::{Outline, indent};
 use super::successor_words::{ENDED, TWO_WAY};
 use super::successors::{COLONS, in_statement, in_status, is_denied};
 use super::vocabulary::{has, lower_words};
@@ -61,13 +61,27 @@ fn two_line_fields<'a>(lines: &'a [&'a str]) -> impl Iterator<Item = (&'a str, &
     let names = lines.iter().copied().enumerate().filter(|(_, line)| words(line).ends_with(COLONS));
     names.filter_map(|(index, name)| {
         let value = lines[index + 1..].iter().copied().find(|line| !line.trim().is_empty())?;
-        let are_sibling_items = is_item(name) && !is_nested(value);
-        let continues_sentence = name.starts_with(char::is_lowercase);
-        if are_sibling_items || continues_sentence || neighbours::is_about_another_document(lines, index) {
+        let are_sibling_items = is_item(name) && depth(value) <= depth(name);
+        if are_sibling_items || continues_sentence(lines, index) || neighbours::is_about_another_document(lines, index)
+        {
             return None;
         }
         Some((name, value))
     })
+}
+
+/// The indentation of a line, which may be in a block quote.
+fn depth(line: &str) -> usize {
+    indent(line.trim_start_matches('>'))
+}
+
+/// Lower case alone does not show it, because some templates write their statuses and fields that way.
+fn continues_sentence(lines: &[&str], index: usize) -> bool {
+    let line = lines[index];
+    // A line such as `status: accepted` is too short to have been wrapped.
+    let follows_prose =
+        lines[..index].last().is_some_and(|above| without_bullets(above).split_whitespace().count() > 2);
+    follows_prose && !is_item(line) && without_bullets(line).starts_with(char::is_lowercase)
 }
 
 /// An item of a section *Links*, or a link below the heading *Superseded by*.
@@ -76,16 +90,12 @@ fn in_sections(prose: &Outline<'_>) -> Option<String> {
     prose.headings.iter().filter(|(_, heading)| heading.level <= 2).find_map(|(index, heading)| {
         let mut lines = prose.section_below(*index).iter().filter(|line| !line.trim().is_empty());
         if heading.name() == "links" {
-            lines.filter(|line| !is_nested(line)).find_map(|line| in_notice(without_bullets(line), own_number))
+            // A nested item is about the document above it.
+            lines.filter(|line| indent(line) == 0).find_map(|line| in_notice(without_bullets(line), own_number))
         } else {
             below_phrase(heading.text, lines.next()?, own_number)
         }
     })
-}
-
-/// A nested item is about the item above it.
-fn is_nested(line: &str) -> bool {
-    line.starts_with([' ', '\t'])
 }
 
 /// Completes a phrase that names no successor with the link to another document in the next line.

@@ -154,6 +154,8 @@ fn a_successor_may_stand_in_a_longer_sentence_a_list_or_another_section() {
     for (status, text) in [
         ("Superseded by: ADR-9", "- Superseded by:\n  - @"),
         ("Superseded by: ADR-9", " Superseded by:\n\n - @"),
+        ("Superseded by: ADR-9", "> - Superseded by:\n>   - @"),
+        ("superseded by: ADR-9", "superseded by:\n\n- @"),
         ("Superseded by: ADR-9", "Supersedes:\n\n- [ADR-1](1.md)\n\nSuperseded by:\n\n- @"),
         ("Superseded by ADR-9, see why", "## Superseded by\n\n@, see [why](#why)"),
         ("Superseded by ADR-9", "## Links\n\n* Refines [ADR-1](1.md)\n* Superseded by @"),
@@ -186,14 +188,18 @@ fn a_successor_in_the_next_line_is_found_wherever_the_status_is() {
             ("Superseded by: ADR-9", "Superseded by:\n\n- [ADR-9](9.md)"),
             ("Accepted", "Superseded by:\n\n- [ ] Security review"),
             ("Accepted", "The mail design of ADR 1 was\nsuperseded by:\n\n- [ADR-2](2.md)"),
+            ("Accepted", "> The mail design of ADR 1 was\n> superseded by:\n> - [ADR-2](2.md)"),
+            ("Accepted", "- The old mail design was\n  superseded by:\n  - [ADR-2](2.md)"),
             ("Accepted", "History of ADR 1:\n\nSuperseded by:\n\n- [ADR-2](2.md)"),
             ("Accepted", "Supersedes:\n\n- [ADR-1](1.md)"),
             ("Accepted", "Superseded by:\n\n- [1. Context](#1-context)"),
             ("Accepted", "- Superseded by:\n- [Ticket 9](https://example.com/9)"),
+            ("Accepted", "  - Superseded by:\n  - [Ticket 9](https://example.com/9)"),
             ("Accepted", "- [ADR-1](1.md)\n  - Superseded by:\n    - [ADR-9](9.md)"),
         ] {
             check(Some(expected), &[&format!("# 3. Queues\n\n{status}\n\n{text}\n")]);
         }
     }
     check(Some("Accepted"), &["# 3. Queues\n\nStatus: Accepted\nSuperseded by:\n\n[ADR-1](1.md) chose mail.\n"]);
+    check(Some("superseded by: ADR-9"), &["# 3. Queues\n\n## Status\n\naccepted\nsuperseded by:\n- [ADR-9](9.md)\n"]);
 }
