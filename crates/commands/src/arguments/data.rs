@@ -225,7 +225,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts mirror --sqlite projections.db
-  $ plimsoll artifacts mirror --sqlite projections.db --once && smugglr push
+  $ plimsoll artifacts mirror --sqlite projections.db --once
   $ plimsoll artifacts mirror --migration > migrations/0001_plimsoll.sql")]
     Mirror(MirrorArguments),
     /// Delete artifacts
