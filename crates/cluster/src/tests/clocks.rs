@@ -1,6 +1,7 @@
 //! Steps of the wall clock, and clocks that are wrong from the start.
 
 use plimsoll_domain::checked_clock::FOLLOWED_AFTER;
+use plimsoll_test_size::small_or_full;
 use tokio::time::sleep;
 
 use super::meeting::met;
@@ -34,7 +35,8 @@ async fn stamp_ahead(member: &Member) -> i64 {
 #[tokio::test(start_paused = true)]
 async fn a_step_of_one_or_two_clocks_of_three_reaches_no_stamp() {
     let members = cluster(&Net::default(), &["eu", "us", "ap"]).await;
-    for (stepped, ahead_ms) in [(1, HOURS_2), (1, -HOURS_2), (2, 5_000), (2, -5_000)] {
+    let steps = [(1, HOURS_2), (1, -HOURS_2), (2, 5_000), (2, -5_000)];
+    for &(stepped, ahead_ms) in small_or_full(&steps[1..3], &steps[..]) {
         members[..stepped].iter().for_each(|member| member.ahead(ahead_ms));
         assert_eq!(stamp_ahead(&members[0]).await, 0);
         sleep(2 * FOLLOWED_AFTER).await;
@@ -163,7 +165,8 @@ async fn assert_corrections_are_followed(members: &[Member], ahead_ms: impl Fn(i
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_follows_corrections_that_keep_coming() {
-    for (interval_s, size_ms) in [(1, 5), (30, 700), (30, -1_000)] {
+    let corrections = [(1, 5), (30, 700), (30, -1_000)];
+    for &(interval_s, size_ms) in small_or_full(&corrections[2..], &corrections[..]) {
         let members = cluster(&Net::default(), &["eu", "us", "ap"]).await;
         assert_corrections_are_followed(&members, |second| second / interval_s * size_ms).await;
         stop(members).await;

@@ -1,5 +1,6 @@
 //! Members that die, and the time until they can be forgotten.
 
+use plimsoll_test_size::small_or_full;
 use tokio::time::sleep;
 
 use super::*;
@@ -29,7 +30,7 @@ async fn any_node_can_forget_a_dead_member_in_time_even_after_many_have_left() {
         guest.stop().await;
         net.leave(number);
     }
-    for number in [6, 5, 4] {
+    for number in (small_or_full(6, 4)..=6).rev() {
         until_all_connected(&members).await;
         let dead = cut_power(&net, members.pop().unwrap(), number).await;
         sleep(FORGETTABLE_AFTER).await;

@@ -173,7 +173,7 @@ async fn dead_members_are_evicted_from_a_full_roster() {
     assert!(second.cluster.seed_refusal().unwrap().contains("256 members"), "{:?}", second.cluster.seed_refusal());
     assert!(second.cluster.state() != NodeState::Ready);
     first.ahead(61_000);
-    until("it is let in", || knows(&first, &second) && second.cluster.state() == NodeState::Ready).await;
+    until("it is let in", || second.cluster.state() == NodeState::Ready && knows(&first, &second)).await;
     first.ahead(0);
     second.post("a", "1").await;
     until("its writes arrive", || first.projections.fingerprint().unwrap().count == 1).await;

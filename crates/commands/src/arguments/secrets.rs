@@ -39,6 +39,8 @@ fn refusal(name: &str, rule: &str) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use plimsoll_test_size::small_or_full;
+
     use super::*;
     use crate::arguments::{command, parse};
 
@@ -65,7 +67,7 @@ mod tests {
     fn no_argument_of_any_command_accepts_or_repeats_a_secret() {
         let lines = lines(&command(), "", &format!("plimsoll_key_{DIGITS}"));
         assert!(lines.len() > 300, "{}", lines.len());
-        for line in lines {
+        for line in lines.iter().step_by(small_or_full(10, 1)) {
             let error =
                 parse(line.split_whitespace()).err().unwrap_or_else(|| panic!("{line} is accepted")).to_string();
             assert!(!error.contains(&DIGITS[..12]), "{line}: {error}");

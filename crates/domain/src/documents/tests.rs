@@ -3,6 +3,7 @@ mod false_statuses;
 mod successors;
 mod task_lists;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::*;
@@ -356,6 +357,8 @@ fn utf_16_and_latin_1_are_read() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(64, 256)))]
+
     #[test]
     fn any_text_can_be_read_in_any_format(
         text in r#"(status|Status|状態|- \[x\] |\|---\||ADR 3|status: |title: |## |---|----|```|<!--|-->|<pre>|<tr><td>|\.\. |::|~~|\]\(|    |\n|\n|[ -~\té“”：]){0,40}"#,

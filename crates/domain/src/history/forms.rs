@@ -121,6 +121,8 @@ static FORMS: &[(Form, &str, &str)] = &[
 
 #[cfg(test)]
 mod tests {
+    use plimsoll_test_size::small_or_full;
+
     use super::super::clue::{Key, Number, RepositoryHash, Target};
     use super::super::message::{read, title_keys};
     use super::*;
@@ -203,7 +205,7 @@ mod tests {
     #[test]
     fn no_letter_at_any_place_makes_it_panic() {
         for (example, _) in examples() {
-            for (place, _) in example.char_indices() {
+            for (place, _) in example.char_indices().step_by(small_or_full(5, 1)) {
                 let (start, end) = example.split_at(place);
                 for letter in ["é", "“", "\u{2003}", "\"", "\n"] {
                     for message in [format!("{start}{letter}{end}"), format!("{start}{letter}")] {

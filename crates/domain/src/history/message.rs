@@ -423,6 +423,8 @@ fn is_same(written: Target, known: Target) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use plimsoll_test_size::small_or_full;
+
     use super::super::title::{authorship_key, plain_title};
     use super::*;
 
@@ -441,7 +443,8 @@ mod tests {
     #[test]
     fn huge_messages_have_few_clues() {
         for piece in ["revert #N ", " (#N)", "\nPR-URL: #N", "backport ", "é", "revert-", "commit  ", " "] {
-            let text: String = (1..30_000).map(|count| piece.replace('N', &count.to_string())).collect();
+            let text: String =
+                (1..small_or_full(5_000, 30_000)).map(|count| piece.replace('N', &count.to_string())).collect();
             let message = format!("Revert {text}\n\n{text}");
             let (title, clues, _) = read(&message, None);
             assert!(clues.len() <= CLUES_MAX && title_keys(title).count() <= CLUES_MAX);

@@ -4,6 +4,7 @@ mod pull_requests;
 
 use std::collections::BTreeMap;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::directives::{
@@ -245,6 +246,8 @@ fn names() -> impl Strategy<Value = CommandId> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(64, 256)))]
+
     /// [`Ledger::tell`] checks the state after each command.
     #[test]
     fn a_repeated_command_gets_the_first_answer(told in prop::collection::vec((names(), wishes(), 0..DAY / 20), 1..80)) {

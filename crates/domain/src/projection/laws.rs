@@ -11,6 +11,7 @@ mod order;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -242,7 +243,7 @@ struct Visible {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(512))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(128, 512)))]
 
     #[test]
     fn joining_is_commutative_associative_and_idempotent(acts in prop::collection::vec((0..3_usize, 0..2_u8), 3)) {

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+use plimsoll_test_size::small_or_full;
 use tempfile::TempDir;
 
 use self::damage::*;
@@ -303,7 +304,12 @@ fn long_values_survive(place: &EngineFolder) {
     let engine = place.open();
     // The first is as long as a head into which many nodes have merged attributes, and longer than a segment of sled.
     let length = |seed: u8| if seed == 0 { 5_usize << 20 } else { 192 << 10 };
-    let value = |seed: u8| -> Vec<u8> { (0..length(seed)).map(|at| (at % 251) as u8 ^ seed).collect() };
+    let value = |seed: u8| -> Vec<u8> {
+        let period: Vec<u8> = (0..251).map(|at| at ^ seed).collect();
+        let mut value = period.repeat(length(seed).div_ceil(period.len()));
+        value.truncate(length(seed));
+        value
+    };
     let mut batch = Batch::default();
     for seed in 0..20 {
         batch.put(Table::Head, vec![seed], value(seed));
@@ -324,7 +330,7 @@ fn long_values_survive(place: &EngineFolder) {
 
 /// Both keys of a pair are written by each batch, in tables far apart. What is read second can be newer, never older.
 fn readers_see_whole_batches(place: &EngineFolder) {
-    const ROUNDS: u32 = 2_000;
+    let rounds: u32 = small_or_full(400, 2_000);
     let engine = place.open();
     let engine = engine.as_ref();
     let pair = [(Table::Meta, b"first".as_slice()), (Table::Ref, b"second".as_slice())];
@@ -341,7 +347,7 @@ fn readers_see_whole_batches(place: &EngineFolder) {
                 }
             });
         }
-        for round in 1..=ROUNDS {
+        for round in 1..=rounds {
             let mut batch = Batch::default();
             for (table, key) in pair {
                 batch.put(table, key.to_vec(), round.to_be_bytes().to_vec());
@@ -353,7 +359,7 @@ fn readers_see_whole_batches(place: &EngineFolder) {
         }
         done.store(true, Ordering::Relaxed);
     });
-    assert_eq!((read(pair[0]), read(pair[1])), (ROUNDS, ROUNDS));
+    assert_eq!((read(pair[0]), read(pair[1])), (rounds, rounds));
 }
 
 fn number(value: &[u8]) -> u32 {

@@ -1,5 +1,6 @@
 //! Attributes: their format, and states and pages that they make large.
 
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::peer::HAS_ATTRIBUTES;
 
 use super::feed::absorb;
@@ -30,14 +31,15 @@ async fn each_new_field_waits_for_the_upgrade_of_all_members_and_then_raises_the
 }
 
 #[tokio::test]
-async fn each_engine_keeps_the_merge_of_seventy_nodes_that_have_each_filled_one_artifact() {
+async fn each_engine_keeps_the_merge_of_many_nodes_that_have_each_filled_one_artifact() {
+    let nodes = small_or_full(20, 70);
     for kind in [EngineKind::Fjall, EngineKind::Redb, EngineKind::Sled] {
         let folder = tempfile::tempdir().unwrap();
         let open = || Directory::open(folder.path(), Some(kind), EngineOptions { cache_bytes: 4 << 20 }).unwrap();
         let (directory, engine) = open();
         let store = Fixture::on(engine);
         let start = store.projections.position();
-        for node in 100..170 {
+        for node in 100..100 + nodes {
             absorb(&store, heavy("spec", &node.to_string()), node, node).await;
         }
         store.close();
@@ -46,7 +48,7 @@ async fn each_engine_keeps_the_merge_of_seventy_nodes_that_have_each_filled_one_
         let (_directory, engine) = open();
         let store = Fixture::on(engine);
         store.accept(draft("spec", "later", "final")).await;
-        assert_eq!(store.changes(start).await.artifacts[0].metadata.attributes.len(), 280);
+        assert_eq!(store.changes(start).await.artifacts[0].metadata.attributes.len() as u64, 4 * nodes);
         store.close();
     }
 }

@@ -1,6 +1,7 @@
 //! Times of writers, callbacks and authors.
 
 use plimsoll_domain::projection::Fact;
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1;
 
 use super::hooked::Hooked;
@@ -45,31 +46,31 @@ impl Fixture {
 
 #[tokio::test]
 async fn a_replay_with_times_reads_a_few_rows_for_each_transition() {
-    const TRANSITIONS: u64 = 1_000;
+    let count: u64 = small_or_full(250, 1_000);
     let transition = |number: u64| {
         let key = number.to_string();
         let refs = [&key, "in all"].into_iter().flat_map(|key| [pending(key), resolved(key, 7)]).collect();
         with_refs(draft("spec", &format!("t-{number}"), &format!("s-{number}")), refs)
     };
     // Times before the retirement hide the transitions, and take their refs away.
-    for (times_from, status) in [(START + 10, Some(format!("s-{}", TRANSITIONS - 1))), (0, None)] {
+    for (times_from, status) in [(START + 10, Some(format!("s-{}", count - 1))), (0, None)] {
         for is_backwards in [false, true] {
             let reads = Arc::new(AtomicU64::new(0));
-            let count = Arc::clone(&reads);
+            let counter = Arc::clone(&reads);
             let on_read = move || {
-                count.fetch_add(1, Ordering::SeqCst);
+                counter.fetch_add(1, Ordering::SeqCst);
                 Ok(())
             };
             let store = Fixture::on(Arc::new(Hooked { on_read: Box::new(on_read), ..Hooked::default() }));
             store.accept(draft("spec", "before", "new")).await;
             store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
             store.pass(1);
-            store.post_all((0..TRANSITIONS).rev().map(transition)).await;
+            store.post_all((0..count).rev().map(transition)).await;
             reads.store(0, Ordering::SeqCst);
-            let numbers = (0..TRANSITIONS).map(|number| if is_backwards { TRANSITIONS - 1 - number } else { number });
+            let numbers = (0..count).map(|number| if is_backwards { count - 1 - number } else { number });
             store.post_all(numbers.map(|number| at(times_from + number, transition(number)))).await;
             let reads = reads.load(Ordering::SeqCst);
-            assert!(reads < 12 * TRANSITIONS, "{reads} reads for {TRANSITIONS} transitions");
+            assert!(reads < 12 * count, "{reads} reads for {count} transitions");
             assert_eq!(store.status().await, status);
         }
     }

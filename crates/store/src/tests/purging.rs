@@ -2,6 +2,7 @@
 
 use plimsoll_domain::projection::{Body, Fact, Fingerprint, Horizon};
 use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1::{self, StoredFact, StoredHorizon};
 
 use super::hooked::Hooked;
@@ -165,7 +166,9 @@ async fn cut_short(disk: &Memory, until: UnixNanos, fails_at: u64, kept: usize) 
 async fn a_purge_interrupted_by_a_crash_can_be_completed() {
     let furnished = Memory::new();
     let store = Fixture::on(Arc::new(furnished.clone()));
-    for at in 0..2_500 {
+    // One part of a purge has 1,024 transitions.
+    let transitions = small_or_full(1_100, 2_500);
+    for at in 0..transitions {
         store.accept(draft("long", &format!("t-{at}"), "new")).await;
     }
     store.retire("long").await;
@@ -179,7 +182,7 @@ async fn a_purge_interrupted_by_a_crash_can_be_completed() {
             let disk = furnished.backup();
             let (was_done, store) = cut_short(&disk, until, fails_at, kept).await;
             is_over &= was_done;
-            within += u32::from((2..2_501).contains(&store.facts_here()));
+            within += u32::from((2..=transitions).contains(&store.facts_here()));
             assert_eq!(store.token("long").await, None);
             store.projections.purge(until).await.unwrap();
             assert_eq!(store.facts_here(), 1, "at sync {fails_at}, {kept} kept");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use plimsoll_domain::projection::reconcile::{Leaves, Range};
 use plimsoll_domain::projection::{Body, Fact, FactHash, FactKey, Fingerprint, Transition};
 use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1::{self, StoredRemoval};
 use plimsoll_wire::record::v2;
 use proptest::prelude::*;
@@ -148,7 +149,7 @@ impl Counter {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(16, 64)))]
 
     #[test]
     fn range_fingerprints_match_the_stored_facts(steps in steps()) {

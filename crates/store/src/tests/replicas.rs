@@ -372,7 +372,7 @@ fn kept(facts: &[Fact]) -> Vec<Fact> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(24, 96)))]
 
     /// Facts that meet in one group, in one pack even, are merged like those that come one by one.
     #[test]

@@ -1,5 +1,6 @@
 mod endings;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::*;
@@ -275,6 +276,8 @@ fn anything() -> impl Strategy<Value = Command> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(64, 256)))]
+
     /// [`State::check`] looks after each event whether bytes, uses, lists and what is due agree.
     #[test]
     fn package_rows_stay_consistent_under_any_commands(

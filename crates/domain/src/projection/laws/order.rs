@@ -3,6 +3,8 @@
 //!
 //! Three nodes judge posts, stamp them, exchange facts and purge. The expected status is read from the log, without any of the merge.
 
+use plimsoll_test_size::small_or_full;
+
 use super::*;
 use crate::clock::Clock;
 
@@ -175,7 +177,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(512))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(128, 512)))]
 
     #[test]
     fn status_title_and_url_are_those_of_the_log_however_it_is_posted(log in logs(), last_posts in prop::collection::vec(0..NODES, 10)) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::*;
@@ -139,7 +140,7 @@ fn some() -> impl Strategy<Value = Vec<(u16, u8, u64)>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(16, 64)))]
 
     #[test]
     fn replicas_converge_by_reconciling_at_a_bounded_cost(

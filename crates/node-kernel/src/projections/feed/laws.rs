@@ -8,6 +8,7 @@ use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::Expectation;
 use plimsoll_store::projection::{Bookmark, Post};
+use plimsoll_test_size::small_or_full;
 use plimsoll_wire::http::v1::Change;
 use proptest::prelude::*;
 use serde_json::json;
@@ -207,7 +208,7 @@ async fn check(steps: Vec<Step>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(16, 64)))]
 
     /// On the way, no position goes back, and within one connection no version does.
     #[test]

@@ -14,7 +14,7 @@ use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequest
 use plimsoll_domain::ledger::validation::{CommitId, QueueName};
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_scm::FakeRepository;
-use plimsoll_test_size::small_or_long;
+use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::peer::NEWEST;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -407,12 +407,13 @@ async fn only_the_leader_polls_and_a_failed_report_is_retried() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_poll_shows_in_the_status_until_a_poll_succeeds() {
-    for (status, error) in [
+    let failures = [
         (StatusCode::BAD_GATEWAY, "cannot poll the pull requests of acme/web: the answer has status 502"),
         (StatusCode::NOT_FOUND, "cannot poll the pull requests of acme/web: it does not exist"),
         (StatusCode::UNAUTHORIZED, "the forge refuses the token"),
         (StatusCode::TOO_MANY_REQUESTS, "the rate limit of the token is used up"),
-    ] {
+    ];
+    for &(status, error) in small_or_full(&failures[..1], &failures[..]) {
         let (github, ledger) = begin().await;
         github.set("/repos/acme/web", 1, "open", 1);
         github.world().failing = Some(status);

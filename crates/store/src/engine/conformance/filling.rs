@@ -52,7 +52,7 @@ pub(super) fn a_scan_sees_whole_batches_while_memory_fills(place: &EngineFolder)
 /// However long the engine merges meanwhile, it goes on writing its memory out.
 pub(super) fn small_commits_keep_being_flushed(place: &EngineFolder) {
     // Each table of the engine's memory is filled many times.
-    let commits = if place.kind.name == FJALL.name { 30_000 } else { 2_000 };
+    let commits = if place.kind.name == FJALL.name { 30_000 } else { small_or_full(500, 2_000) };
     let engine = place.open();
     for number in 0_u64..commits {
         let mut batch = Batch::default();

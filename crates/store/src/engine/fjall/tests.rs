@@ -114,7 +114,7 @@ fn commits_wait_for_a_busy_worker_and_do_not_jam_it() {
     let committed = AtomicU64::new(0);
     thread::scope(|scope| {
         let writer = scope.spawn(|| {
-            for number in 0..40_000_u64 {
+            for number in 0..small_or_full(20_000_u64, 40_000) {
                 let mut batch = Batch::default();
                 batch.put(Table::Log, number.to_be_bytes().to_vec(), vec![7; 1_000]);
                 batch.put(Table::Head, key(number), vec![7; 1_000]);

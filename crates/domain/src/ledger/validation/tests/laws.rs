@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
@@ -34,6 +35,8 @@ fn operations() -> impl Strategy<Value = Vec<Operation>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(64, 256)))]
+
     #[test]
     fn last_green_is_the_newest_commit_of_the_branch_that_passed_a_build(operations in operations()) {
         let (mut trunk, mut line) = (Trunk::with_slots(1), "A");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
@@ -106,6 +107,8 @@ fn operation() -> impl Strategy<Value = Operation> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(32, 256)))]
+
     #[test]
     fn last_green_of_each_project_is_that_of_the_model(
         is_external in any::<bool>(),
