@@ -1,14 +1,14 @@
 //! Looks for a successor in the places where a document can name one. [`super::successors`] reads each statement.
 
-use super::fields::Field;
+use super::fields::{Field, is_field};
 use super::header::Header;
 use super::markup::{is_item, without_bullets, words};
 use super::outline::{Outline, indent};
-use super::successor_words::{ENDED, TWO_WAY};
+use super::successor_words::{ENDED, FORMS_OF_BE, TWO_WAY};
 use super::successors::{COLONS, in_statement, in_status, is_denied};
-use super::vocabulary::{has, lower_words};
+use super::vocabulary::{has, is_unfinished, lower_words};
 use super::written::Written;
-use super::{languages, neighbours, section};
+use super::{languages, neighbours, section, wording};
 
 /// How far below the header a notice such as `> Superseded by ADR 9` may stand.
 const NOTICE_LINES_MAX: usize = 4;
@@ -78,10 +78,22 @@ fn depth(line: &str) -> usize {
 /// Lower case alone does not show it, because some templates write their statuses and fields that way.
 fn continues_sentence(lines: &[&str], index: usize) -> bool {
     let line = lines[index];
-    // A line such as `status: accepted` is too short to have been wrapped.
-    let follows_prose =
-        lines[..index].last().is_some_and(|above| without_bullets(above).split_whitespace().count() > 2);
+    let follows_prose = lines[..index].last().is_some_and(|above| !is_complete(above));
     follows_prose && !is_item(line) && without_bullets(line).starts_with(char::is_lowercase)
+}
+
+/// Whether a line is empty, or ends with a full stop, a status or a field.
+fn is_complete(line: &str) -> bool {
+    let text = words(without_bullets(line));
+    if text.is_empty() || text.ends_with('.') {
+        return true;
+    }
+    let last_sentence = wording::without_own_subject(text.rsplit(". ").next().unwrap_or(&text));
+    let has_auxiliary = lower_words(last_sentence).iter().any(|word| has(FORMS_OF_BE, word));
+    if has_auxiliary || is_unfinished(last_sentence) {
+        return false;
+    }
+    wording::reads_as_status(last_sentence) || is_field(last_sentence)
 }
 
 /// An item of a section *Links*, or a link below the heading *Superseded by*.

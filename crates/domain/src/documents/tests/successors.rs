@@ -1,4 +1,4 @@
-use super::check;
+use super::{check, document};
 
 #[test]
 fn a_successor_replaces_the_status_in_each_language_and_place() {
@@ -201,5 +201,39 @@ fn a_successor_in_the_next_line_is_found_wherever_the_status_is() {
         }
     }
     check(Some("Accepted"), &["# 3. Queues\n\nStatus: Accepted\nSuperseded by:\n\n[ADR-1](1.md) chose mail.\n"]);
-    check(Some("superseded by: ADR-9"), &["# 3. Queues\n\n## Status\n\naccepted\nsuperseded by:\n- [ADR-9](9.md)\n"]);
+}
+
+#[test]
+fn a_field_in_lower_case_may_follow_a_status_a_field_or_a_full_stop() {
+    for above in [
+        "## Status\n\naccepted",
+        "## Status\n\naccepted on 2024-05-01",
+        "## Status\n\naccepted by the architecture board",
+        "## Status\n\nparked until next year",
+        "## Status\n\nThis proposal was accepted on 2024-05-01",
+        "## Status\n\nAccepted. The team has built it.",
+        "## Status\n\naccepted\n\ndeciders: platform and storage teams",
+        "status: accepted on 2024-05-01",
+        "status: accepted\ndate: 1 May 2024",
+    ] {
+        check(Some("superseded by: ADR-9"), &[&format!("# 3. Queues\n\n{above}\nsuperseded by:\n- [ADR-9](9.md)\n")]);
+    }
+}
+
+#[test]
+fn a_wrapped_sentence_about_something_else_names_no_successor() {
+    for sentence in [
+        "Accepted. The mail design of ADR 1 was\nsuperseded by:",
+        "Accepted. The old design got\nsuperseded by:",
+        "Accepted, but the mail design has been\nsuperseded by:",
+        "Accepted\n\nNote: the mail design was later\nsuperseded by:",
+        "Accepted\n\nADR-1 was\nsuperseded by:",
+        "Accepted\n\nBackground: see the mail design,\nsuperseded by:",
+        "Accepted\n\nDas alte Design wurde\nersetzt durch:",
+        "Accepted\n\nLe design a été\nremplacé par :",
+    ] {
+        let text = format!("# 3. Queues\n\n## Status\n\n{sentence}\n- [ADR-2](2.md)\n");
+        let status = document("a.md", &text).status.unwrap();
+        assert!(status.as_str().starts_with("Accepted"), "{sentence:?}: {status:?}");
+    }
 }
