@@ -54,32 +54,34 @@ problems! {
 /// The responses of a route, by status.
 pub type Responses = BTreeMap<String, RefOr<Response>>;
 
-/// Describes the problems of every route, and these.
+/// Begins a reference that only lists problem types, as in `problems:bad-request,not-json`.
+const PLACEHOLDER: &str = "problems:";
+
+/// Lists the problems of every route, and these. Describing them would slow the start of each node, so [`component`] does it on demand.
 pub fn responses(own: &[&[Kind]]) -> Responses {
-    let mut by_status: BTreeMap<u16, Vec<Kind>> = BTreeMap::new();
+    let mut by_status: BTreeMap<u16, Vec<&str>> = BTreeMap::new();
     for kind in [COMMON, &own.concat()].concat() {
-        by_status.entry(kind.status()).or_default().push(kind);
+        by_status.entry(kind.status()).or_default().push(kind.name());
     }
-    by_status.into_iter().map(|(status, kinds)| (status.to_string(), RefOr::T(response(status, &kinds)))).collect()
+    let placeholder = |names: Vec<&str>| RefOr::Ref(Ref::new(format!("{PLACEHOLDER}{}", names.join(","))));
+    by_status.into_iter().map(|(status, names)| (status.to_string(), placeholder(names))).collect()
 }
 
-/// The name of a response of [`responses`] among the components of the description, or `None` for any other response.
-///
-/// It lists the problem types, as in `BadRequestOrNotJsonError`, so it does not depend on which routes exist.
-pub fn component_name(response: &Response) -> Option<String> {
-    if !response.content.contains_key(problem::MEDIA_TYPE) {
-        return None;
-    }
-    let mut names = Vec::new();
-    // The examples have the types too, but not their order, which is all that distinguishes some responses.
-    for line in response.description.lines() {
-        let (name, _title) = line.strip_prefix('`')?.split_once("`: ")?;
-        names.push(name.split('-').map(capitalized).collect::<String>());
-    }
+/// The name and the description of a response of [`responses`], or `None` for any other response.
+pub fn component(response: &RefOr<Response>) -> Option<(String, Response)> {
+    let RefOr::Ref(reference) = response else { return None };
+    let names = reference.ref_location.strip_prefix(PLACEHOLDER)?.split(',');
+    let kinds: Vec<Kind> = names.map(Kind::from_name).collect::<Option<_>>()?;
+    Some((component_name(&kinds), describe(kinds.first()?.status(), &kinds)))
+}
+
+/// The name lists the problem types, as in `BadRequestOrNotJsonError`, so it does not depend on which routes exist.
+fn component_name(kinds: &[Kind]) -> String {
+    let names: Vec<String> = kinds.iter().map(|kind| kind.name().split('-').map(capitalized).collect()).collect();
     // Every 503 begins with these three.
     let types = names.join("Or").replace("NotReadyOrOverloadedOrStorageFailed", "Unavailable");
     // A code generator may put responses and schemas in one namespace, and `LedgerFormed` is a schema too.
-    Some(format!("{types}Error"))
+    format!("{types}Error")
 }
 
 fn capitalized(word: &str) -> String {
@@ -88,7 +90,7 @@ fn capitalized(word: &str) -> String {
     initial.into_iter().chain(letters).collect()
 }
 
-fn response(status: u16, kinds: &[Kind]) -> Response {
+fn describe(status: u16, kinds: &[Kind]) -> Response {
     let lines: Vec<String> = kinds.iter().map(|kind| format!("`{}`: {}.", kind.name(), kind.title())).collect();
     let mut content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem")));
     for kind in kinds {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_node_kernel::http::documented_problems::component_name;
+use plimsoll_node_kernel::http::documented_problems::component;
 use plimsoll_wire::http::v1::{BatchLine, Change, FeedHeartbeat, NewTransition, TokenAndTime};
 use plimsoll_wire::problem::Problem;
 use utoipa::openapi::path::{Operation, ParameterIn};
@@ -108,15 +108,13 @@ pub(super) fn name_kinds_of_ref(description: &mut OpenApi) {
     schemas.extend(named);
 }
 
-/// Moves the error responses to `components/responses`, because most operations have the same ones.
+/// Describes the error responses in `components/responses`, because most operations have the same ones.
 pub(super) fn share_error_responses(description: &mut OpenApi) {
     let mut shared = BTreeMap::new();
     for response in operations(description).flat_map(|operation| operation.responses.responses.values_mut()) {
-        let RefOr::T(inline) = &*response else { continue };
-        let Some(name) = component_name(inline) else { continue };
-        let component = shared.entry(name.clone()).or_insert_with(|| response.clone());
-        assert!(*component == *response, "two different responses are named {name}");
-        *response = RefOr::Ref(Ref::from_response_name(name));
+        let Some((name, described)) = component(response) else { continue };
+        *response = RefOr::Ref(Ref::from_response_name(&name));
+        shared.insert(name, RefOr::T(described));
     }
     description.components.get_or_insert_default().responses.extend(shared);
 }
