@@ -5,7 +5,7 @@ pub fn small_or_full<T>(small: T, full: T) -> T {
     if std::env::var_os("PLIMSOLL_TEST_FULL_SIZE").is_some() { full } else { small }
 }
 
-/// For a test that would take over a minute. Returns `long` if `PLIMSOLL_TEST_LONG` is set, as `cargo verify --long` does.
+/// For a size that CI cannot wait for. Returns `long` if `PLIMSOLL_TEST_LONG` is set, as `cargo verify --long` does.
 pub fn small_or_long<T>(small: T, long: T) -> T {
     if std::env::var_os("PLIMSOLL_TEST_LONG").is_some() { long } else { small }
 }

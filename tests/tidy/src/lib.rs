@@ -6,6 +6,7 @@
 
 mod deployments;
 pub mod lints;
+mod long_tests;
 mod macos;
 mod manifests;
 mod node;

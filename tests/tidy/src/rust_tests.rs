@@ -7,7 +7,7 @@ use std::process::Command;
 use std::{env, fs, thread};
 
 use crate::lints::cargo_with_clippy;
-use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
+use crate::{Depth, Trouble, cargo, long_tests, not_run_file, root, run, succeeds, tools};
 
 /// The least number of end-to-end tests that run at a time: most wait for a node more than they compute.
 /// More than four on two cores only slow each other down.
@@ -16,23 +16,6 @@ const TEST_THREADS_MIN: usize = 4;
 /// In the long run, these tests run one at a time, after the others. The first needs both cores of a small machine to keep up with its
 /// load, and the second writes over 30 GiB.
 const HEAVY_TESTS: [&str; 2] = ["partition::planes::", "partition::sizes::"];
-
-/// These end-to-end tests take over a minute, so only the long run has them. A test that the page of guarantees names always runs.
-const LONG_TESTS: [&str; 13] = [
-    "backup::a_file_that_no_node_has_is_taken_from_an_earlier_backup_or_else_left_out",
-    "cli::mirror::a_file_is_compared_with_the_listing_where_changes_were_missed",
-    "damage::files_that_are_damaged_or_missing_everywhere_are_pushed_again",
-    "engine_damage::a_damaged_leader_reports_it",
-    "forges::gitea::each_pull_request_has_one_true_comment",
-    "partition::only_projections::a_node_with_only_projections_keeps_its_seat",
-    "partition::packages::a_package_outlives_the_node_that_took_it",
-    "partition::phases::a_node_recovers_from_a_kill_in_any_phase",
-    "partition::phases::a_node_recovers_from_a_pause_in_any_phase",
-    "partition::sizes::packages_of_any_size_are_pulled_at_each_other_node",
-    "partition::uploads::an_upload_goes_on_at_any_node",
-    "process::a_blocked_log_pipe_delays_neither_requests_nor_shutdown",
-    "slow_readers::responses_that_are_not_read_are_counted_over_https_too",
-];
 
 /// A script that runs the program `$0` with a tmpfs as its temporary folder.
 const IN_MEMORY: &str = concat!(
@@ -100,9 +83,9 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     let of_servers = run(GIT.command().args(["ssh::", "git_lfs"]));
     let tests = || end_to_end_command(depth);
     let of_nodes = match depth {
-        Depth::Usual => run(tests().args(LONG_TESTS.iter().flat_map(|name| ["--skip", name]))),
+        Depth::Usual => run(tests().args(skipping(long_tests::END_TO_END))),
         Depth::Long => {
-            let light = run(tests().args(HEAVY_TESTS.iter().flat_map(|name| ["--skip", name])));
+            let light = run(tests().args(skipping(&HEAVY_TESTS)));
             let heavy = run(tests().args(HEAVY_TESTS).arg("--test-threads=1"));
             light.and(heavy)
         }
@@ -129,10 +112,13 @@ pub(crate) fn simulator(depth: Depth) -> Result<(), Trouble> {
     install(&[("chromium", "chromium")]);
     let mut tests = SIMULATOR.command();
     if depth == Depth::Usual {
-        // This test takes over a minute.
-        tests.args(["--skip", "regressions::regression_scenarios_pass"]);
+        tests.args(skipping(long_tests::SIMULATOR));
     }
     run(&mut tests)
+}
+
+fn skipping<'a>(names: &[&'a str]) -> Vec<&'a str> {
+    names.iter().flat_map(|name| ["--skip", name]).collect()
 }
 
 /// If that fails, the tests that need the programs report that they have not run.

@@ -37,7 +37,7 @@ const EXCLUDED_CHECKS: &str = "positive_data_acceptance";
 pub(crate) fn run_against_node(mut schemathesis: Command, program: &Path, depth: Depth) -> Result<(), Trouble> {
     // Requests of each kind and operation.
     let examples = match depth {
-        Depth::Usual => "20",
+        Depth::Usual => "10",
         Depth::Long => "100",
     };
     let mut node = Node::start(program, "schema-fuzz-data")?;

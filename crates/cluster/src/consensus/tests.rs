@@ -16,7 +16,7 @@ use plimsoll_domain::ledger::{
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::engine::memory::Memory;
 use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::peer::ledger::{Question, decode_answer, decode_question, encode_answer, encode_question};
 use plimsoll_wire::peer::{EXTENDS_LEDGER, Frames, HANDS_OVER, HAS_LEDGER, NEWEST};
 use tokio::sync::watch;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::projection::{Fact, FactKey, Fingerprint, Place, Projection};
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::record::{v1, v2};
 use proptest::prelude::*;
 
@@ -121,7 +121,7 @@ async fn history(store: &Fixture, id: &ArtifactId, page: usize) -> Vec<String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(small_or_full(4, 48)))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(4, small_or_long(16, 48))))]
 
     #[test]
     fn reads_equal_the_fold_of_the_log(

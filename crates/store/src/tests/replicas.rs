@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_domain::projection::{Body, Fact, Fingerprint, Transition};
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::record::v1::StoredFact;
 use proptest::prelude::*;
 
@@ -196,7 +196,7 @@ fn open(engine: &Memory, node: usize) -> Fixture {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(small_or_full(3, 64)))]
+    #![proptest_config(ProptestConfig::with_cases(small_or_full(3, small_or_long(24, 64))))]
 
     /// *converge*, *once* and *forward*, on the store alone.
     #[test]

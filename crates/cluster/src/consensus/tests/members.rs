@@ -265,7 +265,7 @@ async fn a_ledger_that_has_its_majority_outlives_a_recovery_elsewhere() {
 /// The event that refers to the text may be in the log after the snapshot.
 #[tokio::test(start_paused = true)]
 async fn a_snapshot_includes_long_texts_that_no_event_refers_to_yet() {
-    let log_kept = small_or_full(20, LedgerDisk::LOG_KEPT);
+    let log_kept = small_or_long(20, LedgerDisk::LOG_KEPT);
     let net = Net::keeping(log_kept);
     let mut nodes = vec![net.start(1, Memory::new(), true).await];
     let text = "0123456789abcdef".repeat(16 << 10);

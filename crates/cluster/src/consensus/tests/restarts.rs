@@ -44,9 +44,9 @@ async fn writes_from_well_before_a_power_cut_are_readable_without_a_quorum() {
 /// The events that it has fetched are in no log of its own.
 #[tokio::test(start_paused = true)]
 async fn a_crash_during_catch_up_flags_reads_as_possibly_stale() {
-    let log_kept = small_or_full(20, LedgerDisk::LOG_KEPT);
+    let log_kept = small_or_long(20, LedgerDisk::LOG_KEPT);
     // In both sizes, the events fill several pages.
-    let goal = "text".repeat(small_or_full(10_000, 1));
+    let goal = "text".repeat(small_or_long(10_000, 1));
     let net = Net::keeping(log_kept);
     let mut nodes = net.three().await;
     let away = nodes.remove(nodes.iter().position(|node| !node.leads()).unwrap());

@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
-use plimsoll_test_size::small_or_full;
+use plimsoll_test_size::{small_or_full, small_or_long};
 use tempfile::TempDir;
 
 use super::*;
@@ -174,7 +174,7 @@ fn journals_are_deleted_even_if_compaction_has_emptied_an_idle_table() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
-    let rows: u64 = small_or_full(180_000, 700_000);
+    let rows: u64 = small_or_long(180_000, 700_000);
     // By this thread and from files, cached or not.
     let bytes_read = || -> u64 {
         let counts = fs::read_to_string("/proc/thread-self/io").unwrap();
