@@ -48,8 +48,8 @@ pub(super) const WHOLE_RECORD: &str = "adr and been but decision document edit f
     έχει απόφαση αυτή η この 本 は このadrは 本adrは この決定は 本決定は 已 此 本决策 此决策 该决策 本決策 本adr 이 결정은 adr은 đã định này quyết";
 
 /// A sentence with one of these may go on in the next line: `The mail design was` … `superseded by`.
-pub(super) const FORMS_OF_BE: &str =
-    "are be been is was were ist wird wurde wurden werd werden est été sont es fue sido foi stata stato";
+pub(super) const PASSIVE_AUXILIARIES: &str =
+    "are be been being gets got is was were ist wird wurde wurden werd werden est été sont es fue sido foi stata stato";
 
 /// Directly before the verb, these make it active: `a remplacé ADR 3`.
 pub(super) const AUXILIARIES: &str = "a ha has";

@@ -4,7 +4,7 @@ use super::fields::{Field, is_field};
 use super::header::Header;
 use super::markup::{is_item, without_bullets, words};
 use super::outline::{Outline, indent};
-use super::successor_words::{ENDED, FORMS_OF_BE, TWO_WAY};
+use super::successor_words::{ENDED, PASSIVE_AUXILIARIES, TWO_WAY};
 use super::successors::{COLONS, in_statement, in_status, is_denied};
 use super::vocabulary::{has, is_unfinished, lower_words};
 use super::written::Written;
@@ -82,18 +82,28 @@ fn continues_sentence(lines: &[&str], index: usize) -> bool {
     follows_prose && !is_item(line) && without_bullets(line).starts_with(char::is_lowercase)
 }
 
-/// Whether a line is empty, or ends with a full stop, a status or a field.
+/// Whether no sentence goes on below a line, as after a full stop, a link, a status or a field.
 fn is_complete(line: &str) -> bool {
-    let text = words(without_bullets(line));
-    if text.is_empty() || text.ends_with('.') {
+    let line = without_bullets(line);
+    let is_link = starts_with_link_to_document(line) && line.ends_with(')');
+    if is_link || line.ends_with('.') {
         return true;
     }
-    let last_sentence = wording::without_own_subject(text.rsplit(". ").next().unwrap_or(&text));
-    let has_auxiliary = lower_words(last_sentence).iter().any(|word| has(FORMS_OF_BE, word));
-    if has_auxiliary || is_unfinished(last_sentence) {
+    let text = words(line);
+    let text = wording::without_own_subject(&text);
+    if is_unfinished(text) || text.split(' ').any(|word| has(PASSIVE_AUXILIARIES, word)) {
         return false;
     }
-    wording::reads_as_status(last_sentence) || is_field(last_sentence)
+    // Such a line is too short to have been wrapped.
+    if text.split(' ').count() <= 2 {
+        return true;
+    }
+    if text.ends_with(char::is_numeric) && wording::document_number(text).is_none() {
+        return is_field(text) || wording::reads_as_status(text);
+    }
+    // Without a date at its end, a status could be the beginning of a sentence. A template in lower case has no such sentences.
+    let is_bare_status = wording::reads_as_status(text) && !text.contains([',', '.']);
+    text.starts_with(char::is_lowercase) && (is_field(text) || is_bare_status)
 }
 
 /// An item of a section *Links*, or a link below the heading *Superseded by*.
