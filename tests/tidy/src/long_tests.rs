@@ -1,7 +1,7 @@
-//! The tests that only `cargo verify --long` runs. Each entry is a test's name, or the beginning of it.
+//! The tests that only `cargo verify --long` runs. Each entry is a test's name, or a part that only this name has.
 //!
-//! These are the tests that take over a minute, and the most expensive ones of the ledger, the demo, and the engines that are not the
-//! default. A test that the page of guarantees names always runs.
+//! These are the tests that take over a minute, and others that use much processor time. A test that the page of guarantees names always
+//! runs.
 
 /// Of the suite `e2e`.
 pub(crate) const END_TO_END: &[&str] = &[

@@ -36,7 +36,7 @@ const END_TO_END: Suite = Suite { name: "e2e", folder: "tests" };
 const SIMULATOR: Suite = Suite { name: "simulator", folder: "sim" };
 const GIT: Suite = Suite { name: "git", folder: "crates/scm" };
 
-/// What a newcomer runs, at full size.
+/// What a newcomer runs, with larger sizes.
 pub(crate) fn quick(depth: Depth) -> Result<(), Trouble> {
     let mut cargo = cargo_with_clippy();
     if depth == Depth::Long {

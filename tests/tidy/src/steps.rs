@@ -65,7 +65,7 @@ impl Step {
 
 /// All steps, in their order within each lane.
 pub static STEPS: [Step; 22] = [
-    Step::new(Lane::First, "test", "`cargo test`, with each test at its full size", rust_tests::quick),
+    Step::new(Lane::First, "test", "`cargo test`, with larger sizes", rust_tests::quick),
     // It replaces the programs in the target folder, so it comes before the build.
     Step::new(Lane::First, "plain-test", "`cargo test` as the README runs it", rust_tests::plain).long(),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
