@@ -175,6 +175,18 @@ impl<'a> Version<'a> {
         self.document.fingerprint.id.as_deref().or_else(|| self.place.number())
     }
 
+    /// The words of the title, with names in camel case taken apart: `unsafe` and `bytes` for `UnsafeBytes`.
+    fn title_parts(&self) -> Vec<String> {
+        let mut spaced = String::new();
+        for character in self.document.title.as_ref().map_or("", Title::as_str).chars() {
+            if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+                spaced.push(' ');
+            }
+            spaced.push(character);
+        }
+        specific_words(&spaced)
+    }
+
     fn is_named_after_title(&self) -> bool {
         overlap(&self.name_words, &self.title_words)
     }
@@ -196,9 +208,10 @@ impl Pair<'_> {
         let is_same_series =
             old.place.parent == new.place.parent && !old.place.is_folder && !old.place.may_share_number();
         let keeps_text = old.document.fingerprint.is_kept_in(&new.document.fingerprint);
+        let keeps_part_of_title = overlap(&old.title_parts(), &new.title_parts());
         old.place.number().is_some()
             && old.place.number() == new.place.number()
-            && ((is_same_series && keeps_text) || self.shares_a_word())
+            && ((is_same_series && (keeps_text || keeps_part_of_title)) || self.shares_a_word())
     }
 
     /// A title that another document has too is that of a template.

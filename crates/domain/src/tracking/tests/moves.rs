@@ -42,6 +42,7 @@ fn documents_that_only_share_a_template_are_no_move() {
         (("1-node.md", "# Move to Node 20"), ("2-node.md", "# Move to Node 22")),
         (("auth.md", "# Admin login\nKeep it"), ("mobile/auth.md", "# Fingerprint unlock\nSend it")),
         (("0004-cart.md", "# 4. Cart\nKeep it"), ("0004-mail.md", "# 4. Mail\nSend it")),
+        (("0004-cartitem.md", "# CartItem\nKeep it"), ("0004-mailqueue.md", "# MailQueue\nSend it")),
         (("phase-1.md", "# Phase 1\nKeep it"), ("phase-2.md", "# Phase 2\nSend it")),
         (("cart/pitch.md", "# Cart\nKeep it"), ("mail/pitch.md", "# Mail\nSend it")),
     ] {
@@ -54,6 +55,7 @@ fn a_move_keeps_the_id_the_name_the_title_or_the_text() {
     for pair in [
         (("cart.md", "id: 1\ntitle: Cart\n\nOld"), ("basket.md", "id: 1\ntitle: Basket\n\nNew")),
         (("0004-cart.md", "# 4. Cart\nOld"), ("0004-basket.md", "# 4. Basket\nOld\nNew")),
+        (("0004-cartitem.md", "# CartItem\nOld"), ("0004-cartline.md", "# CartLine\nNew")),
         (("NNNN-cart.md", "# Carts\nOld"), ("0004-keep-cart.md", "# Keep it\nNew")),
         (("4-cart.md", "id: 4\ntitle: Cart\n\nOld"), ("5-cart.md", "id: 5\ntitle: Cart\n\nNew")),
         (("cart/spec.md", "Old"), ("archive/2026-03-09-cart/spec.md", "New")),
