@@ -113,8 +113,10 @@ pub(super) fn share_error_responses(description: &mut OpenApi) {
     let mut shared = BTreeMap::new();
     for response in operations(description).flat_map(|operation| operation.responses.responses.values_mut()) {
         let Some((name, described)) = component(response) else { continue };
-        *response = RefOr::Ref(Ref::from_response_name(&name));
-        shared.insert(name, RefOr::T(described));
+        let described = RefOr::T(described);
+        let first = shared.entry(name.clone()).or_insert_with(|| described.clone());
+        assert!(*first == described, "two different responses are named {name}");
+        *response = RefOr::Ref(Ref::from_response_name(name));
     }
     description.components.get_or_insert_default().responses.extend(shared);
 }
