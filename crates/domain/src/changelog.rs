@@ -140,7 +140,11 @@ fn drop_continued_statuses(changes: &mut [Change<'_>]) {
 fn drop_unchanged_attributes(changes: &mut [Change<'_>]) {
     let mut current = BTreeMap::new();
     for change in changes.iter_mut().rev() {
-        change.attributes.retain(|&(name, value)| current.insert(name, value) != Some(value));
+        change.attributes.retain(|&(name, value)| match current.insert(name, value) {
+            Some(before) => before != value,
+            // `track` posts the removal of a field even when the store has never had its value.
+            None => !(value.is_null() && ids::is_of_track(change.id)),
+        });
         if change.is_undelete() {
             change.attributes.clear();
         }

@@ -187,6 +187,9 @@ fn runs_at_once_from_old_and_new_checkouts_end_at_the_newest() {
         thread::spawn(move || finish(command, ""))
     });
     assert_eq!(runs.map(|run| run.join().unwrap().json()["new"].as_u64().unwrap()).iter().sum::<u64>(), 8);
+    for artifact in ["x", "y"] {
+        assert_eq!(run(&project.node.url, &["get", artifact]).json()["title"], "Version 3");
+    }
     let before = run(&project.node.url, &["list"]).json();
     project.git(&["switch", "--detach", "HEAD~1"]);
     assert_eq!(remarks(&project.track(&["*.md"]), "different", "artifact_id"), ["x", "y"]);

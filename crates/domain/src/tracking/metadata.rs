@@ -1,6 +1,7 @@
 //! Brings the title, the URL and the attributes of an artifact up to date.
 //!
-//! They have transitions of their own, so the transitions of statuses keep their ids and content. These are posted only where the store differs.
+//! They have transitions of their own, so the transitions of statuses keep their ids and content. Only the last change of each value is posted,
+//! and only if the store lacks it.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use super::ids;
 use super::links::Links;
 use super::plan::{Force, NANOSECOND};
 use super::stored::{History, MetadataTransition, Stored};
-use super::timeline::{Attribute, Revision, Timeline};
+use super::timeline::{Attribute, Edit, Timeline};
 use crate::projection::{AttributeName, AttributeValue};
 use crate::timestamp::UnixNanos;
 
@@ -49,7 +50,7 @@ impl Register<'_> {
     }
 }
 
-/// The transition to post, if the store has another title or URL that this history may replace.
+/// The transition to post, if the store lacks the last change of the title or the URL, and this history may replace it.
 pub fn metadata_transition(
     timeline: &Timeline,
     stored: &Stored,
@@ -58,19 +59,24 @@ pub fn metadata_transition(
     force: Force,
 ) -> Option<MetadataTransition> {
     let file = timeline.file.as_ref().filter(|file| file.has_status && stored.winner().is_some())?;
-    let contest = Contest { revision: &file.named_by, stored, line, force };
-    let enter = |text: String, register| contest.time_to_win(&text.as_str().into(), register).map(|time| (text, time));
-    let title = file.title.as_ref().and_then(|title| enter(title.to_string(), Register::Title));
+    let contest = Contest { edit: file.named_by(), stored, line, force };
+    let enter = |text: String, register, changed_by| {
+        let time = contest.time_to_win(&text.as_str().into(), register, changed_by)?;
+        Some((text, time))
+    };
+    let title = file.title.as_ref().and_then(|title| enter(title.to_string(), Register::Title, &file.title_changed_by));
     let stored_url = stored.visible.metadata.iter().find_map(|transition| transition.url.as_deref());
     let may_replace = |links: &&Links| force == Force::Yes || stored_url.is_none_or(|url| links.may_replace(url));
-    let url = links.filter(may_replace).and_then(|links| enter(links.url_of(&file.path)?.into(), Register::Url));
+    let url = links.filter(may_replace).and_then(|links| links.url_of(&file.path));
+    let url = url.and_then(|url| enter(url.into(), Register::Url, &file.path_changed_by));
     let time = title.iter().chain(&url).map(|(_, time)| *time).max()?;
     let (title, url) = (title.map(|(title, _)| title), url.map(|(url, _)| url));
-    let id = ids::of_metadata(&timeline.artifact, &file.named_by.commit, [title.as_deref(), url.as_deref()], time);
+    let commit = &file.named_by().revision.commit;
+    let id = ids::of_metadata(&timeline.artifact, commit, [title.as_deref(), url.as_deref()], time);
     Some(MetadataTransition { artifact: timeline.artifact.clone(), id, title, url, attributes: BTreeMap::new(), time })
 }
 
-/// The transitions for the attributes that differ, and that this history may replace.
+/// The transitions for the attributes whose last change the store lacks, and that this history may replace.
 ///
 /// Each attribute stands at the commit that changed it. So a commit to one field does not override what another writer has set for another.
 pub fn attribute_transitions(
@@ -85,16 +91,16 @@ pub fn attribute_transitions(
     let mut by_place: BTreeMap<(UnixNanos, &str), BTreeMap<String, Value>> = BTreeMap::new();
     for (name, Attribute { reading, changed_by, was_present }) in &file.attributes {
         let Ok(value) = reading else { continue };
-        let contest = Contest { revision: changed_by, stored, line, force };
+        let contest = Contest { edit: changed_by, stored, line, force };
         let register = Register::Attribute(name.as_str());
         // A field that the file has never had does not remove the value of another writer.
-        let may_remove = |origin: &MetadataTransition| *was_present || ids::is_of_track(&origin.id);
-        if value.is_none() && !contest.origin(register).is_some_and(may_remove) {
+        let is_tracked = contest.origin(register).is_some_and(|origin| ids::is_of_track(&origin.id));
+        if !was_present && !is_tracked {
             continue;
         }
         let value = value.as_ref().map_or(Value::Null, AttributeValue::to_json);
-        if let Some(time) = contest.time_to_win(&value, register) {
-            by_place.entry((time, &changed_by.commit)).or_default().insert(name.to_string(), value);
+        if let Some(time) = contest.time_to_win(&value, register, changed_by) {
+            by_place.entry((time, &changed_by.revision.commit)).or_default().insert(name.to_string(), value);
         }
     }
     let transition = |((time, commit), attributes)| {
@@ -113,35 +119,39 @@ pub fn needs_hidden_history(timeline: &Timeline, stored: &Stored, links: Option<
     }
     let lacks = |register: Register<'_>| register.latest(&stored.visible).is_none();
     let may_be_hidden = |(name, attribute): (&AttributeName, &Attribute)| {
-        let is_missing = matches!(attribute.reading, Ok(Some(_))) && lacks(Register::Attribute(name.as_str()));
-        is_missing && attribute.changed_by.time() < oldest.time
+        let is_to_post = attribute.was_present && attribute.reading.is_ok();
+        let is_missing = is_to_post && lacks(Register::Attribute(name.as_str()));
+        is_missing && attribute.changed_by.time < oldest.time
     };
     timeline.file.as_ref().is_some_and(|file| {
         let is_missing = (file.title.is_some() && lacks(Register::Title)) || (links.is_some() && lacks(Register::Url));
-        (is_missing && file.named_by.time() < oldest.time) || file.attributes.iter().any(may_be_hidden)
+        (is_missing && file.named_by().time < oldest.time) || file.attributes.iter().any(may_be_hidden)
     })
 }
 
 /// Decides whether a value from git beats the one in the store.
 struct Contest<'a> {
     /// The last commit that changed the value or the path.
-    revision: &'a Revision,
+    edit: &'a Edit,
     stored: &'a Stored,
     line: &'a Line,
     force: Force,
 }
 
 impl Contest<'_> {
-    /// `None` if the store keeps what it has.
-    fn time_to_win(&self, in_git: &Value, register: Register<'_>) -> Option<UnixNanos> {
+    /// `None` if the store keeps what it has. `changed_by` is the last commit that changed the value itself.
+    fn time_to_win(&self, in_git: &Value, register: Register<'_>, changed_by: &Edit) -> Option<UnixNanos> {
         let to_beat = match register.latest(&self.stored.visible) {
             None => self.stored.retired.as_ref().map(|retired| retired.at),
-            Some((value, standing)) if value != *in_git && self.may_override(self.origin(register)?) => {
-                Some(standing.time)
+            // A value that was changed and changed back is posted again, or a late run for the commit between would win.
+            Some((value, _)) if value == *in_git => {
+                let has_come_back = self.origin(register)?.time < changed_by.time && !changed_by.revision.is_cut_off;
+                return has_come_back.then_some(self.edit.time);
             }
+            Some((_, standing)) if self.may_override(self.origin(register)?) => Some(standing.time),
             Some(_) => return None,
         };
-        let own = self.revision.time();
+        let own = self.edit.time;
         Some(to_beat.map_or(own, |time| own.max(time.after(NANOSECOND))))
     }
 
@@ -153,11 +163,12 @@ impl Contest<'_> {
     }
 
     fn may_override(&self, standing: &MetadataTransition) -> bool {
-        let is_older = standing.time < self.revision.time();
+        // Not the time of the edit: a shallow clone or an earlier release posts a newer commit at the start of its second.
+        let is_older = standing.time < self.edit.revision.time();
         match ids::commit_digits(&standing.id) {
             Some(digits) => is_older || self.line.find(digits).is_some() || self.force == Force::Yes,
             // Another writer. The first commit of a shallow clone does not tell when the value was changed.
-            None => is_older && !self.revision.is_cut_off,
+            None => is_older && !self.edit.revision.is_cut_off,
         }
     }
 }

@@ -1,10 +1,12 @@
+mod concurrent_runs;
 mod moves;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::ids::Reason;
 use super::*;
 use crate::documents::{Document, Field, Format};
+use crate::projection::AttributeName;
 use crate::timestamp::UnixNanos;
 
 const SECOND: u64 = 1_000_000_000;
@@ -13,7 +15,7 @@ const SECOND: u64 = 1_000_000_000;
 const NOW_S: u64 = 1_000;
 
 /// A commit's second, and its changes: `a=draft` writes `a.md`, `a=draft/Title` with a title, `a>b=draft` moves it, and `a-` deletes it.
-/// The pathspecs do not match names in capitals.
+/// The pathspecs do not match names in capitals. The field `owner` repeats the title.
 type Step<'a> = (u64, &'a str);
 
 fn commits(steps: &[Step<'_>]) -> Vec<FileCommit> {
@@ -70,19 +72,25 @@ struct Store(BTreeMap<String, Stored>);
 
 impl Run {
     fn timelines(&self) -> Timelines {
+        let names = BTreeSet::from([AttributeName::parse("owner").unwrap()]);
         let read = |blob: &BlobId| {
             let (status, title) = blob.0.split_once('/').unwrap_or((&blob.0, ""));
-            let text = format!("Title: {title}\nStatus: {}\n", (self.reading)(status));
-            ((blob.clone(), Format::Text), Document::read(text.as_bytes(), Format::Text, &Field::status()))
+            let text = format!("Title: {title}\nStatus: {}\nOwner: {title}\n", (self.reading)(status));
+            let document = Document::read_with_attributes(text.as_bytes(), Format::Text, &Field::status(), &names);
+            ((blob.clone(), Format::Text), document)
         };
         let blobs = self.commits.iter().flat_map(|commit| &commit.changes).filter_map(|change| change.blob.as_ref());
         let naming = Naming { prefix: "", pathspecs: &[] };
         Timelines::of(&self.commits, &blobs.map(read).collect(), naming, UnixNanos::new(self.now_s * SECOND))
     }
 
+    fn line(&self) -> Line {
+        Line::new(self.commits.iter().map(|commit| commit.id.clone()).collect())
+    }
+
     /// Returns the number of new transitions, and the causes of the differences.
     fn on(&self, store: &mut Store) -> (usize, Vec<Cause>) {
-        let line = Line::new(self.commits.iter().map(|commit| commit.id.clone()).collect());
+        let line = self.line();
         let (mut new, mut causes) = (0, Vec::new());
         for timeline in self.timelines().artifacts {
             let stored = store.0.entry(timeline.artifact.clone()).or_default();

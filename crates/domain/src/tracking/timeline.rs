@@ -81,14 +81,22 @@ pub(super) enum Date {
     },
 }
 
+/// A commit that changed the title, the path or a field of a file.
+#[derive(Debug, Clone)]
+pub(super) struct Edit {
+    pub(super) revision: Revision,
+    /// Later than all earlier edits of the same value, even when commits share a second or their dates go backwards.
+    pub(super) time: UnixNanos,
+}
+
 /// A file as it is now.
 #[derive(Debug, Clone)]
 pub(super) struct File {
     pub(super) path: Vec<u8>,
     pub(super) title: Option<Title>,
     pub(super) has_status: bool,
-    /// The last commit that changed its title or its path.
-    pub(super) named_by: Revision,
+    pub(super) path_changed_by: Edit,
+    pub(super) title_changed_by: Edit,
     pub(super) attributes: BTreeMap<AttributeName, Attribute>,
 }
 
@@ -97,7 +105,7 @@ pub(super) struct File {
 pub(super) struct Attribute {
     pub(super) reading: Reading,
     /// The last commit that changed the field, or else the one that gave the file its name.
-    pub(super) changed_by: Revision,
+    pub(super) changed_by: Edit,
     /// Whether any version under this name has had the field.
     pub(super) was_present: bool,
 }
@@ -117,11 +125,17 @@ impl Revision {
     }
 }
 
-impl Attribute {
-    fn after(before: Option<Self>, reading: Reading, revision: &Revision) -> Self {
-        let was_present = before.is_some() || reading != Ok(None);
-        let unchanged = before.filter(|before| before.reading == reading);
-        unchanged.unwrap_or_else(|| Self { reading, changed_by: revision.clone(), was_present })
+impl Edit {
+    fn after(before: Option<&Self>, revision: &Revision) -> Self {
+        let earliest = before.map(|before| before.time.after(Duration::from_nanos(1))).unwrap_or_default();
+        Self { revision: revision.clone(), time: revision.time().max(earliest) }
+    }
+}
+
+impl File {
+    /// The last commit that changed its title or its path.
+    pub(super) fn named_by(&self) -> &Edit {
+        std::cmp::max_by_key(&self.path_changed_by, &self.title_changed_by, |edit| edit.time)
     }
 }
 
@@ -232,7 +246,7 @@ impl Timelines {
         former_names: Vec<FormerName>,
         is_shallow: bool,
     ) {
-        let Files { present, changes, is_former_name, file, arrival } = files;
+        let Files { present, changes, is_former_name, file, arrival, .. } = files;
         let paths = present.keys().map(|path| String::from_utf8_lossy(path).into_owned());
         let artifact = match artifact {
             Ok(artifact) => artifact,
@@ -288,6 +302,8 @@ struct Files<'a> {
     is_former_name: bool,
     file: Option<File>,
     arrival: Option<Revision>,
+    /// The file as it was before it was last deleted or moved away.
+    former_file: Option<File>,
 }
 
 struct Replay<'a> {
@@ -376,7 +392,9 @@ impl Files<'_> {
         let mut present = self.present.iter().map(|(path, document)| (*path, document.cloned().unwrap_or_default()));
         let status = match (present.next(), present.next()) {
             (None, _) => {
-                self.file = None;
+                if self.file.is_some() {
+                    self.former_file = self.file.take();
+                }
                 self.changes.last().map(|_| REMOVED.to_owned())
             }
             (Some((path, document)), None) => self.note_file(path, document, revision),
@@ -397,16 +415,24 @@ impl Files<'_> {
             self.changes.clear();
             status = None;
         }
-        let mut before = self.file.take();
         let mut attributes = BTreeMap::new();
         for (name, reading) in readings {
-            let earlier = before.as_mut().and_then(|before| before.attributes.remove(&name));
-            attributes.insert(name, Attribute::after(earlier, reading, revision));
+            let attribute = self.attribute(&name, reading, revision);
+            attributes.insert(name, attribute);
         }
+        let edit = Edit::after(self.last_version().map(File::named_by), revision);
+        let before = self.file.as_ref();
         let is_back = before.is_none();
-        let unchanged = before.filter(|before| before.path == path && before.title == title);
-        let named_by = unchanged.map_or_else(|| revision.clone(), |before| before.named_by);
-        self.file = Some(File { path: path.to_vec(), title, has_status: status.is_some(), named_by, attributes });
+        let same_path = before.filter(|before| before.path == path);
+        let same_title = before.filter(|before| before.title == title);
+        self.file = Some(File {
+            path: path.to_vec(),
+            title,
+            has_status: status.is_some(),
+            path_changed_by: same_path.map_or(&edit, |before| &before.path_changed_by).clone(),
+            title_changed_by: same_title.map_or(&edit, |before| &before.title_changed_by).clone(),
+            attributes,
+        });
         match status {
             Some(status) => {
                 // Another document has taken the name.
@@ -421,6 +447,23 @@ impl Files<'_> {
             }
             None => None,
         }
+    }
+
+    /// A file that comes back sets its fields anew, but does not remove again those that it lacked before.
+    fn attribute(&self, name: &AttributeName, reading: Reading, revision: &Revision) -> Attribute {
+        let before = self.last_version().and_then(|file| file.attributes.get(name));
+        let is_absent = reading == Ok(None);
+        if let Some(unchanged) = before.filter(|before| before.reading == reading)
+            && (self.file.is_some() || is_absent)
+        {
+            return unchanged.clone();
+        }
+        let changed_by = Edit::after(before.map(|before| &before.changed_by), revision);
+        Attribute { reading, changed_by, was_present: before.is_some() || !is_absent }
+    }
+
+    fn last_version(&self) -> Option<&File> {
+        self.file.as_ref().or(self.former_file.as_ref())
     }
 }
 

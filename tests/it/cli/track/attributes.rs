@@ -4,6 +4,7 @@ use plimsoll_tests::cli::run;
 use serde_json::{Value, json};
 
 use super::project::{Project, remarks};
+use crate::cli::history::changes;
 
 const TRACK: [&str; 3] = ["*.md", "--attributes", "Owner, labels"];
 
@@ -71,6 +72,65 @@ fn shallow_jobs_post_changes_and_an_old_checkout_undoes_them_only_by_force() {
     assert_eq!(stored(&project, "a"), json!({"owner": "bob"}));
     assert_eq!(track(&project, &["--branch", "HEAD~2", "--force"]), 2);
     assert_eq!(stored(&project, "a"), json!({"owner": "ann", "labels": ["api"]}));
+}
+
+#[test]
+fn a_late_job_does_not_bring_back_what_a_revert_has_undone() {
+    let project = tracked_project("title: Queues\nowner: ann");
+    commit(&project, "title: Jobs\nowner: bob\nlabels: [api]");
+    commit(&project, "title: Queues\nowner: ann");
+    project.track_all(&TRACK);
+    assert_eq!(track(&project, &["--branch", "HEAD~1"]), 0);
+    assert_eq!(stored(&project, "a"), json!({"owner": "ann"}));
+    assert_eq!(run(&project.node.url, &["get", "a"]).json()["title"], "Queues");
+    assert_eq!(track(&project, &[]), 0);
+}
+
+#[test]
+fn a_revert_wins_over_a_late_job_even_after_an_undelete() {
+    let project = tracked_project("owner: ann");
+    commit(&project, "owner: bob");
+    commit(&project, "owner: ann");
+    for command in ["delete", "undelete"] {
+        assert_eq!(run(&project.node.url, &[command, "a"]).code, 0);
+    }
+    project.track_all(&TRACK);
+    assert_eq!(track(&project, &["--branch", "HEAD~1"]), 0);
+    assert_eq!(track(&project, &[]), 0);
+    assert_eq!(stored(&project, "a"), json!({"owner": "ann"}));
+}
+
+#[test]
+fn the_history_shows_a_removal_only_if_the_store_had_the_value() {
+    let project = tracked_project("owner: ann");
+    commit(&project, "owner: ann\nlabels: [api]");
+    commit(&project, "");
+    project.track_all(&TRACK);
+    assert_eq!(changes(&project.node, &["a"])[0], "2020-01-01 owner removed");
+}
+
+#[test]
+fn a_restored_file_does_not_remove_the_value_of_another_writer() {
+    let project = tracked_project("owner: ann");
+    commit(&project, "");
+    post_as_another_writer(&project, "2020-01-01T00:01:30Z", json!({"attributes": {"owner": "bob"}}));
+    project.git(&["rm", "a.md"]);
+    project.commit(&[]);
+    commit(&project, "");
+    project.track_all(&TRACK);
+    assert_eq!(stored(&project, "a"), json!({"owner": "bob"}));
+}
+
+#[test]
+fn a_removal_that_a_deletion_hides_is_posted_again_only_once() {
+    let project = tracked_project("owner: ann");
+    commit(&project, "");
+    assert_eq!(track(&project, &[]), 1);
+    assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+    assert_eq!(run(&project.node.url, &["set", "a", "draft"]).code, 0);
+    assert_eq!(track(&project, &[]), 1);
+    assert_eq!(track(&project, &[]), 0);
+    assert_eq!(track(&project, &["--branch", "HEAD~1"]), 0);
 }
 
 #[test]
