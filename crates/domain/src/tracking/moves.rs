@@ -204,14 +204,15 @@ impl Pair<'_> {
         if let (Some(old), Some(new)) = (&old.document.fingerprint.id, &new.document.fingerprint.id) {
             return old == new;
         }
+        if old.place.number().is_none() || old.place.number() != new.place.number() {
+            return false;
+        }
         // Each folder counts from 1, and tools give the number of a deleted document to the next one.
         let is_same_series =
             old.place.parent == new.place.parent && !old.place.is_folder && !old.place.may_share_number();
         let keeps_text = old.document.fingerprint.is_kept_in(&new.document.fingerprint);
         let keeps_part_of_title = overlap(&old.title_parts(), &new.title_parts());
-        old.place.number().is_some()
-            && old.place.number() == new.place.number()
-            && ((is_same_series && (keeps_text || keeps_part_of_title)) || self.shares_a_word())
+        (is_same_series && (keeps_text || keeps_part_of_title)) || self.shares_a_word()
     }
 
     /// A title that another document has too is that of a template.
