@@ -16,12 +16,14 @@
 //! - [`tokens`]: the API tokens that a cluster manages.
 //! - [`back_off`]: the pause before a retry.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
+//! - [`coverage`]: rare branches that a simulation has to reach.
 
 pub mod back_off;
 pub mod changelog;
 pub mod checked_clock;
 pub mod clock;
 pub mod clock_history;
+pub mod coverage;
 mod digester;
 pub mod documents;
 pub mod history;

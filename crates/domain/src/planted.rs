@@ -207,6 +207,9 @@ bugs! {
     /// The revocation of a managed token is not written to the disk. Breaks *revoked*.
     /// Needs a restart of a node that is cut off.
     RevocationInMemory = "revocation-in-memory",
+    /// A deleted artifact whose latest fact is a post without a status gets no event in the change feed. Breaks *followed*.
+    /// Needs such a post soon after the deletion, and a reader that pauses or reconnects over both.
+    DeletionSkipped = "deletion-skipped",
 }
 
 impl fmt::Display for Bug {

@@ -8,6 +8,7 @@ use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest};
 use super::registers::Registers;
 use super::token::Token;
 use super::transition::{ProducedRef, Transition};
+use crate::coverage::{self, Mark};
 use crate::digester::Digester;
 use crate::id::{ArtifactId, Status, TransitionId};
 use crate::planted::{self, Bug};
@@ -177,14 +178,28 @@ impl Projection {
         if fact.transition().is_none() {
             *mentions = Mentions::default();
             disputes = self.refold(rows, history)?;
+            if self.is_visible() {
+                coverage::hit(Mark::LateTombstone);
+            }
         } else if !is_retry {
             if let Some(known) = known {
+                if !conflict && fact.place() < known.place() {
+                    coverage::hit(Mark::RepeatMovedEarlier);
+                }
                 self.withdraw((rows, mentions), known, Some(&fact), history)?;
             }
             disputes.append(&mut self.apply(rows, &fact));
-            if !self.hides(fact.place()) {
+            if self.hides(fact.place()) {
+                coverage::hit(Mark::HiddenOnArrival);
+            } else {
                 mentions.add(&fact);
             }
+        }
+        if conflict {
+            coverage::hit(Mark::TwoContents);
+        }
+        if !disputes.is_empty() {
+            coverage::hit(Mark::ResolutionDisputed);
         }
         self.check();
         let same = before.is_some() && before == self.token(arriving.artifact());
@@ -220,6 +235,7 @@ impl Projection {
         };
         let changing: Vec<&ProducedRef> = transition.ref_states().filter(may_change).collect();
         if !changing.is_empty() {
+            coverage::hit(Mark::RefWithdrawn);
             mentions.load(|| history.between(self.floor(), None))?;
         }
         mentions.remove(known);
@@ -234,13 +250,14 @@ impl Projection {
 
     /// Gives the status and each register that has its value from one place the latest value before that.
     fn withdraw_values<H: History>(&mut self, place: Place, history: &H) -> Result<(), H::Error> {
-        let count = |projection: &Self| projection.deciding_places().count();
+        let count = |projection: &Self| usize::from(projection.is_visible()) + projection.registers.written();
         let count_before = count(self);
         self.winner.take_if(|winner| winner.place == place);
         self.registers.withdraw(place);
         if count(self) == count_before {
             return Ok(());
         }
+        coverage::hit(Mark::ValueWithdrawn);
         // These facts were applied before, so they can only fill what has just been emptied.
         for fact in history.between(self.floor(), Some(place)) {
             self.apply_values(&fact?);

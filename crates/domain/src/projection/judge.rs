@@ -10,6 +10,7 @@ use super::produced_refs::{RefKey, RefRows, RefState, Resolution};
 use super::submission::Submission;
 use super::token::Token;
 use super::transition::Transition;
+use crate::coverage::{self, Mark};
 use crate::id::ArtifactId;
 
 /// The emitter's precondition on the artifact's state at this node.
@@ -119,6 +120,7 @@ pub fn judge(
         return Err(Refusal::HiddenRef { key: (*key).clone() });
     }
     if !expectation.holds(projection, &transition.artifact) {
+        coverage::hit(Mark::PreconditionFailed);
         let token = if projection.is_visible() { projection.token(&transition.artifact) } else { None };
         return Err(Refusal::Moved { token });
     }

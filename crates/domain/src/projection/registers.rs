@@ -69,6 +69,14 @@ impl Registers {
         self.ref_marks.retain(|_, placed| placed.place != place);
     }
 
+    /// How many registers have been written.
+    pub(super) fn written(&self) -> usize {
+        usize::from(self.title.is_some())
+            + usize::from(self.url.is_some())
+            + self.attributes.len()
+            + self.ref_marks.len()
+    }
+
     /// The place of each register that has been written.
     pub(super) fn places(&self) -> impl Iterator<Item = Place> {
         let of_texts = self.title.iter().map(|placed| placed.place).chain(self.url.iter().map(|placed| placed.place));
