@@ -55,6 +55,9 @@ use crate::validation::stovepipe::server::GrpcServer;
 #[deprecated(note = "take it from `Config::node_options`; its field `advertise_http` is now `http`")]
 pub type ClusterSettings = ClusterOptions;
 
+/// See [`ValidationSetup::has_small_batches`].
+const SMALL_GROUP_WRITES: usize = 8;
+
 /// Starts nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Node;
@@ -87,7 +90,9 @@ impl Node {
         is_restored: bool,
     ) -> Result<RunningNode, StartError> {
         let platform = Platform { ledger: None, blobs: None, bucket: None, ..platform };
-        let ValidationSetup { issuers, bootstrap, cluster_key_file, compared, entropy, commit, .. } = setup;
+        let ValidationSetup {
+            issuers, bootstrap, cluster_key_file, compared, entropy, commit, has_small_batches, ..
+        } = setup;
         let setup = ValidationSetup {
             issuers,
             bootstrap,
@@ -95,6 +100,7 @@ impl Node {
             compared,
             entropy,
             commit,
+            has_small_batches,
             ..ValidationSetup::default()
         };
         boxed_start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
@@ -132,7 +138,8 @@ async fn start(
     let mut supervisor = Supervisor::default();
     let keys = cluster_keys(validation.cluster_key_file.as_deref())?;
 
-    let (projections, writer) = open_store(&options, &platform, &clock, &random, is_restored)?;
+    let (projections, writer) =
+        open_store(&store_options(&options, &validation, &platform, &clock), &platform, &random, is_restored)?;
     if !runs_only_projections {
         empty_ledger::remove_note(&projections).await;
     }
@@ -319,9 +326,8 @@ fn lacked_protocols(app: &App) -> Result<Vec<u16>, StartError> {
 
 /// Opens the store of projections, and starts its writer.
 fn open_store(
-    options: &NodeOptions,
+    options: &Options,
     platform: &Platform,
-    clock: &NodeClock,
     random: &SplitMix64,
     is_restored: bool,
 ) -> Result<(Projections, WriterTask), StartError> {
@@ -329,8 +335,7 @@ fn open_store(
     if is_restored {
         Projections::set_restored(&*platform.engine, fresh)?;
     }
-    let (projections, writer) =
-        Projections::open(Arc::clone(&platform.engine), fresh, &store_options(options, platform, clock))?;
+    let (projections, writer) = Projections::open(Arc::clone(&platform.engine), fresh, options)?;
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
 }
 
@@ -429,7 +434,7 @@ fn http_address(listens: SocketAddr, advertised: Option<&str>) -> String {
     }
 }
 
-fn store_options(options: &NodeOptions, platform: &Platform, clock: &NodeClock) -> Options {
+fn store_options(options: &NodeOptions, setup: &ValidationSetup, platform: &Platform, clock: &NodeClock) -> Options {
     let lagging = clock.clone();
     Options {
         drift_max: options.drift_max,
@@ -438,6 +443,7 @@ fn store_options(options: &NodeOptions, platform: &Platform, clock: &NodeClock) 
         tenant_facts_max: options.tenant_transitions_max,
         tenant_bytes_max: options.tenant_bytes_max,
         reserve_bytes: options.reserve_bytes,
+        group_writes_max: if setup.has_small_batches { SMALL_GROUP_WRITES } else { Options::GROUP_WRITES_USUAL },
         wall_clock: clock.as_wall_clock(),
         clock_lag: Arc::new(move || lagging.possible_lag()),
         free_bytes: Arc::clone(&platform.free_bytes),

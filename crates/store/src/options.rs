@@ -31,6 +31,8 @@ pub struct Options {
     pub tenant_bytes_max: u64,
     /// Below this many free bytes on the data disk no write is taken.
     pub reserve_bytes: u64,
+    /// The most writes of one group, and at least 1.
+    pub group_writes_max: usize,
     pub wall_clock: WallClock,
     /// How far that clock may be behind at the moment, because it has not followed a step yet.
     pub clock_lag: ClockLag,
@@ -39,6 +41,9 @@ pub struct Options {
 }
 
 impl Options {
+    /// Enough to make the sync's share of each write small, and few enough to bound the wait.
+    pub const GROUP_WRITES_USUAL: usize = 1_024;
+
     /// How far a stamp may lie in the future although all clocks are right: one may have been a little ahead, and this one a little behind.
     pub(crate) const fn stamps_ahead_max(&self) -> Duration {
         self.drift_max.saturating_mul(2)
@@ -53,6 +58,7 @@ impl Options {
             tenant_facts_max: u64::MAX,
             tenant_bytes_max: u64::MAX,
             reserve_bytes: 0,
+            group_writes_max: Self::GROUP_WRITES_USUAL,
             wall_clock,
             clock_lag: Arc::new(Duration::default),
             free_bytes: Arc::new(|| None),

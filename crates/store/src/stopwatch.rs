@@ -26,8 +26,13 @@ pub(crate) struct Running<'a>(&'a Stopwatch);
 
 impl Stopwatch {
     pub(crate) fn begin(&self) -> Running<'_> {
-        self.begun.store(self.nanos().max(1), Ordering::Relaxed);
+        self.restart();
         Running(self)
+    }
+
+    /// Times the rest of a running operation anew, because it has made progress.
+    pub(crate) fn restart(&self) {
+        self.begun.store(self.nanos().max(1), Ordering::Relaxed);
     }
 
     /// Since when it goes on; nothing while it does not.

@@ -44,6 +44,8 @@ pub struct ValidationSetup {
     pub entropy: Entropy,
     /// The commit that the program was built from, if it is known. The list of members shows it.
     pub commit: Option<&'static str>,
+    /// For simulations: makes the writer's groups and the change feed's segments, blocks and cache so small that a few writes fill them.
+    pub has_small_batches: bool,
 }
 
 impl fmt::Debug for ValidationSetup {

@@ -97,6 +97,6 @@ impl Projections {
 
     /// Why clients' writes are refused, if they are.
     pub fn fence(&self) -> Option<Fence> {
-        *self.shared.fence.read().unwrap_or_else(PoisonError::into_inner)
+        self.shared.fence()
     }
 }

@@ -14,7 +14,7 @@ use plimsoll_domain::projection::{
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredRefs};
 use quick_cache::sync::GuardResult;
-use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::engine::{Direction, Engine, KeyRange, Table};
 use crate::error::{ReadError, StoreFailure, WriteError};
@@ -22,16 +22,14 @@ use crate::format::{self, Format, FormatError};
 use crate::options::Options;
 use crate::projection::commit::committer::Committer;
 use crate::projection::commit::held_back::Series;
+use crate::projection::commit::queue::{Admission, Queue};
 use crate::projection::commit::reply::{Reply, unless_hanging};
 use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work};
-use crate::projection::commit::writer::{QUEUE_REQUESTS_MAX, Writer};
+use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
 use crate::projection::{layout, packed_facts};
-
-/// Bytes of requests that may wait for the writer.
-const QUEUE_BYTES_MAX: usize = 64 << 20;
 
 /// How often a read retries when a write came between its parts. Batches are atomic, so a second mismatch at the same sequence is
 /// damage.
@@ -57,8 +55,8 @@ pub struct Whole {
 pub struct Projections {
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) shared: Arc<Shared>,
-    queue: mpsc::Sender<Request>,
-    queue_bytes: Arc<Semaphore>,
+    queue: mpsc::UnboundedSender<Request>,
+    admission: Arc<Admission>,
     identity: StoredIdentity,
     format: Format,
     pub(crate) stamps_ahead_max: Duration,
@@ -89,13 +87,12 @@ impl Projections {
         let shared = Arc::clone(&committer.state.shared);
         let horizon =
             Arc::new(watch::Sender::new(layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached));
-        let (queue, requests) = mpsc::channel(QUEUE_REQUESTS_MAX);
-        let writer = Writer::new(committer, requests);
-        let queue_bytes = Arc::new(Semaphore::new(QUEUE_BYTES_MAX));
+        let (queue, requests) = mpsc::unbounded_channel();
+        let writer = Writer::new(committer, Queue::new(requests));
+        let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
-        let projections =
-            Self { engine, shared, queue, queue_bytes, identity, format, stamps_ahead_max, horizon, runs };
+        let projections = Self { engine, shared, queue, admission, identity, format, stamps_ahead_max, horizon, runs };
         Ok((projections, writer))
     }
 
@@ -119,7 +116,7 @@ impl Projections {
     }
 
     pub fn queue_length(&self) -> usize {
-        QUEUE_REQUESTS_MAX - self.queue.capacity()
+        Arc::strong_count(&self.admission.waiting) - 1
     }
 
     /// Accepts a transition: returns once it is durable, or refused.
@@ -202,26 +199,20 @@ impl Projections {
         if patience.is_some() && *hangs.borrow() {
             return Err(WriteError::Unavailable(StoreFailure::Stuck));
         }
-        let bytes = u32::try_from(work.bytes().min(QUEUE_BYTES_MAX)).expect("64 MiB fit 32 bits");
-        let full = || WriteError::Overloaded { retry_after: OVERLOADED_RETRY };
-        let closed = || WriteError::Failed(self.shared.failure().unwrap_or(StoreFailure::Closed));
-        let queue_bytes = Arc::clone(&self.queue_bytes);
-        let (room, slot) = match when_full {
-            WhenFull::Refuse => (
-                queue_bytes.try_acquire_many_owned(bytes).map_err(|_| full())?,
-                self.queue.try_reserve().map_err(|error| match error {
-                    mpsc::error::TrySendError::Full(()) => full(),
-                    mpsc::error::TrySendError::Closed(()) => closed(),
-                })?,
-            ),
+        let ticket = match when_full {
+            WhenFull::Refuse => self.admission.try_admit(&work),
             WhenFull::Wait => {
-                let room =
-                    async { queue_bytes.acquire_many_owned(bytes).await.ok().zip(self.queue.reserve().await.ok()) };
-                unless_hanging(patience.as_mut(), room).await.map_err(WriteError::Unavailable)?.ok_or_else(closed)?
+                let admitted = unless_hanging(patience.as_mut(), self.admission.admit(&work)).await;
+                Some(admitted.map_err(WriteError::Unavailable)?)
             }
         };
+        let ticket = ticket.ok_or(WriteError::Overloaded { retry_after: OVERLOADED_RETRY })?;
         let (reply, outcomes) = oneshot::channel();
-        slot.send(Request { work, reply, room, hangs });
+        let _waiting = Arc::clone(&self.admission.waiting);
+        let request = Request { outcomes: Vec::with_capacity(work.writes()), work, reply, ticket, _waiting, hangs };
+        self.queue
+            .send(request)
+            .map_err(|_| WriteError::Failed(self.shared.failure().unwrap_or(StoreFailure::Closed)))?;
         Ok(Reply { outcomes, patience })
     }
 

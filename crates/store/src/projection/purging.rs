@@ -80,8 +80,7 @@ impl Projections {
     fn has_purgeable(&self, key: &[u8], head: &v2::StoredHead, until: UnixNanos) -> bool {
         let Some((tenant, artifact)) = layout::names_of_head(key) else { return false };
         let staging = Staging::over(&*self.engine);
-        let mut facts = staging.facts_of(&tenant, &artifact, &head.history);
         // A read may fail because the artifact has changed since its head was read: the writer checks again.
-        facts.any(|fact| fact.map_or(true, |fact| head.projection.purges(&fact, until)))
+        staging.purgeable_facts(&tenant, &artifact, head, until).next().is_some()
     }
 }

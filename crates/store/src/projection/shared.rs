@@ -204,6 +204,10 @@ impl Shared {
         *self.failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn fence(&self) -> Option<Fence> {
+        *self.fence.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn purged_until(&self) -> UnixNanos {
         UnixNanos::new(self.purged_until.load(Ordering::SeqCst))
     }

@@ -7,8 +7,8 @@ use tokio::time::{sleep, timeout};
 
 use super::*;
 use crate::projection::commit::held_back::Series;
+use crate::projection::commit::queue::QUEUE_REQUESTS_MAX;
 use crate::projection::commit::request::Delivery;
-use crate::projection::commit::writer::QUEUE_REQUESTS_MAX;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -89,9 +89,11 @@ async fn a_batch_stops_waiting_for_its_outcomes_and_for_room_in_the_queue() {
     let series = Series::default();
     let enqueue = || store.projections.enqueue(&store.tenant, vec![post(draft("a", "t", "open"))], &series);
     let first = enqueue().await.unwrap();
-    for _ in 1..QUEUE_REQUESTS_MAX {
+    // The three posts that occupy the writer keep their room too.
+    for _ in 4..QUEUE_REQUESTS_MAX {
         enqueue().await.unwrap();
     }
+    assert_eq!(store.projections.queue_length(), QUEUE_REQUESTS_MAX as usize - 3);
     let (outcomes, beyond) = through_a_hang(&store, async { tokio::join!(first.outcomes(), enqueue()) }).await;
     assert!(matches!(outcomes[..], [Err(WriteError::Failed(StoreFailure::Stuck))]), "{outcomes:?}");
     assert!(matches!(beyond, Err(WriteError::Unavailable(StoreFailure::Stuck))), "{beyond:?}");

@@ -19,6 +19,7 @@ impl Group<'_> {
     /// Decides on a transition a client posted.
     pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
         let Post { submission, expectation, author, common_protocol } = post;
+        self.check_fence()?;
         let known = self.staging.known_transition(tenant, &submission.transition.id)?;
         let head = self.head(tenant, &submission.transition.artifact)?;
         let rows = self.rows(tenant, &head, [&submission.transition])?;
@@ -61,6 +62,7 @@ impl Group<'_> {
         expectation: &Expectation,
         author: Option<Author>,
     ) -> Result<Accepted, WriteError> {
+        self.check_fence()?;
         let head = self.head(tenant, artifact)?;
         if !head.projection.is_visible() {
             return Err(WriteError::NotProjected);
@@ -73,6 +75,12 @@ impl Group<'_> {
         let provenance = author.map(|author| Provenance { author, previous_tombstone: head.projection.tombstone });
         let fact = Fact { provenance, ..Fact::new(Body::Tombstone(artifact.clone()), self.stamp()) };
         self.admit(tenant, &fact, older, head, RefRows::default())
+    }
+
+    /// A write that was queued before the fence is refused too. A node that leaves hands over what it has once a later request is durable,
+    /// and that request can overtake the write.
+    fn check_fence(&self) -> Result<(), WriteError> {
+        self.fence.map_or(Ok(()), |fence| Err(WriteError::Fenced(fence)))
     }
 
     fn stamp(&mut self) -> Timestamp {

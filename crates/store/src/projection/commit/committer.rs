@@ -22,7 +22,7 @@ use plimsoll_wire::record::v1::{self, StoredIdentity, StoredRemoval, StoredUsage
 use plimsoll_wire::record::v2::{self, StoredHead};
 
 use crate::engine::{Batch, Engine, EngineError, Table};
-use crate::error::{ReadError, WriteError};
+use crate::error::{Fence, ReadError, WriteError};
 use crate::format;
 use crate::options::Options;
 use crate::projection::commit::engine_recovery::Disk;
@@ -117,7 +117,8 @@ impl Committer {
             (*mentions, *mentions_since) = (BTreeMap::new(), now);
         }
         let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
-        Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, now }
+        let fence = self.state.shared.fence();
+        Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, fence, now }
     }
 
     /// Commits a decided group; it is durable only after the next sync. If the disk fails, recovery writes it.
@@ -165,6 +166,7 @@ pub(crate) struct Group<'a> {
     changed: BTreeMap<Vec<u8>, Change>,
     fact_changes: Vec<FactChange>,
     room: Room,
+    pub(super) fence: Option<Fence>,
     pub(crate) now: UnixNanos,
 }
 
@@ -194,7 +196,7 @@ impl Group<'_> {
         let artifact = fact.artifact();
         let names = (tenant.clone(), artifact.clone());
         let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
-        let history = self.staging.history_of(tenant, artifact, &head.history);
+        let history = self.staging.history_of(tenant, artifact, &head.history, &self.state.shared.writing);
         let same = known.as_ref().map(|known| &known.fact).filter(|known| known.transition().is_some());
         let merged = head.projection.merge((&mut rows, &mut mentions), same, fact, &history)?;
         if merged.merge == Merge::Duplicate {
@@ -244,7 +246,7 @@ impl Group<'_> {
         let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
         let mut head = self.head(tenant, &artifact)?;
         let mut rows = self.rows(tenant, &head, known.fact.transition())?;
-        let history = self.staging.history_of(tenant, &artifact, &head.history);
+        let history = self.staging.history_of(tenant, &artifact, &head.history, &self.state.shared.writing);
         head.projection.withdraw((&mut rows, &mut mentions), &known.fact, None, &history)?;
         let usage = self.usage(tenant)?;
         let removal = self.staging.removal(known)?;

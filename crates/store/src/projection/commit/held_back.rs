@@ -59,7 +59,7 @@ impl Series {
                 outcome
             }
         };
-        if matches!(outcome, Err(WriteError::DiskFull { .. } | WriteError::Read(_))) {
+        if matches!(outcome, Err(WriteError::DiskFull { .. } | WriteError::Fenced(_) | WriteError::Read(_))) {
             self.end();
         }
         outcome

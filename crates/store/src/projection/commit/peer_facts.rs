@@ -4,6 +4,7 @@
 //! far ahead is refused with the rest of its page, and its origin offers it again. The watermark of a peer's feed is committed with its
 //! facts, so a restart resumes there.
 
+use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{Fact, RefRows};
@@ -12,38 +13,58 @@ use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
+use crate::projection::commit::budget::{Budget, weight_of};
 use crate::projection::commit::committer::Group;
-use crate::projection::commit::request::{Accepted, Delivery};
+use crate::projection::commit::request::{Accepted, Delivery, Outcome};
 use crate::projection::commit::staging::LocatedFact;
 use crate::projection::layout;
 
 impl Group<'_> {
-    /// Merges the facts of a delivery, up to the first that cannot be: the last outcome is then an error.
-    pub(crate) fn receive(&mut self, delivery: Delivery) -> Vec<Result<Accepted, WriteError>> {
-        let Delivery { peer, incarnation, after, facts, up_to } = delivery;
-        let mut outcomes = Vec::with_capacity(facts.len());
-        let mut reached = after;
-        for (sequence, StoredFact { tenant, fact }) in facts {
+    /// Merges the facts of a delivery, and leaves in it those that the budget has no room for. If one cannot be merged, its error is the
+    /// last outcome, and the rest is dropped.
+    pub(super) fn receive(&mut self, delivery: &mut Delivery, outcomes: &mut Vec<Outcome>, budget: &mut Budget) {
+        let mut undecided = std::mem::take(&mut delivery.facts).into_iter();
+        let mut reached = delivery.after;
+        let mut is_refused = false;
+        while !budget.is_spent()
+            && !is_refused
+            && let Some((sequence, StoredFact { tenant, fact })) = undecided.next()
+        {
             let outcome = self.receive_fact(&tenant, &fact);
+            budget.spend(weight_of(fact.transition()));
+            is_refused = outcome.is_err();
             outcomes.push(outcome);
-            if outcomes.last().is_some_and(Result::is_err) {
-                break;
+            if !is_refused {
+                reached = sequence;
             }
-            reached = sequence;
         }
-        if outcomes.last().is_none_or(Result::is_ok) || planted::has(Bug::WatermarkBeforeFacts) {
-            reached = up_to;
+        if is_refused {
+            coverage::hit(Mark::DeliveryCutShort);
+        } else {
+            delivery.facts = undecided.collect();
         }
-        if let Err(failure) = self.note_watermark(peer, after, StoredWatermark { incarnation, sequence: reached }) {
+        if delivery.facts.is_empty() && (!is_refused || planted::has(Bug::WatermarkBeforeFacts)) {
+            reached = delivery.up_to;
+        }
+        let watermark = StoredWatermark { incarnation: delivery.incarnation, sequence: reached };
+        if let Err(failure) = self.note_watermark(delivery.peer, delivery.after, watermark) {
             outcomes.push(Err(failure.into()));
+            delivery.facts.clear();
         }
-        outcomes
+        delivery.after = reached;
     }
 
     /// Merges facts that were missing here, each for itself: they come from no feed, and those that cannot be merged now
-    /// are missed again.
-    pub(crate) fn absorb(&mut self, facts: &[StoredFact]) -> Vec<Result<Accepted, WriteError>> {
-        facts.iter().map(|StoredFact { tenant, fact }| self.receive_fact(tenant, fact)).collect()
+    /// are missed again. It leaves those that the budget has no room for.
+    pub(super) fn absorb(&mut self, facts: &mut Vec<StoredFact>, outcomes: &mut Vec<Outcome>, budget: &mut Budget) {
+        let mut undecided = std::mem::take(facts).into_iter();
+        while !budget.is_spent()
+            && let Some(StoredFact { tenant, fact }) = undecided.next()
+        {
+            outcomes.push(self.receive_fact(&tenant, &fact));
+            budget.spend(weight_of(fact.transition()));
+        }
+        *facts = undecided.collect();
     }
 
     /// Advances the watermark of a peer's feed, unless the page begins after a gap: an earlier page was cut short, and its rest is
@@ -68,6 +89,7 @@ impl Group<'_> {
         if known.is_none() && fact.last.time <= self.state.shared.purged_until() {
             let projection = self.head(tenant, fact.artifact())?.projection;
             if projection.purges(fact, self.state.shared.purged_until()) {
+                coverage::hit(Mark::PurgedFactArrived);
                 return Ok(Accepted::unchanged(&projection, fact));
             }
         }

@@ -45,10 +45,8 @@ impl Group<'_> {
         room: &mut usize,
     ) -> Result<(), ReadError> {
         let mut head = self.head(tenant, artifact)?;
-        let is_due =
-            |fact: &Result<Fact, ReadError>| fact.as_ref().map_or(true, |fact| head.projection.purges(fact, until));
-        let facts = self.staging.facts_of(tenant, artifact, &head.history);
-        let facts: Vec<Fact> = facts.filter(is_due).take(*room).collect::<Result<_, _>>()?;
+        let facts = self.staging.purgeable_facts(tenant, artifact, &head, until);
+        let facts: Vec<Fact> = facts.take(*room).collect::<Result<_, _>>()?;
         let purged = facts.iter().try_for_each(|fact| {
             *room -= 1;
             self.purge_fact(tenant, &mut head, fact)

@@ -1,14 +1,17 @@
 //! Requests to the writer, and their outcomes.
 
+use std::sync::Arc;
+
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
 use plimsoll_domain::projection::{Expectation, Fact, Projection, Submission, Token, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredFact};
-use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 use crate::error::{StoreFailure, WriteError};
 use crate::projection::commit::held_back::Series;
+use crate::projection::commit::queue::Ticket;
 use crate::projection::position::Position;
 
 /// An accepted or repeated write.
@@ -76,22 +79,31 @@ impl Delivery {
 /// The size of an empty post in memory.
 const REQUEST_BYTES: usize = 512;
 
-/// Each multiple of this size counts as one more write of a group.
-const POST_BYTES_USUAL: usize = 4 << 10;
-
-/// A retirement counts as this many writes of a group.
-const RETIREMENT_WEIGHT: usize = 64;
-
-/// The most writes of one group: enough to make the sync's share of each small, few enough to bound the wait.
-pub(super) const GROUP_WRITES_MAX: usize = 1_024;
+/// About what a transition takes in memory.
+pub(super) fn bytes_of(transition: &Transition) -> usize {
+    REQUEST_BYTES + 64 * transition.refs().len() + transition.text_bytes()
+}
 
 pub(crate) struct Request {
+    /// The writes that are not decided yet. A request can span several groups.
     pub(crate) work: Work,
+    /// The outcomes of the others.
+    pub(crate) outcomes: Vec<Outcome>,
     pub(crate) reply: oneshot::Sender<Vec<Outcome>>,
-    /// Room in the queue, given back when the request is answered.
-    pub(crate) room: OwnedSemaphorePermit,
+    pub(crate) ticket: Ticket,
+    /// Each undecided request holds one reference, so their count is the length of the queue.
+    pub(crate) _waiting: Arc<()>,
     /// Whether the disk hangs, last seen before the request was queued.
     pub(crate) hangs: watch::Receiver<bool>,
+}
+
+/// Whose work a request is. Owners share the queue and the writer's time fairly.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Owner {
+    Tenant(TenantId),
+    Peer(NodeId),
+    AntiEntropy,
+    Node,
 }
 
 pub(crate) enum Work {
@@ -108,7 +120,16 @@ pub(crate) enum Work {
 }
 
 impl Work {
-    pub(super) fn writes(&self) -> usize {
+    pub(super) fn owner(&self) -> Owner {
+        match self {
+            Self::Submit(tenant, ..) | Self::Retire(tenant, ..) => Owner::Tenant(tenant.clone()),
+            Self::Receive(delivery) => Owner::Peer(delivery.peer),
+            Self::Absorb(_) => Owner::AntiEntropy,
+            Self::Meta(_) | Self::Purge(..) => Owner::Node,
+        }
+    }
+
+    pub(crate) fn writes(&self) -> usize {
         match self {
             Self::Submit(_, posts, _) => posts.len(),
             Self::Retire(..) => 1,
@@ -145,31 +166,15 @@ impl Work {
 
     /// Its approximate size in the queue.
     pub(crate) fn bytes(&self) -> usize {
-        let of_transition =
-            |transition: &Transition| REQUEST_BYTES + 64 * transition.refs().len() + transition.text_bytes();
         match self {
-            Self::Submit(_, posts, _) => posts.iter().map(|post| of_transition(&post.submission.transition)).sum(),
+            Self::Submit(_, posts, _) => posts.iter().map(|post| bytes_of(&post.submission.transition)).sum(),
             Self::Retire(..) => REQUEST_BYTES,
             Self::Receive(_) | Self::Absorb(_) => {
                 let facts = self.facts().map(|stored| stored.fact.transition());
-                facts.map(|transition| transition.map_or(REQUEST_BYTES, of_transition)).sum()
+                facts.map(|transition| transition.map_or(REQUEST_BYTES, bytes_of)).sum()
             }
             Self::Meta(rows) => rows.iter().map(|(_, row)| REQUEST_BYTES + row.as_ref().map_or(0, Vec::len)).sum(),
             Self::Purge(_, artifacts) => REQUEST_BYTES * artifacts.len(),
-        }
-    }
-
-    /// Its weight against [`GROUP_WRITES_MAX`]: a retirement may take away as many refs as an artifact can have.
-    pub(super) fn weight(&self) -> usize {
-        match self {
-            Self::Submit(_, posts, _) => posts.len() + self.bytes() / POST_BYTES_USUAL,
-            Self::Retire(..) => RETIREMENT_WEIGHT,
-            Self::Meta(rows) => rows.len().max(1),
-            Self::Purge(..) => GROUP_WRITES_MAX,
-            Self::Receive(_) | Self::Absorb(_) => {
-                let tombstones = self.facts().filter(|stored| stored.fact.transition().is_none());
-                self.writes() + tombstones.count() * RETIREMENT_WEIGHT + self.bytes() / POST_BYTES_USUAL
-            }
         }
     }
 }
@@ -181,13 +186,14 @@ impl Request {
         self.work.is_of_a_client() && self.hangs.has_changed().unwrap_or(false)
     }
 
-    /// Answers that nothing was stored. The caller may be gone.
+    /// Answers that the undecided writes were not stored. The others may not be durable. The caller may be gone.
     pub(super) fn refuse(self, failure: StoreFailure) {
         if let Work::Submit(_, _, Some(series)) = &self.work {
             series.end();
         }
+        let decided = self.outcomes.iter().map(|_| Err(WriteError::Failed(failure)));
         // At least one: for work without outcomes, an empty list means success.
-        let outcomes = (0..self.work.writes().max(1)).map(|_| Err(WriteError::Unavailable(failure))).collect();
-        let _ = self.reply.send(outcomes);
+        let undecided = (0..self.work.writes().max(1)).map(|_| Err(WriteError::Unavailable(failure)));
+        let _ = self.reply.send(decided.chain(undecided).collect());
     }
 }

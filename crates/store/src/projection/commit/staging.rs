@@ -17,6 +17,7 @@ use crate::error::ReadError;
 use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::layout;
 use crate::projection::packed_facts::{self, Packing};
+use crate::stopwatch::Stopwatch;
 
 /// Entries of its history that a head holds, at some 25 bytes each: most artifacts never have more. When there are more,
 /// the older half goes to the table at once: its rows lie side by side.
@@ -33,6 +34,12 @@ pub(crate) struct Staging<'a> {
     packing: Packing,
     /// The writer has one. It learns of each fact that is put here.
     filter: Option<&'a mut KeyFilter>,
+}
+
+/// A row of the log.
+struct Pack {
+    first: u64,
+    row: Vec<u8>,
 }
 
 /// A fact that is here, and where.
@@ -119,12 +126,21 @@ impl<'a> Staging<'a> {
 
     /// The fact at a location of the log that something points to.
     fn fact_at(&self, location: FactLocation) -> Result<StoredFact, ReadError> {
+        self.fact_near(location, &mut None)
+    }
+
+    /// The same for the facts of a history, of which many are in the pack that was read last.
+    fn fact_near(&self, location: FactLocation, last: &mut Option<Pack>) -> Result<StoredFact, ReadError> {
         if let Some(fact) = self.packing.get(location) {
             return Ok(v1::decode_fact(fact)?);
         }
-        let dangling = ReadError::Dangling { sequence: location.sequence };
-        let Some(pack) = self.get(Table::Log, &layout::log(location.pack()))? else { return Err(dangling) };
-        packed_facts::fact_in(&pack, location)?.ok_or(dangling)
+        let dangling = || ReadError::Dangling { sequence: location.sequence };
+        let first = location.pack();
+        let pack = match last.take().filter(|pack| pack.first == first) {
+            Some(pack) => pack,
+            None => Pack { first, row: self.get(Table::Log, &layout::log(first))?.ok_or_else(dangling)? },
+        };
+        packed_facts::fact_in(&last.insert(pack).row, location)?.ok_or_else(dangling)
     }
 
     /// The stored fact with the same transition id; for a tombstone, the artifact's stored one.
@@ -187,14 +203,29 @@ impl<'a> Staging<'a> {
         apart.chain(recent).map(|location: Result<FactLocation, ReadError>| Ok(self.fact_at(location?)?.fact))
     }
 
-    /// The same facts, for a merge.
+    /// Those of them that a purge with this cutoff removes. All lie before the tombstone, so the history after it is not read.
+    pub(crate) fn purgeable_facts(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        head: &StoredHead,
+        until: UnixNanos,
+    ) -> impl Iterator<Item = Result<Fact, ReadError>> {
+        let floor = head.projection.floor();
+        self.facts_of(tenant, artifact, &head.history)
+            .take_while(move |fact| fact.as_ref().map_or(true, |fact| Some(fact.place()) <= floor))
+            .filter(move |fact| fact.as_ref().map_or(true, |fact| head.projection.purges(fact, until)))
+    }
+
+    /// The facts of an artifact, for a merge.
     pub(crate) const fn history_of<'s>(
         &'s self,
         tenant: &'s TenantId,
         artifact: &'s ArtifactId,
         in_head: &'s StoredHistory,
+        writing: &'s Stopwatch,
     ) -> StagedHistory<'s, 'a> {
-        StagedHistory { staging: self, tenant, artifact, in_head }
+        StagedHistory { staging: self, tenant, artifact, in_head, writing }
     }
 
     /// Writes a fact into the log, to be found by its key. Returns its location, and the bytes it takes there.
@@ -349,6 +380,7 @@ pub(crate) struct StagedHistory<'s, 'a> {
     tenant: &'s TenantId,
     artifact: &'s ArtifactId,
     in_head: &'s StoredHistory,
+    writing: &'s Stopwatch,
 }
 
 impl History for StagedHistory<'_, '_> {
@@ -362,7 +394,12 @@ impl History for StagedHistory<'_, '_> {
         let apart = range.into_iter().flat_map(|range| self.staging.rows(Table::History, range, Direction::Backward));
         let locations =
             recent.map(|(_, location)| Ok(*location)).chain(apart.map(|row| Ok(v2::decode_location(&row?.1)?)));
-        locations.map(|location: Result<FactLocation, ReadError>| Ok(self.staging.fact_at(location?)?.fact))
+        let mut last_pack = None;
+        locations.map(move |location: Result<FactLocation, ReadError>| {
+            // A long history can take seconds, but the disk does not hang as long as it delivers.
+            self.writing.restart();
+            Ok(self.staging.fact_near(location?, &mut last_pack)?.fact)
+        })
     }
 }
 

@@ -8,11 +8,12 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use plimsoll_domain::back_off::BackOff;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 
 use crate::engine::EngineError;
 use crate::error::{StoreFailure, WriteError};
 use crate::projection::commit::engine_recovery::Disk;
+use crate::projection::commit::queue::Ticket;
 use crate::projection::commit::request::Outcome;
 use crate::projection::shared::{Changed, Shared};
 
@@ -41,7 +42,7 @@ pub(crate) struct Committed {
 pub(crate) struct Decided {
     pub(crate) reply: oneshot::Sender<Vec<Outcome>>,
     pub(crate) outcomes: Vec<Outcome>,
-    pub(crate) _room: OwnedSemaphorePermit,
+    pub(crate) _ticket: Ticket,
 }
 
 impl Decided {
@@ -193,7 +194,7 @@ pub(crate) fn fail(shared: &Shared, error: &EngineError) -> StoreFailure {
 
 /// Answers that the outcome is unknown: the writes may or may not survive a restart.
 pub(crate) fn answer_failed(decided: Vec<Decided>, failure: StoreFailure) {
-    for Decided { reply, outcomes, _room } in decided {
+    for Decided { reply, outcomes, _ticket } in decided {
         let failed = outcomes.iter().map(|_| Err(WriteError::Failed(failure))).collect();
         let _ = reply.send(failed);
     }

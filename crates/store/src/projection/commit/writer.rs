@@ -17,15 +17,19 @@ use std::future::ready;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::thread;
+use std::time::Duration;
 
+use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use tokio::sync::mpsc;
 
 use crate::engine::{Table, block_on};
 use crate::error::StoreFailure;
+use crate::projection::commit::budget::{Budget, GROUP_TIME_MAX, weight_of};
 use crate::projection::commit::committer::{Committer, Group, Room, State};
-use crate::projection::commit::request::{GROUP_WRITES_MAX, Post, Request, Work};
+use crate::projection::commit::queue::Queue;
+use crate::projection::commit::request::{Request, Work};
 use crate::projection::commit::syncer::{Committed, Decided, Syncer, answer_failed, fail};
 use crate::projection::range_fingerprints::CheckpointWhen;
 use crate::projection::shared::Shared;
@@ -38,16 +42,15 @@ const GROUPS_IN_FLIGHT_MAX: usize = 1;
 /// than the usual reserve in this time.
 const ROOM_VALID_NANOS: u64 = 50_000_000;
 
-/// The most requests that wait. A request is a single write or a part of a batch.
-pub(crate) const QUEUE_REQUESTS_MAX: usize = 4_096;
-
 /// The one writer of a store. It ends when every handle to the store is gone and the queue is empty.
 pub struct Writer {
     committer: Committer,
-    queue: mpsc::Receiver<Request>,
+    queue: Queue,
     shared: Arc<Shared>,
     /// When the disk was last found to have room.
     had_room: Option<UnixNanos>,
+    /// `None` in simulated time.
+    group_time_max: Option<Duration>,
 }
 
 impl std::fmt::Debug for Writer {
@@ -64,13 +67,14 @@ impl Drop for Writer {
 }
 
 impl Writer {
-    pub(crate) fn new(committer: Committer, queue: mpsc::Receiver<Request>) -> Self {
-        Self { shared: Arc::clone(&committer.state.shared), committer, queue, had_room: None }
+    pub(crate) fn new(committer: Committer, queue: Queue) -> Self {
+        Self { shared: Arc::clone(&committer.state.shared), committer, queue, had_room: None, group_time_max: None }
     }
 
     /// Writes until the store is closed. Blocks its thread, and one more that it starts for the syncs; give it one of
     /// its own.
     pub fn run(mut self) {
+        self.group_time_max = Some(GROUP_TIME_MAX);
         let (to_syncer, committed) = sync_channel(GROUPS_IN_FLIGHT_MAX);
         let syncer = Syncer::new(Arc::clone(&self.committer.disk), Arc::clone(&self.shared));
         thread::scope(|scope| {
@@ -99,8 +103,8 @@ impl Writer {
 
     /// The writer's loop. `to_syncer` returns the group if the syncer has ended.
     async fn write_all<Sent: Future<Output = Result<(), Committed>>>(&mut self, to_syncer: impl Fn(Committed) -> Sent) {
-        while let Some(requests) = self.next_group().await {
-            if let Some(committed) = self.write(requests)
+        while self.wait_for_requests().await {
+            if let Some(committed) = self.write_group()
                 && let Err(unsent) = to_syncer(committed).await
             {
                 self.shared.fail(StoreFailure::Closed);
@@ -113,20 +117,12 @@ impl Writer {
         }
     }
 
-    /// Waits for requests, and rebuilds the range fingerprints and the filter of keys while there are none. `None` once the store is closed.
-    async fn next_group(&mut self) -> Option<Vec<Request>> {
+    /// Waits for requests, and rebuilds the range fingerprints and the filter of keys while there are none. `false` once the store is closed.
+    async fn wait_for_requests(&mut self) -> bool {
         while (self.shared.fingerprints.is_behind() || self.committer.filter.is_loading()) && self.is_idle() {
             self.work_between_groups();
         }
-        let first = self.queue.recv().await?;
-        let mut weight = first.work.weight();
-        let mut group = vec![first];
-        while weight < GROUP_WRITES_MAX {
-            let Ok(request) = self.queue.try_recv() else { break };
-            weight += request.work.weight();
-            group.push(request);
-        }
-        Some(group)
+        self.queue.fill().await
     }
 
     /// Takes one step with what is rebuilt after a start, and writes a checkpoint if one is due.
@@ -146,7 +142,7 @@ impl Writer {
 
     /// Whether background work may run: the store is open and healthy, and no request waits.
     fn is_idle(&self) -> bool {
-        self.queue.is_empty() && !self.queue.is_closed() && self.shared.failure().is_none()
+        self.queue.is_idle() && self.shared.failure().is_none()
     }
 
     /// Continues the rebuild of the range fingerprints, and commits a checkpoint if one is due. Returns whether it did. On a full disk
@@ -188,22 +184,41 @@ impl Writer {
     }
 
     /// Decides and commits a group, to be synced. While the store refuses writes it answers at once.
-    fn write(&mut self, mut requests: Vec<Request>) -> Option<Committed> {
+    fn write_group(&mut self) -> Option<Committed> {
         let disk = Arc::clone(&self.committer.disk);
         let _write_lock = disk.write_lock();
         if let Some(failure) = self.shared.failure() {
-            requests.into_iter().for_each(|request| request.refuse(failure));
+            self.queue.waiting.drain(..).for_each(|request| request.refuse(failure));
             return None;
         }
-        requests
-            .extract_if(.., |request| request.is_given_up())
-            .for_each(|request| request.refuse(StoreFailure::Stuck));
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
         let room = self.room();
+        let mut budget = Budget::new(self.committer.state.options.group_writes_max, self.group_time_max);
         let mut group = self.committer.group(room);
-        let needs_sync = requests.iter().any(|request| request.work.changes_no_sequence());
-        let mut decided: Vec<_> = requests.into_iter().map(|request| Decided::by(&mut group, request)).collect();
+        let mut needs_sync = false;
+        let mut decided = Vec::new();
+        while !budget.is_spent()
+            && let Some(mut request) = self.queue.waiting.pop_front()
+        {
+            if request.is_given_up() {
+                request.refuse(StoreFailure::Stuck);
+                continue;
+            }
+            needs_sync |= request.work.changes_no_sequence();
+            let progress = decide(&mut group, &mut request, &mut budget);
+            self.queue.filled_by = budget.is_spent().then(|| request.work.owner());
+            match progress {
+                Completion::Partly => {
+                    coverage::hit(Mark::RequestSplit);
+                    self.queue.waiting.push_front(request);
+                }
+                Completion::Fully => {
+                    let Request { outcomes, reply, ticket, .. } = request;
+                    decided.push(Decided { reply, outcomes, _ticket: ticket });
+                }
+            }
+        }
         let decision = group.finish();
         let (changed, committed) = self.committer.commit(decision);
         if let Err(error) = committed {
@@ -217,34 +232,52 @@ impl Writer {
     }
 }
 
-impl Decided {
-    fn by(group: &mut Group<'_>, request: Request) -> Self {
-        let Request { work, reply, room, .. } = request;
-        let outcomes = match work {
-            Work::Submit(tenant, posts, None) => posts.into_iter().map(|post| group.submit(&tenant, post)).collect(),
-            Work::Submit(tenant, posts, Some(series)) => {
-                let decide = |post: Post| {
-                    let artifact = post.submission.transition.artifact.clone();
-                    series.decide(&artifact, || group.submit(&tenant, post))
-                };
-                posts.into_iter().map(decide).collect()
-            }
-            Work::Retire(tenant, artifact, expectation, author) => {
-                vec![group.retire(&tenant, &artifact, &expectation, author)]
-            }
-            Work::Receive(delivery) => group.receive(delivery),
-            Work::Absorb(facts) => group.absorb(&facts),
-            Work::Meta(rows) => {
-                for (key, row) in rows {
-                    match row {
-                        Some(row) => group.staging.put(Table::Meta, key, row),
-                        None => group.staging.remove(Table::Meta, key),
+/// How much of a request is decided.
+enum Completion {
+    Partly,
+    Fully,
+}
+
+/// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
+fn decide(group: &mut Group<'_>, request: &mut Request, budget: &mut Budget) -> Completion {
+    let Request { work, outcomes, .. } = request;
+    match work {
+        Work::Submit(tenant, posts, series) => {
+            let mut undecided = std::mem::take(posts).into_iter();
+            while !budget.is_spent()
+                && let Some(post) = undecided.next()
+            {
+                let weight = weight_of(Some(&post.submission.transition));
+                outcomes.push(match series {
+                    Some(series) => {
+                        series.decide(&post.submission.transition.artifact.clone(), || group.submit(tenant, post))
                     }
-                }
-                Vec::new()
+                    None => group.submit(tenant, post),
+                });
+                budget.spend(weight);
             }
-            Work::Purge(until, artifacts) => group.purge(until, &artifacts),
-        };
-        Self { reply, outcomes, _room: room }
+            *posts = undecided.collect();
+        }
+        Work::Receive(delivery) => group.receive(delivery, outcomes, budget),
+        Work::Absorb(facts) => group.absorb(facts, outcomes, budget),
+        Work::Retire(tenant, artifact, expectation, author) => {
+            outcomes.push(group.retire(tenant, artifact, expectation, author.take()));
+            budget.spend(weight_of(None));
+            return Completion::Fully;
+        }
+        Work::Meta(rows) => {
+            budget.spend(rows.len().max(1));
+            for (key, row) in rows.drain(..) {
+                match row {
+                    Some(row) => group.staging.put(Table::Meta, key, row),
+                    None => group.staging.remove(Table::Meta, key),
+                }
+            }
+        }
+        Work::Purge(until, artifacts) => {
+            *outcomes = group.purge(*until, artifacts);
+            budget.spend(usize::MAX);
+        }
     }
+    if work.writes() == 0 { Completion::Fully } else { Completion::Partly }
 }
