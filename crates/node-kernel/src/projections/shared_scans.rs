@@ -21,16 +21,23 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use serde::Serialize;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use crate::http::error::ApiError;
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL};
 use crate::metrics::load;
-use crate::metrics::text_format::counter;
+use crate::metrics::text_format::{counter, gauge};
 
-/// The results that are kept for all tenants together.
+/// The memory for the results of all tenants together.
+const BYTES_MAX: usize = 16 << 20;
+
+/// The most results. A small one counts as this share of the memory.
 const SLOTS_MAX: usize = 64;
+
+/// A result is dropped when no request has used it for this long. Open pages read again within half of it.
+const UNUSED_MAX: Duration = Duration::from_secs(60);
 
 /// A larger result is not kept. A thousand rows with titles have about half of this.
 const RESULT_BYTES_MAX: usize = 1 << 20;
@@ -96,6 +103,7 @@ pub async fn with_outdated_scans<Output>(
 #[derive(Default)]
 pub(super) struct SharedScans {
     slots: Mutex<Slots>,
+    used: Notify,
     scanned: AtomicU64,
     shared: AtomicU64,
 }
@@ -112,6 +120,7 @@ struct Slots {
 struct Entry {
     slot: Arc<Slot>,
     last_use: u64,
+    used_at: Instant,
     watched_at: Option<Instant>,
     background_scan: JoinSet<Result<Bytes, ApiError>>,
 }
@@ -142,24 +151,40 @@ struct Tolerated {
 }
 
 impl Slots {
-    /// Takes from the tenant that has the most, and what open pages show last. It spares the newest, which is about to be used.
-    fn evict_one(&mut self) {
-        let mut counts = BTreeMap::<&TenantId, usize>::new();
-        for (tenant, _) in self.by_question.keys() {
-            *counts.entry(tenant).or_default() += 1;
-        }
-        let candidates = self.by_question.iter().filter(|(_, entry)| entry.last_use != self.uses);
-        let victim =
-            candidates.min_by_key(|((tenant, _), entry)| (Reverse(counts[tenant]), entry.is_watched(), entry.last_use));
-        if let Some(key) = victim.map(|(key, _)| key.clone()) {
+    /// Evicts results until the rest fits. It takes from the tenant that has the most, and what open pages show last. It spares the newest,
+    /// which is about to be used.
+    fn trim(&mut self) {
+        while self.by_question.values().map(Entry::counted_bytes).sum::<usize>() > BYTES_MAX {
+            let mut bytes = BTreeMap::<&TenantId, usize>::new();
+            for ((tenant, _), entry) in &self.by_question {
+                *bytes.entry(tenant).or_default() += entry.counted_bytes();
+            }
+            let candidates = self.by_question.iter().filter(|(_, entry)| entry.last_use != self.uses);
+            let victim = candidates
+                .min_by_key(|((tenant, _), entry)| (Reverse(bytes[tenant]), entry.is_watched(), entry.last_use));
+            let key = victim.expect("one result alone fits").0.clone();
             self.by_question.remove(&key);
         }
+    }
+
+    /// Drops the results that were not used for long. Returns when the next one expires.
+    fn expire(&mut self) -> Option<Instant> {
+        self.by_question.retain(|_, entry| entry.used_at.elapsed() < UNUSED_MAX);
+        self.by_question.values().map(|entry| entry.used_at + UNUSED_MAX).min()
     }
 }
 
 impl Entry {
     fn is_watched(&self) -> bool {
         self.watched_at.is_some_and(|at| at.elapsed() < WATCHED_FOR)
+    }
+
+    fn bytes(&self) -> usize {
+        self.slot.latest.lock().as_ref().map_or(0, |latest| latest.json.len())
+    }
+
+    fn counted_bytes(&self) -> usize {
+        self.bytes().max(BYTES_MAX / SLOTS_MAX)
     }
 }
 
@@ -210,22 +235,43 @@ impl SharedScans {
             "Lists and counts of artifacts, by whether they scanned the store or shared the result of another request.";
         counter(text, "plimsoll_artifact_lists_total", help)
             .by("source", [("scan", load(&self.scanned)), ("shared", load(&self.shared))]);
+        let help = "Memory used by the results of lists and counts that are kept for other requests.";
+        gauge(text, "plimsoll_artifact_list_cache_bytes", help).value(self.bytes());
+    }
+
+    /// Drops each result when it expires. It never returns.
+    pub(super) async fn expire(self: Arc<Self>) {
+        loop {
+            let next = self.slots.lock().expire();
+            match next {
+                Some(next) => sleep_until(next).await,
+                None => self.used.notified().await,
+            }
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        self.slots.lock().by_question.values().map(Entry::bytes).sum()
     }
 
     fn slot(&self, key: Key) -> Arc<Slot> {
         let mut slots = self.slots.lock();
         slots.uses += 1;
         let last_use = slots.uses;
-        let new = || Entry { slot: Arc::default(), last_use, watched_at: None, background_scan: JoinSet::new() };
+        let used_at = Instant::now();
+        let new =
+            || Entry { slot: Arc::default(), last_use, used_at, watched_at: None, background_scan: JoinSet::new() };
         let entry = slots.by_question.entry(key).or_insert_with(new);
         entry.last_use = last_use;
+        entry.used_at = used_at;
         if TOLERANCE.try_with(|_| ()).is_ok() {
             entry.watched_at = Some(Instant::now());
         }
         let slot = Arc::clone(&entry.slot);
         if slots.by_question.len() > SLOTS_MAX {
-            slots.evict_one();
+            slots.trim();
         }
+        self.used.notify_one();
         slot
     }
 
@@ -273,6 +319,8 @@ impl SharedScans {
         let cost = latest.as_ref().map_or(Duration::ZERO, |last| last.took.min(took));
         *turn = Some(Scanned { json: json.clone(), sequence, begun, took, cost });
         *latest = turn.clone().filter(|_| json.len() <= RESULT_BYTES_MAX);
+        drop(latest);
+        self.slots.lock().trim();
         Ok(json)
     }
 }

@@ -136,7 +136,7 @@ async fn open_pages_never_wait_for_a_slow_scan_and_get_its_result_in_the_end() {
     while let (_, ScanUsage { read_again_at: Some(read_again_at), .. }) =
         with_outdated_scans(quarter_of_the_time, node.read()).await
     {
-        tokio::time::sleep_until(read_again_at).await;
+        sleep_until(read_again_at).await;
     }
     assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await, (200, ScanUsage::default()));
     node.post("one").await;
@@ -177,6 +177,36 @@ async fn paging_through_long_lists_evicts_neither_another_tenant_nor_an_open_pag
     node.ask("two", "list").await;
     node.read().await;
     assert_eq!(node.scan_count(), scans);
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_results_stay_within_their_memory_at_the_expense_of_their_own_tenant() {
+    let node = Node::new();
+    node.ask("two", "list").await;
+    for number in 0..SLOTS_MAX / 2 {
+        let scan = async { Ok("x".repeat(RESULT_BYTES_MAX - 2)) };
+        node.scans.respond(&node.app.projections, (tenant("one"), number.to_string()), scan).await.unwrap();
+        assert!(node.scans.bytes() <= BYTES_MAX, "{} bytes", node.scans.bytes());
+    }
+    assert!(node.scans.bytes() > BYTES_MAX / 2);
+    let scans = node.scan_count();
+    node.ask("two", "list").await;
+    assert_eq!(node.scan_count(), scans);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_result_expires_once_it_is_no_longer_used() {
+    let node = Node::new();
+    tokio::spawn(Arc::clone(&node.scans).expire());
+    for scans in 1..=2 {
+        for _ in 0..3 {
+            node.read().await;
+            sleep(UNUSED_MAX * 2 / 3).await;
+        }
+        assert_eq!((node.scan_count(), node.scans.bytes()), (scans, 1));
+        sleep(UNUSED_MAX / 2).await;
+        assert_eq!(node.scans.bytes(), 0);
+    }
 }
 
 #[tokio::test(start_paused = true)]
