@@ -150,8 +150,7 @@ fn a_watch_sees_what_a_post_changes() {
 
     assert_eq!(run(&node.url, &["delete", "another"]).code, 0);
     let mut as_text = Background::start(command(&node.url, &["watch", "--from", from, "--output", "text"]));
-    // The node may first repeat the post from the feed that it shares with the other watch.
-    let mut lines = std::iter::from_fn(|| as_text.line()).filter(|line| !line.ends_with("  s\n"));
+    let mut lines = std::iter::from_fn(|| as_text.line());
     let deletion = lines.find(|line| line.contains("another")).expect("it sees the deletion");
     assert_eq!(deletion.split_whitespace().last(), Some("retired"));
 }

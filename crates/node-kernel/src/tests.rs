@@ -16,7 +16,7 @@ use crate::tasks::supervisor::Supervisor;
 /// The routes of a node whose only task is the shared feed, and `more`.
 pub(crate) fn router(more: Router, app: &App, origins: &CorsOrigins) -> Router {
     let plane = ProjectionPlane::start(app, &mut Supervisor::default(), ProjectionSettings::default());
-    tokio::spawn(Arc::clone(&plane.feed).run(app.clone()));
+    tokio::spawn(Arc::clone(&plane.feed).run());
     let metrics = {
         let app = app.clone();
         let plane = Arc::clone(&plane);

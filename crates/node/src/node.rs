@@ -291,6 +291,7 @@ fn product_settings(
             ack_timeout: options.ack_timeout,
             retention: options.retention,
             lacked_protocols: lacked_protocols(app)?,
+            has_small_batches: validation.has_small_batches,
         },
         packages: PackageSettings {
             options: options.packages.clone(),

@@ -37,7 +37,7 @@ mod scans;
 pub(crate) mod shared;
 
 pub use anti_entropy::RangeSummary;
-pub use bookmark::{Bookmark, NotABookmark, Portable};
+pub use bookmark::{Bookmark, BookmarkWriter, NotABookmark, Portable};
 pub use closed_time::ClosedTime;
 pub use commit::client_writes::ARTIFACT_REFS_MAX;
 pub use commit::held_back::Series;
@@ -45,7 +45,7 @@ pub use commit::losing_contents::REUSES_MAX;
 pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
 pub use cursor_cache::{Cursor, CursorEntry, Presence};
-pub use feed::{Change, ChangeFilter, Changes, FactPage, Interest, Stamps};
+pub use feed::{ArtifactState, Change, Changes, FactPage, Stamps};
 pub use history::{Past, Retirement};
 pub use notes::NOTE_BYTES_MAX;
 pub use pages::{ListFilter, PAGE_ROWS_MAX, Page, Summary};

@@ -18,7 +18,7 @@ use crate::projection::commit::writer::Writer;
 use crate::projection::feed::FactPage;
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
-use crate::projection::{Changes, Interest, ListFilter};
+use crate::projection::{ArtifactState, Changes, ListFilter};
 use crate::{Accepted, StoredIdentity};
 
 mod anti_entropy;
@@ -26,6 +26,7 @@ mod attributes;
 mod conflicts;
 mod durability;
 mod engine_recovery;
+mod fairness;
 mod faults;
 mod feed;
 mod formats;
@@ -80,9 +81,13 @@ impl Fixture {
         store
     }
 
-    /// A page of all changes of the tenant.
     async fn changes(&self, after: Position) -> Changes {
-        self.projections.changes(Interest { tenant: &self.tenant, prefix: "", seen: None }, after).await.unwrap()
+        self.projections.changes(after.sequence, u64::MAX).await.unwrap()
+    }
+
+    /// The state that the change feed sends for an artifact.
+    async fn state(&self, id: &str) -> ArtifactState {
+        self.projections.present_states(&[(self.tenant.clone(), artifact(id))]).await.unwrap().remove(0)
     }
 
     /// Closes a store in paused time, and waits for the writer.

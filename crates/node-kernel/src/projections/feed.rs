@@ -1,19 +1,18 @@
-//! The change feed, from the log to the bytes of each stream.
+//! The change feed, from the log to the bytes of each stream. `docs/internals/change-feed.md` explains the design.
 //!
-//! One task, the [`shared`] feed, reads each change from the log and encodes it. It appends the event to every [`channel`] that wants it: a
-//! channel has the recent events of one tenant and prefix, and [`audience`] finds them. The [`follower`] of a stream copies from its channel.
+//! A feed is a position and a [`filter`] over one [`source`]. The source keeps a [`cache`] of the log's segments, with one present state for
+//! each artifact that they name. Its task reads the end of the log, and wakes the feeds in its [`audience`] that a change concerns.
 //!
-//! A channel is only a cache of the log. A follower holds a position, and reads the log whenever its channel cannot continue from there. So a
-//! slow client misses nothing, and nothing waits for it. Followers that are behind by the same pages share them in a [`backlog`].
+//! The [`follower`] of a stream moves its position in [`round`]s. The cache decides only what a round costs, and never what its reader learns.
 
 mod audience;
-mod backlog;
-mod channel;
-mod encoding;
+mod cache;
+pub(crate) mod filter;
 pub(crate) mod follower;
-#[cfg(test)]
-mod laws;
 pub(crate) mod origin;
 pub(crate) mod reader_progress;
-pub(crate) mod shared;
+mod round;
+pub(crate) mod source;
 mod stream_lag;
+#[cfg(test)]
+mod tests;

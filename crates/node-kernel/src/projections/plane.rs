@@ -8,7 +8,7 @@ use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES, OLDEST};
 
 use super::artifact_index::ArtifactIndex;
-use super::feed::shared::SharedFeed;
+use super::feed::source::{Sizes, Source};
 use super::metrics::{self, WriteCounters};
 use super::purging;
 use super::shared_scans::SharedScans;
@@ -27,7 +27,7 @@ pub const FACT_PROTOCOLS: [u16; 3] = [HAS_ATTRIBUTES, HAS_TITLES, HAS_PLACES];
 pub struct ProjectionPlane {
     pub(super) app: App,
     pub index: Arc<ArtifactIndex>,
-    pub(crate) feed: Arc<SharedFeed>,
+    pub(crate) feed: Arc<Source>,
     pub(super) scans: Arc<SharedScans>,
     pub(super) writes: WriteCounters,
     pub(super) settings: ProjectionSettings,
@@ -41,14 +41,17 @@ pub struct ProjectionSettings {
     pub retention: Duration,
     /// For a member without its peer port: those of [`FACT_PROTOCOLS`] that another member lacked, when it last heard of them.
     pub lacked_protocols: Vec<u16>,
+    /// For simulations: whether the change feed has tiny segments and blocks, and a tiny cache.
+    pub has_small_batches: bool,
 }
 
 impl ProjectionPlane {
     pub fn start(app: &App, supervisor: &mut Supervisor, settings: ProjectionSettings) -> Arc<Self> {
+        let feed_sizes = if settings.has_small_batches { Sizes::SMALL } else { Sizes::USUAL };
         let plane = Arc::new(Self {
             app: app.clone(),
             index: Arc::default(),
-            feed: Arc::new(SharedFeed::new(app)),
+            feed: Arc::new(Source::new(app, feed_sizes)),
             scans: Arc::default(),
             writes: WriteCounters::default(),
             settings,
@@ -56,7 +59,8 @@ impl ProjectionPlane {
         supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| {
             Arc::clone(&plane.index).follow(plane.app.projections.clone())
         });
-        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.feed).run(plane.app.clone()));
+        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.feed).run());
+        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane.scans), SharedScans::expire);
         // A member without its peer port is cut off: it cannot confirm a purge.
         if !app.lacks_peer_port {
             let retention = plane.settings.retention;

@@ -39,13 +39,45 @@ impl Bookmark {
     }
 }
 
-/// `<position>`, or `<position>-<end less sequence>-<latest><closed time><tags of members>`.
+/// Writes many bookmarks that differ only in their sequence, and formats the rest once.
+///
+/// The text is `<position>`, or `<position>-<end less sequence>-<latest><closed time><tags of members>`.
+#[derive(Debug)]
+pub struct BookmarkWriter {
+    start: String,
+    /// The `end` of the portable part.
+    end: Option<u64>,
+    rest: String,
+}
+
+impl BookmarkWriter {
+    pub fn new(Bookmark { position, portable }: &Bookmark) -> Self {
+        let mut rest = String::new();
+        if let Some(Portable { seen, latest, .. }) = portable {
+            rest = format!("-{:016x}{:016x}", latest.get(), seen.time.get());
+            rest.extend(seen.tags().iter().map(|tag| format!("{tag:04x}")));
+        }
+        Self { start: position.text_before_sequence(), end: portable.as_ref().map(|portable| portable.end), rest }
+    }
+
+    /// Appends the bookmark with this sequence.
+    pub fn write(&self, sequence: u64, text: &mut String) {
+        let mut digits = itoa::Buffer::new();
+        text.push_str(&self.start);
+        text.push_str(digits.format(sequence));
+        if let Some(end) = self.end {
+            text.push('-');
+            text.push_str(digits.format(end - sequence));
+            text.push_str(&self.rest);
+        }
+    }
+}
+
 impl fmt::Display for Bookmark {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}", self.position)?;
-        let Some(Portable { seen, end, latest }) = &self.portable else { return Ok(()) };
-        write!(formatter, "-{}-{:016x}{:016x}", end - self.position.sequence, latest.get(), seen.time.get())?;
-        seen.tags().iter().try_for_each(|tag| write!(formatter, "{tag:04x}"))
+        let mut text = String::new();
+        BookmarkWriter::new(self).write(self.position.sequence, &mut text);
+        formatter.write_str(&text)
     }
 }
 

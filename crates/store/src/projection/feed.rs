@@ -1,22 +1,22 @@
-//! The change feed: every artifact that changed since a position.
+//! Reads the log in order, for peers and for the change feed.
 //!
-//! The log is the feed. A reader holds a [`Position`] and asks for the changes after it; however far behind it is, the store keeps
-//! nothing for it. A page names each artifact once, at its latest place within the page.
+//! The log is the feed. A reader holds a sequence and asks for what follows it, so the store keeps nothing for its readers. Peers get
+//! whole facts. The change feed gets the names of the artifacts that have changed, and asks for their present states separately.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
-use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Metadata, Token, Transition, Winner};
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::coverage::{self, Mark};
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::projection::{Metadata, Token, Winner};
+use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
-use crate::projection::closed_time::ClosedTime;
 use crate::projection::cursor_cache::{CursorEntry, Presence};
 use crate::projection::pages::PAGE_ATTRIBUTE_BYTES_MAX;
 use crate::projection::position::Position;
@@ -26,6 +26,9 @@ use crate::projection::{layout, packed_facts};
 /// The most facts one page looks at.
 const FEED_FACTS_MAX: usize = 1_000;
 
+/// A page of changes ends early after this many bytes of facts, which take a few milliseconds to read.
+const CHANGES_BYTES_MAX: usize = 2 << 20;
+
 /// A part of the feed, its facts as they are stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FactPage {
@@ -33,7 +36,7 @@ pub struct FactPage {
     pub facts: Vec<(u64, Vec<u8>)>,
     /// All that was wanted up to here is in `facts`.
     pub up_to: u64,
-    /// As [`Changes::has_gap`].
+    /// Whether a fact has left the page. It was purged, or has moved to a later place that is durable by now.
     pub has_gap: bool,
 }
 
@@ -53,72 +56,40 @@ impl Stamps {
     }
 }
 
-/// Which changes a reader wants.
-#[derive(Debug, Clone, Copy)]
-pub struct Interest<'a> {
-    pub tenant: &'a TenantId,
-    /// What the ids of the artifacts begin with.
-    pub prefix: &'a str,
-    /// The facts that the reader has seen at another node. They are passed over up to a sequence.
-    pub seen: Option<&'a (ClosedTime, u64)>,
-}
-
-/// Decides which changes a page has.
-pub trait ChangeFilter {
-    /// Whether a fact is worth decoding.
-    fn wants_fact(&self, tenant: &TenantId, sequence: u64, first: Timestamp, last: Timestamp) -> bool;
-
-    fn wants_artifact(&self, tenant: &TenantId, artifact: &ArtifactId) -> bool;
-}
-
-impl ChangeFilter for Interest<'_> {
-    fn wants_fact(&self, tenant: &TenantId, sequence: u64, first: Timestamp, last: Timestamp) -> bool {
-        let is_seen = self.seen.is_some_and(|(seen, up_to)| sequence <= *up_to && seen.covers(first, last));
-        !is_seen && tenant == self.tenant
-    }
-
-    fn wants_artifact(&self, _: &TenantId, artifact: &ArtifactId) -> bool {
-        artifact.as_str().starts_with(self.prefix)
-    }
-}
-
-/// An artifact that has changed, as it is now.
+/// An artifact that a fact has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     pub tenant: TenantId,
     pub artifact: ArtifactId,
-    /// The sequence of its latest fact within the page.
+    /// The sequence of the fact.
     pub sequence: u64,
-    /// The position after its latest change within the page.
-    pub position: Position,
-    pub token: Token,
-    /// `None` if it is retired.
-    pub status: Option<Status>,
-    /// Since when it has that status.
-    pub since: Option<UnixNanos>,
-    /// Empty if it is retired.
-    pub metadata: Metadata,
+    /// The first and the last stamp of the fact.
+    pub first: Timestamp,
+    pub last: Timestamp,
 }
 
-/// What a page has about one artifact.
-struct Touched {
-    /// It includes all facts of the page, which were durable before it was read.
-    head: Option<StoredHead>,
-    /// The sequence of its latest fact.
-    sequence: u64,
-    /// Whether its facts have only metadata. They make no event for a retired artifact.
-    is_only_metadata: bool,
-}
-
-/// The changes after a position.
+/// The changes in a part of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Changes {
-    /// In the order of their positions.
-    pub artifacts: Vec<Change>,
-    /// The position to continue from.
-    pub next: Position,
-    /// Whether a fact has left the page. It was purged, or has moved to a later place that is durable by now.
-    pub has_gap: bool,
+    /// In the order of the log. One fact can change several artifacts.
+    pub changes: Vec<Change>,
+    pub after: u64,
+    pub up_to: u64,
+    /// If a fact has left this part, it was purged, or is now at a later place up to this sequence. Otherwise it is 0.
+    pub moved_up_to: u64,
+}
+
+/// An artifact as reads show it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ArtifactState {
+    /// The artifact has exactly this state after the fact with this sequence.
+    pub as_of: u64,
+    /// `None` while reads know nothing of the artifact, because its first status has not arrived.
+    pub token: Option<Token>,
+    /// `None` if the artifact is deleted.
+    pub winner: Option<Winner>,
+    /// Empty if the artifact is deleted.
+    pub metadata: Metadata,
 }
 
 /// The result of scanning a part of the log.
@@ -133,12 +104,8 @@ struct LogScan {
 impl Projections {
     /// The position of this node's latest durable change.
     pub fn position(&self) -> Position {
-        self.position_at(self.shared.durable())
-    }
-
-    fn position_at(&self, sequence: u64) -> Position {
         let StoredIdentity { node, incarnation } = self.identity();
-        Position { node, incarnation, sequence }
+        Position { node, incarnation, sequence: self.shared.durable() }
     }
 
     /// Whether a reader can go on from a position here: it is of this node and incarnation, and not ahead of it.
@@ -147,85 +114,76 @@ impl Projections {
         position.node == here.node && position.incarnation == here.incarnation && position.sequence <= here.sequence
     }
 
-    /// The changes after a position, as far as they are durable. Empty `artifacts` with a `next` that has not moved means there are none.
-    pub async fn changes(&self, filter: impl ChangeFilter, after: Position) -> Result<Changes, ReadError> {
-        // An idle stream asks at each heartbeat, which need not touch the engine.
-        if after == self.position() {
-            return Ok(Changes { artifacts: Vec::new(), next: after, has_gap: false });
-        }
-        let mut latest: BTreeMap<(TenantId, ArtifactId), Touched> = BTreeMap::new();
-        let mut reached = after.sequence;
+    /// A page of the durable changes of all tenants, between two sequences.
+    pub async fn changes(&self, after: u64, up_to: u64) -> Result<Changes, ReadError> {
+        let mut changes = Vec::new();
+        let mut reached = after;
         let mut bytes = 0;
-        let followed = self.follow(after.sequence, |sequence, fact| {
-            reached = sequence;
+        let scan = self.follow(after, up_to, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
-            let tenant = v1::decode_fact_tenant(fact)?;
-            if filter.wants_fact(&tenant, sequence, first, last) {
-                let fact = v1::decode_fact(fact)?.fact;
-                let artifact = fact.artifact().clone();
-                // With two stamps, it may have replaced a transition that had the same id and a status.
-                let is_only_metadata = first == last && fact.transition().is_some_and(Transition::has_only_metadata);
-                // If two nodes took its id for two artifacts, the other artifact has lost it, and has no fact to show for that.
-                let losers =
-                    if first.node == last.node { Vec::new() } else { self.losing_contents(&tenant, &artifact)? };
-                let changed = losers.iter().map(|lost| lost.artifact().clone()).chain([artifact]);
-                for id in changed.filter(|id| filter.wants_artifact(&tenant, id)) {
-                    let touched = match latest.entry((tenant.clone(), id)) {
-                        Entry::Occupied(known) => known.into_mut(),
-                        Entry::Vacant(new) => {
-                            let head = self.head(&tenant, &new.key().1)?;
-                            // One large artifact alone does not fill a page, or each of its facts would become an event.
-                            let head_bytes = head.as_ref().map_or(0, |head| head.projection.registers.named_bytes());
-                            bytes += head_bytes.min(PAGE_ATTRIBUTE_BYTES_MAX / 2);
-                            new.insert(Touched { sequence, is_only_metadata, head })
-                        }
-                    };
-                    touched.sequence = sequence;
-                    touched.is_only_metadata &= is_only_metadata;
-                }
+            let (tenant, artifact) = v1::decode_fact_names(fact)?;
+            let mut artifacts = BTreeSet::new();
+            // If two nodes took the fact's id for two artifacts, the other artifact has lost it, and has no fact to show for that.
+            if first.node != last.node {
+                artifacts.extend(self.losing_contents(&tenant, &artifact)?.iter().map(|lost| lost.artifact().clone()));
             }
-            Ok(if bytes <= PAGE_ATTRIBUTE_BYTES_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+            artifacts.insert(artifact);
+            for artifact in artifacts {
+                changes.push(Change { tenant: tenant.clone(), artifact, sequence, first, last });
+            }
+            reached = sequence;
+            bytes += fact.len();
+            Ok(if bytes < CHANGES_BYTES_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })?;
-        if !followed.whole {
+        let mut moved_up_to = 0;
+        if !scan.whole {
+            coverage::hit(Mark::FeedFactMoved);
             self.synced().await?;
+            moved_up_to = self.shared.durable();
         }
-        let artifacts = self.present_states(latest).await?;
-        let next = self.position_at(followed.ended_at.unwrap_or(reached));
-        Ok(Changes { artifacts, next, has_gap: !followed.whole })
+        Ok(Changes { changes, after, up_to: scan.ended_at.unwrap_or(reached), moved_up_to })
     }
 
-    /// Turns the artifacts of a page into changes, once their states are durable.
-    async fn present_states(
-        &self,
-        changed: BTreeMap<(TenantId, ArtifactId), Touched>,
-    ) -> Result<Vec<Change>, ReadError> {
-        let mut changes = Vec::with_capacity(changed.len());
-        let mut newest = 0;
-        for ((tenant, artifact), Touched { sequence, is_only_metadata, head }) in changed {
+    /// The present states of some artifacts, once they are durable. If they are large, it returns only the first ones, and at least one.
+    pub async fn present_states(&self, artifacts: &[(TenantId, ArtifactId)]) -> Result<Vec<ArtifactState>, ReadError> {
+        let durable = self.shared.durable();
+        let mut states = Vec::with_capacity(artifacts.len());
+        let mut bytes = 0;
+        for (tenant, artifact) in artifacts {
             tokio::task::coop::consume_budget().await;
-            let Some(head) = head else { continue };
-            newest = newest.max(head.sequence);
-            let entry = head.projection.token(&artifact).map(|token| CursorEntry::of(token, &head));
-            let Some(CursorEntry { token, .. }) = entry.filter(|entry| entry.presence != Presence::Incomplete) else {
-                continue;
-            };
-            let metadata = match head.projection.is_visible() {
-                true => head.projection.metadata(),
-                false if is_only_metadata => continue,
-                false => Metadata::default(),
-            };
-            let since = head.projection.winner.as_ref().map(Winner::since);
-            let status = head.projection.winner.map(|winner| winner.status);
-            let position = self.position_at(sequence);
-            changes.push(Change { tenant, artifact, sequence, position, token, status, since, metadata });
+            let head = self.head(tenant, artifact)?.unwrap_or_default();
+            bytes += head.projection.registers.named_bytes();
+            let is_visible = head.projection.is_visible();
+            states.push(ArtifactState {
+                as_of: head.sequence.max(durable),
+                token: self.token_for_readers(tenant, artifact, &head)?,
+                metadata: if is_visible { head.projection.metadata() } else { Metadata::default() },
+                winner: head.projection.winner,
+            });
+            if bytes > PAGE_ATTRIBUTE_BYTES_MAX {
+                break;
+            }
         }
-        self.wait_durable(newest).await?;
-        changes.sort_by_key(|change| change.sequence);
-        // Where one fact has changed two artifacts, a reader that stops between them must get both again.
-        for of_one_fact in changes.chunk_by_mut(|one, next| one.sequence == next.sequence) {
-            of_one_fact.iter_mut().rev().skip(1).for_each(|change| change.position.sequence -= 1);
+        self.wait_durable(states.iter().map(|state| state.as_of).max().unwrap_or_default()).await?;
+        Ok(states)
+    }
+
+    /// An artifact that never had a status is unknown to readers. One that has lost its only status to another content under the same
+    /// id looks the same, but readers may still show it.
+    fn token_for_readers(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        head: &StoredHead,
+    ) -> Result<Option<Token>, ReadError> {
+        let Some(token) = head.projection.token(artifact) else { return Ok(None) };
+        if planted::has(Bug::DeletionSkipped) && !head.projection.is_visible() && !head.projection.metadata().is_empty()
+        {
+            return Ok(None);
         }
-        Ok(changes)
+        let is_incomplete = CursorEntry::of(token, head).presence == Presence::Incomplete;
+        let is_unknown = is_incomplete && self.losing_contents(tenant, artifact)?.is_empty();
+        Ok((!is_unknown).then_some(token))
     }
 
     /// The sequence up to which a read has every durable change of a tenant's artifacts. It grows only when those change.
@@ -257,7 +215,7 @@ impl Projections {
         }
         let mut page = FactPage { facts: Vec::new(), up_to: after.sequence, has_gap: false };
         let mut bytes = 0;
-        let followed = self.follow(after.sequence, |sequence, fact| {
+        let followed = self.follow(after.sequence, u64::MAX, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
             if wanted(Stamps { first, last, is_tombstone: v1::decode_is_tombstone(fact)? }) {
                 bytes += fact.len();
@@ -274,13 +232,14 @@ impl Projections {
         Ok(Some(page))
     }
 
-    /// Passes the durable facts after a sequence to `show`, until the page is full or `show` breaks.
+    /// Passes the durable facts between two sequences to `show`, until the page is full or `show` breaks.
     fn follow(
         &self,
         after: u64,
+        up_to: u64,
         mut show: impl FnMut(u64, &[u8]) -> Result<ControlFlow<()>, ReadError>,
     ) -> Result<LogScan, ReadError> {
-        let durable = self.shared.durable();
+        let end = self.shared.durable().min(up_to);
         let mut next = after + 1;
         let mut shown = 0;
         let mut whole = true;
@@ -293,9 +252,9 @@ impl Projections {
                 if shown == FEED_FACTS_MAX {
                     return Ok(LogScan { whole, ended_at: None });
                 }
-                whole &= next == sequence.min(durable + 1);
-                if sequence > durable {
-                    return Ok(LogScan { whole, ended_at: Some(durable) });
+                whole &= next == sequence.min(end + 1);
+                if sequence > end {
+                    return Ok(LogScan { whole, ended_at: Some(end) });
                 }
                 shown += 1;
                 next = sequence + 1;
@@ -305,7 +264,7 @@ impl Projections {
             }
         }
         // The last facts may be purged: then the feed ends after its last remaining fact.
-        Ok(LogScan { whole: whole && next > durable, ended_at: Some(durable.max(after)) })
+        Ok(LogScan { whole: whole && next > end, ended_at: Some(end.max(after)) })
     }
 
     /// The packs with every fact after a sequence: the first may begin before it.

@@ -21,9 +21,15 @@ pub struct Position {
 #[error("must be a position as the change feed gives them: <node>-<incarnation>-<sequence>")]
 pub struct NotAPosition;
 
+impl Position {
+    pub(super) fn text_before_sequence(self) -> String {
+        format!("{}-{:016x}-", self.node, self.incarnation)
+    }
+}
+
 impl fmt::Display for Position {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}-{:016x}-{}", self.node, self.incarnation, self.sequence)
+        write!(formatter, "{}{}", self.text_before_sequence(), self.sequence)
     }
 }
 

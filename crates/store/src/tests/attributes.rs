@@ -38,7 +38,6 @@ async fn each_engine_keeps_the_merge_of_many_nodes_that_have_each_filled_one_art
         let open = || Directory::open(folder.path(), Some(kind), EngineOptions { cache_bytes: 4 << 20 }).unwrap();
         let (directory, engine) = open();
         let store = Fixture::on(engine);
-        let start = store.projections.position();
         for node in 100..100 + nodes {
             absorb(&store, heavy("spec", &node.to_string()), node, node).await;
         }
@@ -48,7 +47,7 @@ async fn each_engine_keeps_the_merge_of_many_nodes_that_have_each_filled_one_art
         let (_directory, engine) = open();
         let store = Fixture::on(engine);
         store.accept(draft("spec", "later", "final")).await;
-        assert_eq!(store.changes(start).await.artifacts[0].metadata.attributes.len() as u64, 4 * nodes);
+        assert_eq!(store.state("spec").await.metadata.attributes.len() as u64, 4 * nodes);
         store.close();
     }
 }
@@ -56,7 +55,6 @@ async fn each_engine_keeps_the_merge_of_many_nodes_that_have_each_filled_one_art
 #[tokio::test]
 async fn pages_of_large_artifacts_end_early_and_leave_none_out() {
     let store = Fixture::memory();
-    let mut position = store.projections.position();
     let time_of = |number: u64| 1 + number * 7 % 10;
     let mut numbers = Vec::from_iter(100..220);
     for &number in &numbers {
@@ -70,10 +68,12 @@ async fn pages_of_large_artifacts_end_early_and_leave_none_out() {
     };
 
     let mut pages = Vec::new();
-    while position != store.projections.position() {
-        let page = store.changes(position).await;
-        pages.push(page.artifacts.iter().map(|change| number_of(&change.artifact)).collect());
-        position = page.next;
+    let mut rest = Vec::from_iter(numbers.iter().map(|number| (store.tenant.clone(), artifact(&number.to_string()))));
+    while !rest.is_empty() {
+        let states = store.projections.present_states(&rest).await.unwrap();
+        rest.drain(..states.len());
+        pages
+            .push(states.into_iter().map(|state| state.winner.unwrap().transition.as_str().parse().unwrap()).collect());
     }
     check(pages, &numbers);
 

@@ -46,7 +46,7 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let shown = Position { sequence: 0, ..store.projections.position() };
     assert_eq!(store.facts(shown).await.unwrap().up_to, 1);
-    let unsettled = store.projections.changes(Interest { tenant: &store.tenant, prefix: "", seen: None }, shown).await;
+    let unsettled = store.projections.present_states(&[(store.tenant.clone(), spec.clone())]).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "a change has the present status: {unsettled:?}");
     let refused = store.post(draft("spec", "t-3", "c")).await;
     assert!(matches!(refused, Err(WriteError::Unavailable(_))), "{refused:?}");

@@ -5,7 +5,6 @@ use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::StoredFact;
 
 use super::*;
-use crate::projection::ClosedTime;
 
 /// Merges a transition as anti-entropy does, stamped by a node at a time.
 pub(super) async fn absorb(store: &Fixture, draft: Draft, node: u64, time: u64) {
@@ -16,22 +15,23 @@ pub(super) async fn absorb(store: &Fixture, draft: Draft, node: u64, time: u64) 
 }
 
 fn names(changes: &Changes) -> Vec<&str> {
-    changes.artifacts.iter().map(|change| change.artifact.as_str()).collect()
+    changes.changes.iter().map(|change| change.artifact.as_str()).collect()
 }
 
 #[tokio::test]
-async fn a_reader_from_another_node_gets_what_its_closed_time_does_not_cover() {
+async fn a_page_of_changes_ends_where_it_is_told_and_says_how_far_a_missing_fact_can_have_moved() {
     let store = Fixture::memory();
-    let start = store.projections.position();
-    for (id, node, time) in [("later", 1, 11), ("seen", 1, 10), ("of-a-newcomer", 3, 5), ("seen-too", 2, 9)] {
-        absorb(&store, draft(id, id, "x"), node, time).await;
+    for id in ["a", "b", "c", "d"] {
+        absorb(&store, draft(id, id, "x"), 1, 10).await;
     }
-    let seen = (ClosedTime::new(UnixNanos::new(10), [1, 2].map(NodeId::new)), store.projections.position().sequence);
-    // The reader may have lost it again, by an event or a list of this node.
-    absorb(&store, draft("seen-but-new-here", "t", "x"), 2, 8).await;
-    let interest = Interest { tenant: &store.tenant, prefix: "", seen: Some(&seen) };
-    let changes = store.projections.changes(interest, start).await.unwrap();
-    assert_eq!(names(&changes), ["later", "of-a-newcomer", "seen-but-new-here"]);
+    absorb(&store, draft("b", "b", "x"), 2, 20).await;
+    let page = async |after, up_to| store.projections.changes(after, up_to).await.unwrap();
+    for (after, up_to, expected, reached, moved_up_to) in
+        [(0, 1, &["a"][..], 1, 0), (0, 2, &["a"], 2, 5), (1, 3, &["c"], 3, 5), (2, 9, &["c", "d", "b"], 5, 0)]
+    {
+        let page = page(after, up_to).await;
+        assert_eq!((names(&page).as_slice(), page.up_to, page.moved_up_to), (expected, reached, moved_up_to));
+    }
 }
 
 #[tokio::test]
@@ -74,18 +74,27 @@ async fn an_artifact_that_loses_its_transition_to_another_is_in_the_feed() {
     let before = store.projections.position();
     absorb(&store, draft("winner", "t-1", "x"), 2, 10).await;
     let changes = store.changes(before).await;
-    assert_eq!((names(&changes), &changes.artifacts[0].status), (vec!["loser", "winner"], &None));
-    assert_eq!(store.changes(changes.artifacts[0].position).await, changes, "a reader may stop between the two");
+    assert_eq!(names(&changes), ["loser", "winner"]);
+    let loser = store.state("loser").await;
+    assert!(loser.token.is_some() && loser.winner.is_none(), "{loser:?}");
+}
+
+#[tokio::test]
+async fn an_artifact_that_loses_its_only_status_to_a_title_under_the_same_id_is_deleted_in_the_feed() {
+    let store = Fixture::memory();
+    absorb(&store, draft("spec", "t-1", "x"), 1, 20).await;
+    absorb(&store, Draft { status: None, title: Some("A title".into()), ..draft("spec", "t-1", "x") }, 2, 10).await;
+    let state = store.state("spec").await;
+    assert!(state.token.is_some() && state.winner.is_none(), "{state:?}");
 }
 
 #[tokio::test]
 async fn a_callback_that_arrives_before_its_transition_is_no_retirement() {
     let store = Fixture::memory();
-    let start = store.projections.position();
     let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
     let produced_refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution }];
     absorb(&store, Draft { status: None, produced_refs, ..draft("spec", "t-2", "x") }, 1, 20).await;
-    assert_eq!(names(&store.changes(start).await), [""; 0]);
+    assert_eq!(store.state("spec").await.token, None);
     let entry = store.projections.version(&store.tenant, &artifact("spec")).await.unwrap().unwrap();
     assert_eq!(entry.retired_version(), None);
 }

@@ -94,9 +94,10 @@ pub(super) async fn check(store: &Fixture, page: usize) {
     for (sequence, fact) in &log {
         let after = Position { sequence: sequence - 1, ..store.projections.position() };
         let changes = store.changes(after).await;
-        let is_told = changes.artifacts.iter().any(|change| change.artifact == *fact.artifact());
+        assert!(changes.changes.iter().any(|change| change.artifact == *fact.artifact()), "{sequence}");
+        let is_told = store.state(fact.artifact().as_str()).await.token.is_some();
         assert_eq!(is_told, told.contains(fact.artifact()), "{sequence}");
-        assert_eq!(changes.next, store.projections.position());
+        assert_eq!(changes.up_to, store.projections.position().sequence);
     }
 }
 

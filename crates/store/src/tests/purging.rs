@@ -211,7 +211,7 @@ async fn a_feed_reaches_its_end_when_its_last_transitions_are_purged() {
     let begin = Position { sequence: 0, ..end };
     let page = store.facts(begin).await.unwrap();
     assert_eq!((page.facts.len(), page.up_to), (1, end.sequence));
-    assert_eq!(store.changes(begin).await.next, end);
+    assert_eq!(store.changes(begin).await.up_to, end.sequence);
     store.close();
 }
 

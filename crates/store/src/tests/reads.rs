@@ -53,24 +53,6 @@ async fn a_list_is_ordered_filtered_and_paged() {
 }
 
 #[tokio::test]
-async fn the_feed_names_each_artifact_at_its_latest_change() {
-    let store = Fixture::memory();
-    let start = store.projections.position();
-    for (id, at) in [("a", 1), ("b", 2), ("a", 3)] {
-        store.accept(draft(id, &format!("t-{at}"), "x")).await;
-    }
-    let other = TenantId::parse("other").unwrap();
-    store.projections.submit(&other, post(draft("secret", "t-1", "x"))).await.unwrap();
-    let changes = store.changes(start).await;
-    let names: Vec<_> = changes.artifacts.iter().map(|change| change.artifact.as_str()).collect();
-    assert_eq!(names, ["b", "a"]);
-    assert_eq!(changes.next, store.projections.position());
-    let after_b = changes.artifacts[0].position;
-    let rest = store.changes(after_b).await;
-    assert_eq!(rest.artifacts.len(), 1);
-}
-
-#[tokio::test]
 async fn a_list_with_a_prefix_reads_no_other_rows() {
     let store = Fixture::memory();
     for id in ["specs", "specs-old/a", "specs/a", "specs/b", "specs/c", "specs0", "z"] {

@@ -51,23 +51,27 @@ async fn a_title_changes_the_version_and_leaves_the_winner() {
 }
 
 #[tokio::test]
-async fn a_title_makes_no_event_and_no_artifact_until_a_status_comes() {
+async fn a_title_makes_no_artifact_until_a_status_comes() {
     let store = Fixture::memory();
     for round in ["unknown", "retired"] {
-        let before = store.projections.position();
-        store.accept(title("spec", &format!("title-{round}"), round)).await;
-        assert_eq!((store.token("spec").await, store.changes(before).await.artifacts), (None, Vec::new()), "{round}");
+        let accepted = store.accept(title("spec", &format!("title-{round}"), round)).await;
+        let state = store.state("spec").await;
+        assert_eq!((store.token("spec").await, state.winner), (None, None), "{round}");
+        assert_eq!(
+            state.token,
+            (round == "retired").then_some(accepted.token),
+            "only a deleted artifact has a version"
+        );
         store.accept(draft("spec", round, "draft")).await;
-        assert_eq!(store.changes(before).await.artifacts[0].metadata.title.as_ref().unwrap().as_str(), round);
+        assert_eq!(store.state("spec").await.metadata.title.unwrap().as_str(), round);
         store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
     }
-    let before = store.projections.position();
     store.accept(draft("spec", "back", "draft")).await;
     assert_eq!(store.title().await, None, "the retirement hides it");
     store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
     store.accept(title("spec", "late", "Late")).await;
-    let retirement = &store.changes(before).await.artifacts[0];
-    assert!(retirement.status.is_none() && retirement.metadata.is_empty(), "a title does not hide the retirement");
+    let retirement = store.state("spec").await;
+    assert!(retirement.winner.is_none() && retirement.metadata.is_empty(), "a title does not hide the retirement");
 }
 
 #[tokio::test]

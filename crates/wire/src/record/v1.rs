@@ -331,6 +331,19 @@ pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), Record
     Ok((first.into(), last.into()))
 }
 
+/// Reads a fact's tenant and artifact, and leaves the rest.
+pub fn decode_fact_names(value: &[u8]) -> Result<(TenantId, ArtifactId), RecordError> {
+    /// The variants of [`BodyV1`], with their first field.
+    #[derive(Deserialize)]
+    enum Artifact {
+        OfTransition(String),
+        OfTombstone(String),
+    }
+    let (tenant, _first, _last, artifact) = decode_start_of_fact::<(String, StampV1, StampV1, Artifact)>(value)?;
+    let (Artifact::OfTransition(artifact) | Artifact::OfTombstone(artifact)) = artifact;
+    Ok((TenantId::parse(tenant)?, ArtifactId::parse(artifact)?))
+}
+
 /// Reads whether a fact is a tombstone, and leaves the rest.
 pub fn decode_is_tombstone(value: &[u8]) -> Result<bool, RecordError> {
     /// The variants of [`BodyV1`], without their fields.

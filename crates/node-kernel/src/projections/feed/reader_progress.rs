@@ -5,11 +5,10 @@
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Bookmark, ClosedTime, Position};
+use plimsoll_store::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
 use plimsoll_wire::http::v1;
 
-use super::channel::Place;
-use super::encoding::EncodedChange;
+use super::cache::Entry;
 use super::origin::{Origin, expanded, gone};
 use crate::http::app::App;
 use crate::http::error::ApiError;
@@ -22,9 +21,7 @@ pub(crate) struct ReaderProgress {
     /// What it has seen once the feed is read up to a sequence.
     next: (Option<ClosedTime>, u64),
     /// What it had seen when it came from another member, and the end that the feed had then. Up to there those facts are passed over.
-    pub(super) seen_elsewhere: Option<(ClosedTime, u64)>,
-    /// The reader may know versions up to this sequence: an event from the log has the present version, which can be ahead of its fact.
-    pub(super) known_up_to: u64,
+    seen_elsewhere: Option<(ClosedTime, u64)>,
 }
 
 impl ReaderProgress {
@@ -32,7 +29,7 @@ impl ReaderProgress {
     pub(crate) fn now(app: &App) -> Self {
         let next = closed_time_and_end(app);
         let position = Position { sequence: next.1, ..app.projections.position() };
-        Self { position, seen: next.0.clone(), known_up_to: next.1, next, seen_elsewhere: None }
+        Self { position, seen: next.0.clone(), next, seen_elsewhere: None }
     }
 
     pub(crate) fn after(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
@@ -57,40 +54,26 @@ impl ReaderProgress {
         // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
         let brought = bookmark.portable.as_ref().map(|portable| portable.seen.clone()).unwrap_or_default();
         let seen = next.0.as_ref().map(|own| own.common(&brought));
-        let known_up_to = seen_elsewhere.as_ref().map_or(position.sequence, |(_, end)| *end);
-        Ok(Self { position, seen, next, seen_elsewhere, known_up_to })
+        Ok(Self { position, seen, next, seen_elsewhere })
     }
 
-    /// The end of the feed when the reader began. Call it before the reader moves.
-    pub(super) const fn end_at_start(&self) -> u64 {
-        self.next.1
+    /// Whether the feed had changes for the reader when it began. Call it before the reader moves.
+    pub(super) const fn has_backlog(&self) -> bool {
+        self.position.sequence < self.next.1
     }
 
-    pub(super) const fn place(&self) -> Place {
-        Place { sent_up_to: self.position.sequence, known_up_to: self.known_up_to }
+    /// Whether the reader has got this change at another member.
+    pub(super) fn has_seen(&self, entry: &Entry) -> bool {
+        let Some((seen, up_to)) = &self.seen_elsewhere else { return false };
+        entry.sequence <= *up_to && seen.covers(entry.first, entry.last)
     }
 
-    /// Whether facts that it has seen elsewhere are still ahead of it.
-    pub(super) fn has_facts_to_skip(&self) -> bool {
-        self.seen_elsewhere.as_ref().is_some_and(|(_, up_to)| *up_to > self.position.sequence)
-    }
-
-    /// Moves past a page, after its events are written.
-    pub(super) fn advance(&mut self, app: &App, next: Position, has_gap: bool) {
-        self.position = next;
-        if has_gap {
-            self.next.1 = app.projections.position().sequence;
-        }
-        self.update_seen(app);
-    }
-
-    /// Moves past shared events. A fact that has left their page may now be anywhere up to `moved_up_to`.
-    pub(super) fn skip_to(&mut self, sequence: u64, moved_up_to: u64) {
-        self.position.sequence = sequence;
+    /// Moves forward to a sequence. A fact that had left the log before it may now be anywhere up to `moved_up_to`.
+    pub(super) fn advance(&mut self, sequence: u64, moved_up_to: u64) {
+        self.position.sequence = self.position.sequence.max(sequence);
         self.next.1 = self.next.1.max(moved_up_to);
     }
 
-    /// Call it only at the end of a page. Within one, the event for a fact that was passed may still be to come.
     pub(super) fn update_seen(&mut self, app: &App) {
         if self.inherit() {
             self.next = closed_time_and_end(app);
@@ -112,33 +95,41 @@ impl ReaderProgress {
         Some(seen.time >= time && cluster.all_members_are_in(seen))
     }
 
-    /// The events for some changes, which were read before this call.
-    pub(super) fn change_events(&self, app: &App, changes: &[&EncodedChange]) -> String {
-        let mut id_of = self.ids(app);
-        let mut text = String::new();
-        for change in changes {
-            text.extend(["id: ", &id_of(change.position), "\nevent: change\ndata: ", &change.data, "\n\n"]);
+    /// The text of some events, each given by the sequence of its change and its data. The reader has moved past them.
+    pub(super) fn change_events(&self, app: &App, events: &[(u64, &str)], text: &mut String) {
+        // A reader that stops at an event resumes just before the next one.
+        let positions = events.iter().skip(1).map(|(next, _)| next - 1).chain([self.position.sequence]);
+        let mut write_id = self.id_writer(app);
+        for (sequence, (_, data)) in positions.zip(events) {
+            write_id(sequence, text);
+            text.extend(["\nevent: change\ndata: ", data, "\n\n"]);
         }
-        text
     }
 
-    pub(super) fn position_event(&self, app: &App, heartbeat: &v1::FeedHeartbeat) -> String {
+    pub(super) fn position_event(&self, app: &App, heartbeat: &v1::FeedHeartbeat, text: &mut String) {
         let data = serde_json::to_string(heartbeat).expect("texts and numbers are JSON");
-        format!("id: {}\nevent: position\ndata: {data}\n\n", self.ids(app)(self.position))
+        self.id_writer(app)(self.position.sequence, text);
+        text.extend(["\nevent: position\ndata: ", &data, "\n\n"]);
     }
 
-    /// Gives the ids of events whose data was read before this call.
-    fn ids<'a>(&self, app: &'a App) -> impl FnMut(Position) -> String + 'a {
+    /// Writes the ids of events whose data was read before this call.
+    fn id_writer(&self, app: &App) -> impl FnMut(u64, &mut String) {
         let portable = self.seen.clone().zip(app.cluster.as_ref()).map(|(seen, cluster)| cluster.portable(seen));
         let mut bookmark = Bookmark { position: self.position, portable };
         // Other members know only the incarnation.
         let names_run = app.cluster.as_ref().is_none_or(|cluster| cluster.size() == 1);
-        move |position| {
-            bookmark.position = position;
+        let mut writer = None;
+        move |sequence, text| {
+            bookmark.position.sequence = sequence;
+            let incarnation = bookmark.position.incarnation;
             if names_run {
                 bookmark.position.incarnation = app.projections.run_at(bookmark.end().sequence);
             }
-            bookmark.to_string()
+            if bookmark.position.incarnation != incarnation {
+                writer = None;
+            }
+            text.push_str("id: ");
+            writer.get_or_insert_with(|| BookmarkWriter::new(&bookmark)).write(sequence, text);
         }
     }
 }

@@ -21,6 +21,7 @@ use crate::http::response::event_stream;
 use crate::http::scopes::Need;
 use crate::parameters;
 use crate::problems;
+use crate::projections::feed::filter::Filter;
 use crate::projections::feed::follower::Follower;
 use crate::projections::feed::reader_progress::ReaderProgress;
 use crate::projections::plane::ProjectionPlane;
@@ -86,7 +87,8 @@ pub(super) async fn get_changes(
     let permit = app.requests.limits.change_feeds.acquire_as(&caller)?;
     let revoked = app.access.revoked(&headers, Need::READ_PROJECTIONS);
     let mut stopping = app.stopping.clone();
-    let follower = Follower::new(app, &plane.feed, (caller.tenant, prefix.unwrap_or_default()), reader, permit);
+    let filter = Filter::new(caller.tenant, &[&prefix.unwrap_or_default()]);
+    let follower = Follower::new(&plane.feed, filter, reader, permit);
     let blocks = follower.blocks().take_until(revoked).take_until(async move { stopped(&mut stopping).await });
     let needs_short_lines = client_release::is_before(FIRST_PATCH_WITH_ATTRIBUTES, &headers);
     let blocks = blocks.map_ok(move |block| if needs_short_lines { with_short_lines(block) } else { block });

@@ -77,8 +77,10 @@ async fn a_stream_is_resumed() {
     let position = |sequence: u64| format!("0000000000000007-0000000000000009-{sequence}");
     let mut events = Events::open(&node, changes().header("last-event-id", &position(0))).await;
     assert_eq!(events.heartbeat().await.0, position(0));
-    assert_eq!(events.change().await.0, position(4), "each artifact once, at its latest change");
-    assert_eq!(events.change().await.0, position(5));
+    let (id, artifact, _) = events.change().await;
+    assert_eq!((id, artifact.as_str()), (position(1), "a-1"), "each artifact once, at its first change");
+    let (id, artifact, _) = events.change().await;
+    assert_eq!((id, artifact.as_str()), (position(5), "a-0"), "the last event passes the later changes");
     let query = format!("/projections/changes?last_event_id={}", position(4));
     let mut events = Events::open(&node, get(&query)).await;
     assert_eq!(events.change().await.1, "a-1");

@@ -97,7 +97,8 @@ async fn a_reader_that_stalls_delays_nobody_and_misses_nothing() {
         node.accept(&number.to_string(), &number.to_string(), "s").await;
         assert_eq!(quick.change().await.1, number.to_string());
         assert!(began.elapsed() < Duration::from_millis(50));
-        sleep(Duration::from_secs(1)).await;
+        // Long enough for the first changes to leave the cache.
+        sleep(Duration::from_secs(2)).await;
     }
     for number in 0..20 {
         assert_eq!(stalled.change().await.1, number.to_string());
@@ -136,7 +137,7 @@ async fn slow_readers_of_a_backlog_stay_far_below_the_memory_at_which_connection
     let from_start = || changes().header("last-event-id", "0000000000000007-0000000000000009-0");
     let mut open_feeds = Vec::new();
     let mut unread = Vec::new();
-    for _ in 0..400 {
+    for _ in 0..1_000 {
         // This node has no middleware, which would count the response.
         let response = node.begin(from_start()).await;
         let recipient = || Recipient::new(None, Arc::default());
