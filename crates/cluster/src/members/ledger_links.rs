@@ -166,7 +166,13 @@ impl LedgerLinks {
             RouteKind::Roster(_) => self.timing().commit + SILENCE_MARGIN,
             RouteKind::Pooled | RouteKind::Detour(_) => ANSWER_TIME_MAX,
         };
-        let answer = link.ask_for(endpoint, encode_question(&question), time_max, decode_answer).await;
+        let fell_silent = self.pool.with_slot(node, |slot| Arc::clone(&slot.fallback_fell_silent));
+        // An answer that has arrived comes first.
+        let answer = tokio::select! {
+            biased;
+            answer = link.ask_for(endpoint, encode_question(&question), time_max, decode_answer) => answer,
+            () = fell_silent.notified(), if matches!(kind, RouteKind::Detour(_)) => Err(LinkError::Ended),
+        };
         self.pool.with_slot(node, |slot| {
             if answer.is_ok() {
                 slot.unanswered_since = None;
@@ -202,7 +208,10 @@ fn give_up_dead_route(slot: &mut Slot, silence_max: Duration) {
             }
             slot.unanswered_since = None;
         }
-        None if is_silent => next_fallback(slot, slot.fallback),
+        None if is_silent => {
+            slot.fallback_fell_silent.notify_waiters();
+            next_fallback(slot, slot.fallback);
+        }
         None => {}
     }
 }

@@ -4,9 +4,10 @@
 //! fall back on the roster's connection, which is the only one to a member behind a NAT.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use plimsoll_domain::id::NodeId;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::mutex::lock;
@@ -28,6 +29,8 @@ pub(crate) struct Slot {
     pub(crate) is_connecting: bool,
     /// The route that the ledger takes without `link`.
     pub(crate) fallback: Turn,
+    /// Fails the requests that wait on a detour. Its connection belongs to the roster, and so cannot be aborted.
+    pub(crate) fallback_fell_silent: Arc<Notify>,
 }
 
 /// Selects one of the fallback routes to a member. They take turns: the roster's connection first, and then each detour.
