@@ -1,12 +1,13 @@
 //! Requests over the simulated network: one connection each, and a bound on the wait.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
-use http::{Method, Request};
+use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Full};
-use hyper::client::conn::http1::SendRequest;
+use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
 
@@ -63,8 +64,7 @@ impl<'a> Asking<'a> {
 /// No answer began.
 pub async fn listen(weather: &Weather, asking: Asking<'_>) -> anyhow::Result<Answer> {
     let until = tokio::time::Instant::now() + asking.patience;
-    let mut requests = tokio::time::timeout_at(until, connected(weather, asking.node)).await??;
-    let response = tokio::time::timeout_at(until, requests.send_request(asking.request()?)).await??;
+    let response = tokio::time::timeout_at(until, open(weather, &asking)).await??.response;
     let (status, mut body, mut text) = (response.status().as_u16(), response.into_body(), String::new());
     while let Ok(Some(Ok(frame))) = tokio::time::timeout_at(until, body.frame()).await {
         text.extend(frame.data_ref().map(|bytes| String::from_utf8_lossy(bytes)));
@@ -78,12 +78,30 @@ pub async fn listen(weather: &Weather, asking: Asking<'_>) -> anyhow::Result<Ans
     })
 }
 
-async fn connected(weather: &Weather, node: u8) -> anyhow::Result<SendRequest<Full<Bytes>>> {
-    let stream = connect(node, HTTP_PORT, weather).await?;
-    let (requests, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+/// A response whose body is not read yet.
+pub(crate) struct Opened {
+    pub(crate) response: Response<Incoming>,
+    /// The client's end of the connection.
+    pub(crate) address: SocketAddr,
+}
+
+/// Sends a request, and waits for the head of its response without a time limit.
+pub(crate) async fn open(weather: &Weather, asking: &Asking<'_>) -> anyhow::Result<Opened> {
+    let stream = connect(asking.node, HTTP_PORT, weather).await?;
+    let address = stream.local_address()?;
+    let (mut requests, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     // It ends with the request.
     tokio::spawn(async move { drop(connection.await) });
-    Ok(requests)
+    Ok(Opened { response: requests.send_request(asking.request()?).await?, address })
+}
+
+/// Percent-encodes a path segment or the value of a query parameter.
+pub(crate) fn encoded(text: &str) -> String {
+    let encode = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
 }
 
 /// What a node answered.
@@ -124,8 +142,7 @@ impl Answer {
 pub async fn ask(weather: &Weather, asking: Asking<'_>) -> anyhow::Result<Answer> {
     let patience = asking.patience;
     let answering = async {
-        let mut requests = connected(weather, asking.node).await?;
-        let response = requests.send_request(asking.request()?).await?;
+        let response = open(weather, &asking).await?.response;
         let status = response.status().as_u16();
         let number = |name: &str| response.headers().get(name)?.to_str().ok()?.parse::<u64>().ok();
         let staleness = number("plimsoll-staleness-ms").map(Duration::from_millis);

@@ -1,9 +1,12 @@
 //! The history of the clients' requests and responses, on which the invariants are checked.
 
+mod attempt;
+pub(crate) mod edits;
 pub(crate) mod followed;
 pub(crate) mod forming;
 pub(crate) mod git_log;
 pub mod ledger;
+pub(crate) mod listing;
 pub mod packages;
 pub(crate) mod projects;
 pub(crate) mod readiness;
@@ -20,7 +23,9 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::Timestamp;
 use serde_json::Value;
 
-use self::followed::Followed;
+pub use self::attempt::{Outcome, Try};
+use self::edits::Edits;
+use self::followed::Followers;
 use self::forming::Forming;
 use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
@@ -34,54 +39,6 @@ use crate::scenario::Measure;
 
 /// The bytes of a token before its digest: the stamp.
 const STAMP_BYTES: usize = Timestamp::TEXT_BYTES;
-
-/// The outcome of an attempt.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
-    /// It stands, for sure.
-    Stands,
-    /// That node has not stored it.
-    Refused {
-        /// The status and the name of the problem.
-        problem: String,
-        /// Whether no node would store it.
-        is_final: bool,
-    },
-    /// The outcome is unknown.
-    Unknown,
-}
-
-impl Outcome {
-    /// What an answer says.
-    #[must_use]
-    pub fn of(answer: &Answer) -> Self {
-        match (answer.status, answer.problem()) {
-            (200 | 201 | 204, _) | (504, "under-replicated") => Self::Stands,
-            (500, _) | (503, "storage-failed") => Self::Unknown,
-            (status, problem) => {
-                let is_final = (400..500).contains(&status) && status != 429;
-                Self::Refused { problem: format!("{status} {problem}"), is_final }
-            }
-        }
-    }
-}
-
-/// One try, at one node.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Try {
-    /// The node that was asked, and its store.
-    pub store: Store,
-    /// When it was asked.
-    pub asked: Duration,
-    /// When the answer came, or was given up.
-    pub told: Duration,
-    /// How many disks the answer speaks for.
-    pub disks: u8,
-    /// What came of it.
-    pub outcome: Outcome,
-    /// The stamp it was given, where it was accepted anew.
-    pub stamp: Option<String>,
-}
 
 /// The stamp that an answer to a new transition tells of.
 #[must_use]
@@ -212,7 +169,8 @@ pub(crate) struct Refused {
 pub struct History {
     seen: Mutex<Observations>,
     git_logs: Mutex<GitLogs>,
-    followed: Mutex<Followed>,
+    edits: Mutex<Edits>,
+    followers: Mutex<Followers>,
     attempts: Mutex<Vec<Attempt>>,
     readiness: Mutex<Readiness>,
     refusals: Mutex<Vec<Refused>>,
@@ -233,8 +191,12 @@ impl History {
         self.git_logs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn followed(&self) -> MutexGuard<'_, Followed> {
-        self.followed.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn edits(&self) -> MutexGuard<'_, Edits> {
+        self.edits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn followers(&self) -> MutexGuard<'_, Followers> {
+        self.followers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
@@ -285,6 +247,12 @@ impl History {
         let posted =
             Posted { transition: transition.clone(), region: region.to_owned(), resolves, asked: 0, tries: Vec::new() };
         self.seen().posted.entry(id.to_owned()).or_insert(posted);
+    }
+
+    /// A client is about to delete an artifact.
+    pub(crate) fn begin_deletion(&self, artifact: &str, node: u8) {
+        tracing::info!(artifact, node, "deletes");
+        self.followers().deleted.insert(artifact.to_owned());
     }
 
     pub(crate) fn tries(&self, id: &str) {

@@ -58,6 +58,7 @@ pub struct Host {
     config: Arc<Config>,
     queues: Vec<QueueSetup>,
     repository: Option<RepositorySetup>,
+    has_small_batches: bool,
     weather: Weather,
     state: Arc<State>,
 }
@@ -130,6 +131,7 @@ impl Host {
             config: Arc::new(config(number, region, scenario)?),
             queues: Vec::new(),
             repository: None,
+            has_small_batches: false,
             weather: weather.clone(),
             state: Arc::new(State {
                 disk: Mutex::new(Disk::new(scenario.settings.disk)),
@@ -161,6 +163,11 @@ impl Host {
     /// The same host, with a node that serves these validation queues, and follows this repository.
     pub(crate) fn with_queues(self, queues: &[QueueSetup], repository: Option<RepositorySetup>) -> Self {
         Self { queues: queues.to_vec(), repository, ..self }
+    }
+
+    /// The same host, with a node whose write groups and feed segments are tiny.
+    pub(crate) fn with_small_batches(self) -> Self {
+        Self { has_small_batches: true, ..self }
     }
 
     /// Its clock.
@@ -405,6 +412,7 @@ impl Host {
             cluster.versions.newest = newest;
         }
         let mut validation = ValidationSetup::real_for_projections(&self.config);
+        validation.has_small_batches = self.has_small_batches;
         validation.queues.clone_from(&self.queues);
         validation.repositories.extend(self.repository.clone());
         let platform = self.platform().await?;

@@ -3,6 +3,7 @@
 
 pub(crate) mod available;
 pub mod bounded;
+mod conditional;
 pub mod converge;
 pub mod fenced;
 pub mod forward;
@@ -11,6 +12,8 @@ pub(crate) mod green;
 pub mod honest;
 pub mod keep;
 pub mod linear;
+mod listed;
+mod merged;
 pub mod once;
 pub(crate) mod one_election;
 mod ordered;
@@ -28,6 +31,7 @@ pub mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::history::edits::Edits;
 use crate::history::git_log::GitLogs;
 use crate::history::ledger::LedgerCopy;
 use crate::history::{Observations, Outcome, Posted, Store, Try};
@@ -165,8 +169,9 @@ pub fn is_retired(artifact: &str) -> bool {
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
 /// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
-/// *ordered*, which needs git logs, *timely*, *available*, *ready* and *spread*, which need the faults, *quiet*, which the judge asks for, *refused*, which needs the contenders' answers,
-/// *single* and *revoked*, which need those of the operators, and *followed*, which is judged at each switch of nodes.
+/// *ordered*, which needs git logs, *merged*, *conditional* and *listed*, which need the editors' requests,
+/// *timely*, *available*, *ready* and *spread*, which need the faults, *quiet*, which the judge asks for, *refused*, which needs the contenders' answers,
+/// *single* and *revoked*, which need those of the operators, and *followed*, which is judged during the run.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),
@@ -197,6 +202,17 @@ pub(crate) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<Broken> {
         ("keep", keep::broken_in_logs(run, logs)),
         ("once", once::broken_in_logs(logs)),
         ("honest", honest::broken_in_logs(run, logs)),
+    ];
+    found.into_iter().flat_map(|(promise, all)| all.into_iter().map(move |what| Broken { promise, what })).collect()
+}
+
+/// The same for the artifacts of the editors.
+pub(crate) fn broken_in_edits(run: &Run, edits: &Edits) -> Vec<Broken> {
+    let found = [
+        ("converge", merged::diverged(edits)),
+        ("merged", merged::broken(run, edits)),
+        ("conditional", conditional::broken(edits)),
+        ("listed", listed::broken(edits)),
     ];
     found.into_iter().flat_map(|(promise, all)| all.into_iter().map(move |what| Broken { promise, what })).collect()
 }

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
 use crate::faults::{Event, Fault, draw};
 use crate::scenario::{Link, Scenario};
 
@@ -27,6 +30,12 @@ impl Plan {
     /// Whether a node is started on an old copy of its ledger.
     pub(crate) fn has_rollback(&self) -> bool {
         self.faults.iter().any(|event| matches!(event.fault, Fault::RollBack(_)))
+    }
+
+    /// Whether this seed is among those in which the nodes work in tiny batches.
+    pub(crate) fn has_small_batches(&self) -> bool {
+        let seed = blake3::hash(format!("{} small batches", self.seed).as_bytes());
+        StdRng::from_seed(*seed.as_bytes()).random_range(0.0..1.0) < self.scenario.small_batches()
     }
 
     /// Whether the links of the scenario have no loss, no limit, and no more latency than distance explains.

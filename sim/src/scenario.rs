@@ -114,7 +114,8 @@ pub struct Settings {
     /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,
     /// `data_dir`, `engine`, `tls`, `tokens`, `cluster_key_file` and `only`: those are the simulation's. A scenario with validation queues
     /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens` and `ack` of `[workload]` are here as `workload.tokens` and
-    /// `workload.ack`, and the assertions on `ledger_outage` as the lines of `assert.ledger_outage`.
+    /// `workload.ack`, and the assertions on `ledger_outage` as the lines of `assert.ledger_outage`. The simulation's own `small_batches` is
+    /// here too.
     pub product: BTreeMap<String, String>,
     /// What nodes keep their store on.
     pub disk: DiskKind,
@@ -234,6 +235,7 @@ impl Scenario {
                 product: BTreeMap::from([
                     ("pulse_ms".to_owned(), "1000".to_owned()),
                     ("retention_s".to_owned(), "5".to_owned()),
+                    (later_keys::SMALL_BATCHES.to_owned(), "0.5".to_owned()),
                 ]),
                 disk: DiskKind::Memory,
             },

@@ -1,10 +1,11 @@
 //! The clients near each node. The `users` give the figures of a run. All others are probes, which only feed the invariants: an emitter
 //! that posts, retries and retires, a reader and a watcher of cursors, an importer, a follower of the change feed, a tracker of git logs,
-//! an author of directives and a contender for them, a producer of packages, an unauthorized client, and a monitor. Some scenarios also
-//! have operators who call `cluster init` and manage API tokens.
+//! an editor that uses the whole API of projections, an author of directives and a contender for them, a producer of packages, an
+//! unauthorized client, and a monitor. Some scenarios also have operators who call `cluster init` and manage API tokens.
 
 mod author;
 mod contender;
+mod editor;
 mod emitter;
 mod follower;
 pub(crate) mod founder;
@@ -17,7 +18,8 @@ pub(crate) mod token_manager;
 mod tracker;
 mod users;
 
-pub(crate) use follower::Follower;
+pub(crate) use editor::list;
+pub(crate) use follower::{Follower, PREFIXES};
 pub(crate) use producer::LASTING;
 pub(crate) use reader::BOUNDED;
 
@@ -81,7 +83,10 @@ impl Clients {
             importer::import(self),
             self.each("stranger", STRANGERS, stranger::look),
             self.each("tracker", tracker::rate(self), tracker::track),
-            self.each("follower", follower::rate(self), follower::follow),
+            join(
+                self.each("follower", follower::rate(self), follower::follow),
+                self.each("editor", editor::rate(self), editor::edit),
+            ),
             self.each("contender", contender::rate(self), contender::contend),
             self.each("prober", prober::rate(self), prober::probe),
         );

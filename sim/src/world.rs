@@ -24,8 +24,8 @@ use crate::host::Host;
 use crate::impact::Impact;
 use crate::impact::measure::{Evidence, add_acknowledgements};
 use crate::invariants::{
-    Run, available, broken, broken_in_logs, fenced, green, one_election, ready, refused, reported, revoked, single,
-    sound_clocks, spread, timely,
+    Run, available, broken, broken_in_edits, broken_in_logs, fenced, green, one_election, ready, refused, reported,
+    revoked, single, sound_clocks, spread, timely,
 };
 use crate::net::{Weather, clients_of, host_of};
 use crate::plan::Plan;
@@ -169,7 +169,10 @@ fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather, queues: Option<&Queu
     let mut hosts = Vec::new();
     for number in 1..=plan.scenario.nodes() {
         let seed = plan.seed.rotate_left(u32::from(number) * 7) ^ u64::from(number);
-        let host = Host::new(number, &plan.scenario, seed, weather)?;
+        let mut host = Host::new(number, &plan.scenario, seed, weather)?;
+        if plan.has_small_batches() {
+            host = host.with_small_batches();
+        }
         let repository = queues.and_then(|queues| queues.repository_of(number));
         let host = if plan.scenario.region_of(number).is_apart { host } else { host.with_queues(&setups, repository) };
         let started = host.clone();
@@ -230,6 +233,7 @@ fn judged(
     verdict.broken.append(&mut broken(&run));
     let git_logs = std::mem::take(&mut *history.git_logs());
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
+    verdict.broken.append(&mut broken_in_edits(&run, &history.edits()));
     let first_wrong_start = hosts.iter().filter_map(Host::first_wrong_start).min().unwrap_or(Duration::MAX);
     let of_stamps = timely::broken(&run, first_wrong_start)
         .into_iter()
@@ -245,15 +249,14 @@ fn judged(
     verdict.broken.append(&mut broken_in_membership(plan, hosts, found.false_alarms));
     let of_refusals = refused::broken(&run, &history.refusals()).into_iter();
     verdict.broken.extend(of_refusals.map(|what| Broken { promise: "refused", what }));
-    let of_follower = std::mem::take(&mut history.followed().broken).into_iter();
-    verdict.broken.extend(of_follower.map(|what| Broken { promise: "followed", what }));
+    verdict.broken.extend(history.followers().broken().into_iter().map(|what| Broken { promise: "followed", what }));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
     verdict.broken.extend(of_queues.map(|what| Broken { promise: "green", what }));
     let of_reports = reported::broken(&run, &found.deployments).into_iter();
     verdict.broken.extend(of_reports.map(|what| Broken { promise: "reported", what }));
     verdict.broken.extend(found.disagreements.into_iter().map(|what| Broken { promise: "converge", what }));
     let commits = git_logs.logs.into_values().flat_map(|log| log.commits).map(|commit| commit.id);
-    verdict.ids = run.seen.posted.keys().cloned().chain(commits).collect();
+    verdict.ids = run.seen.posted.keys().cloned().chain(commits).chain(history.edits().transition_ids()).collect();
     verdict.ids.sort_unstable();
 
     let lasting = plan.scenario.lasting;

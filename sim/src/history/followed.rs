@@ -1,11 +1,16 @@
-//! What the follower of the change feed knows, and the invariant *followed*: wherever it goes on, it misses nothing.
+//! What a follower of the change feed knows, and the invariant *followed*.
+//!
+//! Before each connection, the follower reads what the node shows. The node owes it an event for each artifact that it knows in an
+//! older state, and must have sent them all when the stream says that it is at the end of the feed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::projection::Token;
-use plimsoll_domain::timestamp::Timestamp;
+use serde_json::Value;
 
-/// An artifact as a node has told it.
+use super::store::Store;
+
+/// The version of an artifact in a response or an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Version {
     pub(crate) token: Token,
@@ -15,138 +20,233 @@ pub(crate) struct Version {
 /// By artifact.
 pub(crate) type Versions = BTreeMap<String, Version>;
 
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Followed {
-    /// `None` until it has read the list.
-    pub(crate) position: Option<String>,
-    pub(crate) versions: Versions,
-    /// The time of the latest fact that its node had when it began, in nanoseconds. The list leaves out what was retired by then.
-    pub(crate) listed_at: u64,
-    /// By artifact: the posts that have a title and no status. They change the version of a retired artifact, and make no event for it.
-    titles: BTreeMap<String, TitlePosts>,
-    pub(crate) broken: Vec<String>,
-}
-
-/// What the clients know about the stamps of an artifact's titles.
-#[derive(Debug, Clone, Default)]
-struct TitlePosts {
-    stamps: BTreeSet<Timestamp>,
-    /// A post without an answer may have got any stamp.
-    unanswered: u32,
-}
-
-impl Followed {
-    /// A client is about to post a title without a status.
-    pub(crate) fn title_sent(&mut self, artifact: &str) {
-        self.titles.entry(artifact.to_owned()).or_default().unanswered += 1;
-    }
-
-    /// A node has accepted such a post, or refused it for good. A repeated or refused post has no stamp of its own.
-    pub(crate) fn title_answered(&mut self, artifact: &str, stamp: Option<Timestamp>) {
-        let posts = self.titles.get_mut(artifact).expect("the title was sent");
-        posts.unanswered -= 1;
-        posts.stamps.extend(stamp);
-    }
-
-    /// Whether the feed owes no event for a version, because a title may have made it while the artifact was retired.
-    fn is_silent(&self, artifact: &str, version: Version) -> bool {
-        let Some(posts) = self.titles.get(artifact) else { return false };
-        version.is_retired && (posts.unanswered > 0 || posts.stamps.contains(&version.token.stamp))
-    }
-
-    /// Applies an event as the manual says.
-    pub(crate) fn hear(&mut self, artifact: String, version: Version) {
-        let known = self.versions.entry(artifact).or_insert(version);
-        if !version.token.is_older_than(known.token) {
-            *known = version;
+impl Version {
+    /// Reads an event, an item of the list, a cursor, or the problem document for a deleted artifact.
+    pub(crate) fn of(json: &Value) -> Option<Self> {
+        match json["retired_version"].as_str() {
+            Some(text) => Self::retired(text),
+            None => Self::alive(json["committed_version"].as_str()?),
         }
     }
 
-    /// The follower has read the feed of a node to its end, and that node had shown these versions before.
-    pub(crate) fn check_not_behind(&mut self, node: u8, shown: &Versions) {
-        let is_missed = |(artifact, version): &(&String, &Version)| match self.versions.get(*artifact) {
-            Some(known) => known.token.is_older_than(version.token),
-            None => version.token.updated_at().get() > self.listed_at,
-        };
-        let missed = shown.iter().filter(is_missed).find(|(artifact, version)| !self.is_silent(artifact, **version));
-        self.broken.extend(missed.map(|(artifact, version)| {
-            format!("the feed of n{node} has left out {artifact} at {}, after a switch of nodes", version.token)
-        }));
+    pub(crate) fn alive(text: &str) -> Option<Self> {
+        Some(Self { token: Token::parse(text).ok()?, is_retired: false })
     }
 
-    /// The same once all nodes are equal, and nothing was lost. Now the digests must agree too.
-    pub(crate) fn check_equal(&mut self, node: u8, shown: &Versions) {
-        let projected = |versions: &Versions, artifact: &String| {
-            versions.get(artifact).filter(|one| !one.is_retired).map(|one| one.token)
+    pub(crate) fn retired(text: &str) -> Option<Self> {
+        Some(Self { token: Token::parse(text).ok()?, is_retired: true })
+    }
+}
+
+/// All followers of a run.
+#[derive(Debug, Default)]
+pub(crate) struct Followers {
+    by_prefix: BTreeMap<&'static str, Followed>,
+    /// The artifacts for which a client has sent a deletion. No list has them, so the followers ask for their cursors.
+    pub(crate) deleted: BTreeSet<String>,
+}
+
+impl Followers {
+    /// The follower of a prefix.
+    pub(crate) fn of(&mut self, prefix: &'static str) -> &mut Followed {
+        self.by_prefix.entry(prefix).or_insert_with(|| Followed { prefix, ..Followed::default() })
+    }
+
+    pub(crate) fn broken(&self) -> Vec<String> {
+        self.by_prefix.values().flat_map(|followed| followed.broken.clone()).collect()
+    }
+}
+
+/// One follower. It sends one request at a time, so each response is later than all that it has recorded.
+#[derive(Debug, Default)]
+pub(crate) struct Followed {
+    prefix: &'static str,
+    /// `None` until it has read the list.
+    pub(crate) position: Option<String>,
+    known: BTreeMap<String, Known>,
+    /// The latest version that each store has shown in a read or an event.
+    shown: BTreeMap<Store, Versions>,
+    /// The events that the present connection has yet to bring.
+    owed: Versions,
+    pub(crate) broken: Vec<String>,
+}
+
+/// The version that the follower would show to its users.
+#[derive(Debug, Clone, Copy)]
+struct Known {
+    version: Version,
+    source: Store,
+}
+
+impl Followed {
+    /// Starts again with a position, and with what a store has shown at that position.
+    pub(crate) fn begin(&mut self, position: String, source: Store, listed: &Versions) {
+        self.position = Some(position);
+        self.known = listed.iter().map(|(id, version)| (id.clone(), Known { version: *version, source })).collect();
+    }
+
+    /// Records a version from a read or an event, and checks that the store has not shown a later one before.
+    pub(crate) fn observe(&mut self, store: Store, artifact: &str, version: Version) {
+        let latest = self.shown.entry(store).or_default().entry(artifact.to_owned()).or_insert(version);
+        if version.token.is_older_than(latest.token) {
+            let node = store.0;
+            self.broken.push(format!("n{node} showed {artifact} at {}, and then at {}", latest.token, version.token));
+        } else {
+            *latest = version;
+        }
+    }
+
+    /// Begins a connection to a store that has just shown these versions.
+    pub(crate) fn connect(&mut self, store: Store, shown: &Versions) {
+        let is_owed = |artifact: &str, version: Version| match self.known.get(artifact) {
+            None => true,
+            // Another digest under the same time is a change too. Between two stores, it is not known which is later.
+            Some(known) if known.source == store => known.version != version,
+            Some(known) => known.version.token.is_older_than(version.token),
         };
-        let mut artifacts = shown.keys().chain(self.versions.keys());
-        let differing = artifacts.find(|artifact| projected(shown, artifact) != projected(&self.versions, artifact));
-        let broken = differing.map(|artifact| {
-            let (known, there) = (self.versions.get(artifact), shown.get(artifact));
-            format!("the follower ends with {artifact} as {known:?}, and n{node} has {there:?}")
-        });
-        self.broken.extend(broken);
+        let owed = shown.iter().filter(|(artifact, version)| is_owed(artifact, **version));
+        self.owed = owed.map(|(artifact, version)| (artifact.clone(), *version)).collect();
+    }
+
+    /// Applies an event as the manual says.
+    pub(crate) fn hear(&mut self, source: Store, artifact: &str, version: Version) {
+        if !artifact.starts_with(self.prefix) {
+            self.broken.push(format!("n{} sent {artifact} in the feed of the prefix {}", source.0, self.prefix));
+        }
+        self.owed.remove(artifact);
+        if self.known.get(artifact).is_none_or(|known| !version.token.is_older_than(known.version.token)) {
+            self.known.insert(artifact.to_owned(), Known { version, source });
+        }
+    }
+
+    /// The connection has reached the end of its node's feed, so no event may be owed any more.
+    pub(crate) fn check_nothing_is_owed(&mut self, node: u8) {
+        for (artifact, version) in std::mem::take(&mut self.owed) {
+            let token = version.token;
+            let is_known_alive = self.known.get(&artifact).is_some_and(|known| !known.version.is_retired);
+            let message = if version.is_retired && is_known_alive {
+                format!("missed deletion: the follower still shows {artifact}, and n{node} has it deleted at {token}")
+            } else {
+                format!("missed change: the feed of n{node} has left out {artifact} at {token}")
+            };
+            if !self.broken.contains(&message) {
+                self.broken.push(message);
+            }
+        }
+    }
+
+    /// Stops comparing an artifact.
+    pub(crate) fn forget(&mut self, artifact: &str) {
+        self.known.remove(artifact);
+    }
+
+    /// Once all nodes are equal and nothing was lost, the follower has exactly the versions that a node shows.
+    pub(crate) fn check_equal(&mut self, node: u8, shown: &Versions) {
+        let known = |artifact: &String| self.known.get(artifact).map(|known| &known.version);
+        let mut artifacts = shown.keys().chain(self.known.keys());
+        if let Some(artifact) = artifacts.find(|artifact| shown.get(*artifact) != known(artifact)) {
+            let there = shown.get(artifact);
+            let message =
+                format!("the follower ends with {artifact} as {:?}, and n{node} has {there:?}", known(artifact));
+            self.broken.push(message);
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use plimsoll_domain::id::NodeId;
-    use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 
     use super::*;
 
-    fn version(time: u64, digest: u64) -> Version {
+    const N1: Store = (1, 0);
+    const N2: Store = (2, 0);
+
+    pub(crate) fn alive(time: u64, digest: u64) -> Version {
         let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
         Version { token: Token { stamp, digest }, is_retired: false }
     }
 
-    /// How often a follower that has heard `a` at time 5 is behind, and how often it differs.
-    fn judged(artifact: &str, shown: Version) -> (usize, usize) {
-        let mut followed = Followed { listed_at: 3, ..Followed::default() };
-        for heard in [version(5, 9), version(5, 1), version(4, 7)] {
-            followed.hear("a".into(), heard);
-        }
-        let shown = Versions::from([("a".into(), version(5, 1)), (artifact.into(), shown)]);
-        followed.check_not_behind(1, &shown);
-        let behind = followed.broken.len();
-        followed.check_equal(1, &shown);
-        (behind, followed.broken.len() - behind)
+    pub(crate) fn deleted(time: u64) -> Version {
+        Version { is_retired: true, ..alive(time, 0) }
+    }
+
+    fn only(artifact: &str, version: Version) -> Versions {
+        Versions::from([(artifact.to_owned(), version)])
+    }
+
+    /// A follower that has heard of `a` from n1.
+    fn knowing(version: Version) -> Followed {
+        let mut followed = Followed::default();
+        followed.hear(N1, "a", version);
+        followed
+    }
+
+    /// The kind of violation if a store shows these versions, and its feed has no event.
+    fn missed(mut followed: Followed, store: Store, shown: &Versions) -> String {
+        followed.connect(store, shown);
+        followed.check_nothing_is_owed(store.0);
+        followed.broken.concat().split(':').next().unwrap().to_owned()
     }
 
     #[test]
-    fn a_missed_change_retirement_or_digest_is_detected() {
-        assert_eq!(judged("a", version(5, 1)), (0, 0));
-        assert_eq!(judged("a", version(6, 1)), (1, 1));
-        assert_eq!(judged("a", Version { is_retired: true, ..version(6, 1) }), (1, 1));
-        assert_eq!(judged("a", version(5, 2)), (0, 1));
-        assert_eq!(judged("b", version(4, 1)), (1, 1));
-        assert_eq!(
-            judged("b", version(3, 1)),
-            (0, 1),
-            "a node that is behind may show what was retired before the list"
-        );
+    fn a_missed_change_is_detected() {
+        let missed = |store, artifact, version| missed(knowing(alive(5, 1)), store, &only(artifact, version));
+        assert_eq!(missed(N1, "a", alive(5, 1)), "");
+        assert_eq!(missed(N2, "a", alive(4, 1)), "", "that node is behind");
+        assert_eq!(missed(N2, "a", alive(6, 1)), "missed change");
+        assert_eq!(missed(N2, "b", alive(1, 1)), "missed change");
+        assert_eq!(missed(N1, "a", alive(5, 2)), "missed change");
+        assert_eq!(missed(N2, "a", alive(5, 2)), "", "that node may lack an old transition");
     }
 
     #[test]
-    fn only_the_version_that_a_title_gives_a_retired_artifact_needs_no_event() {
-        let retired = |time| Version { is_retired: true, ..version(time, 1) };
-        let is_missed = |followed: &Followed, shown: Version| {
-            let mut followed = followed.clone();
-            followed.check_not_behind(1, &Versions::from([("a".into(), shown)]));
+    fn a_missed_deletion_has_its_own_message() {
+        assert_eq!(missed(knowing(alive(5, 1)), N2, &only("a", deleted(6))), "missed deletion");
+        assert_eq!(missed(knowing(deleted(5)), N2, &only("a", deleted(6))), "missed change");
+    }
+
+    #[test]
+    fn an_event_settles_what_is_owed() {
+        let mut followed = knowing(alive(5, 1));
+        followed.connect(N2, &only("a", deleted(6)));
+        followed.hear(N2, "a", deleted(7));
+        followed.check_nothing_is_owed(2);
+        assert_eq!(followed.broken, [""; 0]);
+    }
+
+    #[test]
+    fn a_version_that_goes_back_at_one_store_is_detected() {
+        let mut followed = Followed::default();
+        followed.observe(N1, "a", deleted(6));
+        followed.observe(N2, "a", alive(5, 1));
+        followed.observe((1, 1), "a", alive(5, 1));
+        assert_eq!(followed.broken, [""; 0], "another node, and a replaced disk");
+        followed.observe(N1, "a", alive(5, 1));
+        assert_eq!(followed.broken.len(), 1);
+    }
+
+    #[test]
+    fn an_event_outside_the_prefix_is_detected() {
+        let mut followers = Followers::default();
+        followers.of("specs/").hear(N1, "specs/a", alive(1, 1));
+        followers.of("specs/").hear(N1, "specs-old/a", alive(1, 1));
+        assert_eq!(followers.broken(), ["n1 sent specs-old/a in the feed of the prefix specs/"]);
+    }
+
+    #[test]
+    fn a_follower_that_ends_with_another_version_is_detected() {
+        let differs = |shown: &Versions| {
+            let mut followed = knowing(alive(5, 9));
+            followed.hear(N2, "a", alive(5, 1));
+            followed.hear(N2, "a", alive(4, 7));
+            followed.check_equal(1, shown);
             !followed.broken.is_empty()
         };
-        let mut followed = Followed::default();
-        followed.hear("a".into(), retired(5));
-        followed.title_sent("b");
-        assert!(is_missed(&followed, retired(6)), "the title is for another artifact");
-
-        followed.title_sent("a");
-        assert!(!is_missed(&followed, retired(7)), "the stamp of the title is not known yet");
-
-        followed.title_answered("a", Some(retired(6).token.stamp));
-        assert!(!is_missed(&followed, retired(6)));
-        assert!(is_missed(&followed, retired(7)), "this is not the stamp of the title");
-        assert!(is_missed(&followed, version(6, 1)), "a title makes an event for an artifact that is not retired");
+        assert!(!differs(&only("a", alive(5, 1))));
+        assert!(differs(&only("a", alive(5, 2))));
+        assert!(differs(&only("a", deleted(6))));
+        assert!(differs(&Versions::new()));
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::mem::MaybeUninit;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -51,6 +51,8 @@ pub struct Shaped {
     waiting: VecDeque<(Duration, Segment)>,
     retransmitting: Option<Retransmitting>,
     sleep: Option<Pin<Box<Sleep>>>,
+    /// Ends when the other side reads again.
+    window_opens: Option<Pin<Box<Sleep>>>,
     has_ended: bool,
 }
 
@@ -65,12 +67,28 @@ impl Shaped {
             waiting: VecDeque::new(),
             retransmitting: None,
             sleep: None,
+            window_opens: None,
             has_ended: false,
         })
     }
 
     pub(super) fn is_cut(&self) -> bool {
         self.weather.is_cut(self.here, self.there)
+    }
+
+    pub(crate) fn local_address(&self) -> io::Result<SocketAddr> {
+        self.stream.local_addr()
+    }
+
+    /// Ready unless the other side has stopped reading. turmoil alone would buffer thousands of segments.
+    fn poll_window(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let closed_until = self.weather.outages().window_closed_until(self.stream.peer_addr()?);
+        if let Some(until) = closed_until {
+            let opens = self.window_opens.get_or_insert_with(|| Box::pin(sleep(until.saturating_sub(now()))));
+            ready!(opens.as_mut().poll(context));
+        }
+        self.window_opens = None;
+        Poll::Ready(Ok(()))
     }
 
     /// Takes in what has arrived.
@@ -153,6 +171,7 @@ impl AsyncRead for Shaped {
 impl AsyncWrite for Shaped {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
+        ready!(this.poll_window(context))?;
         match ready!(Pin::new(&mut this.stream).poll_write(context, bytes)) {
             // The reset that turmoil has delivered would not have crossed the cut.
             Err(_) if this.is_cut() => Poll::Ready(Ok(bytes.len())),

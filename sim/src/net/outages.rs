@@ -4,7 +4,7 @@
 //! The receiving end of a connection holds a segment back until a retransmission of it would have passed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -37,6 +37,8 @@ pub(crate) struct Outages {
     power_cuts: BTreeMap<IpAddr, Vec<Duration>>,
     presence: BTreeMap<IpAddr, Presence>,
     stalled: BTreeSet<IpAddr>,
+    /// The sockets that do not read, and until when. Nothing can be written to them.
+    closed_windows: BTreeMap<SocketAddr, Duration>,
 }
 
 fn link(one: IpAddr, other: IpAddr) -> [IpAddr; 2] {
@@ -54,6 +56,18 @@ impl Outages {
         if let Some(cut) = self.cuts.get_mut(&link(one, other)).and_then(|cuts| cuts.last_mut()) {
             cut.end = cut.end.min(now);
         }
+    }
+
+    pub(crate) fn close_window(&mut self, reader: SocketAddr, until: Duration) {
+        self.closed_windows.insert(reader, until);
+    }
+
+    pub(crate) fn open_window(&mut self, reader: SocketAddr) {
+        self.closed_windows.remove(&reader);
+    }
+
+    pub(super) fn window_closed_until(&self, reader: SocketAddr) -> Option<Duration> {
+        self.closed_windows.get(&reader).copied()
     }
 
     pub(crate) fn lose_power(&mut self, host: IpAddr, now: Duration) {

@@ -8,6 +8,9 @@ pub(super) const TOKEN_RATE: &str = "workload.tokens";
 /// `ack` of `[workload]`.
 pub(super) const ACK: &str = "workload.ack";
 
+/// `small_batches` of `[node]`.
+pub(super) const SMALL_BATCHES: &str = "small_batches";
+
 /// The assertions on `ledger_outage`, one to a line.
 pub(super) const LEDGER_ASSERTIONS: &str = "assert.ledger_outage";
 
@@ -38,6 +41,11 @@ impl super::Scenario {
     #[must_use]
     pub fn assertion_count(&self) -> usize {
         self.assertions.len() + self.ledger_assertions().count()
+    }
+
+    /// The fraction of seeds in which the nodes work in tiny batches.
+    pub(crate) fn small_batches(&self) -> f64 {
+        self.settings.product.get(SMALL_BATCHES).and_then(|fraction| fraction.parse().ok()).unwrap_or_default()
     }
 
     /// How many tokens are created or revoked at each node in a second.

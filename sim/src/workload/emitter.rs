@@ -117,7 +117,7 @@ impl Emitter<'_> {
     async fn retire(&mut self, artifact: &str, posted: &[Value]) {
         let node = self.clients.nearest;
         let (store, path) = (self.clients.store(node), format!("/projections/{artifact}"));
-        tracing::info!(artifact, node, "deletes");
+        self.clients.history.begin_deletion(artifact, node);
         let answer = ask(&self.clients.weather, Asking::of(node, Method::DELETE, &path)).await;
         let outcome = answer.map_or(Outcome::Unknown, |answer| Outcome::of(&answer));
         tracing::info!(artifact, node, ?outcome, "was told of the deletion");

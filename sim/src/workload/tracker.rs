@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::Method;
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::timestamp::UnixNanos;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use serde_json::{Map, Value, json};
 
 use self::script::{Action, Script};
 use super::{Clients, Pace, now, reader};
-use crate::client::{Answer, Asking, ask};
+use crate::client::{Asking, ask};
 use crate::history::git_log::{Age, Commit, Dating, GitLog, Request, true_time};
-use crate::history::{Outcome, Try, stamp_of};
+use crate::history::{Outcome, Try};
 
 /// Only the first nodes have a tracker near them: each posts to all nodes.
 const TRACKERS_MAX: u8 = 3;
@@ -181,7 +181,7 @@ impl<'a> Tracker<'a> {
         let path = format!("/projections/{artifact}");
         let mut asking = match (&request, &of_commit) {
             (Request::Retirement(_), _) => {
-                tracing::info!(artifact, node, "deletes");
+                clients.history.begin_deletion(artifact, node);
                 Asking::of(node, Method::DELETE, &path)
             }
             (_, Some(transition)) => {
@@ -193,10 +193,7 @@ impl<'a> Tracker<'a> {
         asking.patience = PATIENCE;
         asking.headers.extend((disks > 1).then(|| ("plimsoll-ack", disks.to_string())));
         let (asked, store) = (now(), clients.store(node));
-        let answer = match request {
-            Request::Title(_) => self.post_title(asking).await,
-            _ => ask(&clients.weather, asking).await.ok(),
-        };
+        let answer = ask(&clients.weather, asking).await.ok();
         // If the disk was replaced meanwhile, either store may have answered.
         let answer = answer.filter(|_| clients.store(node) == store);
         let disks = if answer.as_ref().is_some_and(|answer| answer.status < 300) { disks } else { 1 };
@@ -210,20 +207,6 @@ impl<'a> Tracker<'a> {
         let one = Try { store, asked, told: now(), disks, outcome: outcome.clone(), stamp: None };
         self.with_log(|log| log.tries.push((request, one)));
         outcome
-    }
-
-    /// Posts a title without a status, and tells its stamp to the judge of the feed.
-    async fn post_title(&self, asking: Asking<'_>) -> Option<Answer> {
-        let history = &self.clients.history;
-        history.followed().title_sent(&self.artifact);
-        let answer = ask(&self.clients.weather, asking).await.ok()?;
-        if answer.status < 300 {
-            let stamp = stamp_of(&answer).and_then(|text| Timestamp::parse(&text).ok());
-            history.followed().title_answered(&self.artifact, stamp);
-        } else if matches!(Outcome::of(&answer), Outcome::Refused { is_final: true, .. }) {
-            history.followed().title_answered(&self.artifact, None);
-        }
-        Some(answer)
     }
 
     /// Reads the artifact: a version never goes back, and stands for one state.

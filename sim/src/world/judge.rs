@@ -2,6 +2,7 @@
 //! write; and writes down what they show.
 
 mod deployments;
+mod edits;
 mod git_logs;
 mod health;
 mod ledger;
@@ -16,12 +17,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{join, join_all, try_join_all};
 use http::Method;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use crate::client::{Asking, ask};
+use crate::history::edits::ROOT;
 use crate::history::git_log::Stage;
 use crate::history::ledger::LedgerCopy;
 use crate::history::validation::QueueHistory;
@@ -32,7 +34,7 @@ use crate::invariants::{Artifact, Copy, VisibleTransition};
 use crate::net::Weather;
 use crate::plan::Plan;
 use crate::validation::Queues;
-use crate::workload::{Follower, now};
+use crate::workload::{Follower, PREFIXES, now};
 
 /// How long the judge waits for an answer, and before it asks again.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -148,10 +150,7 @@ impl Judge {
             }
         }
         self.find(|found| found.unequal_for = Some(found.last_unequal.saturating_sub(begun)));
-        // The follower may have seen what was lost with a disk.
-        if let Some(node) = self.nodes().pop().filter(|_| self.hosts.iter().all(|host| host.store() == 0)) {
-            Follower { weather: &self.weather, history: &self.history }.finish(node).await;
-        }
+        join(self.finish_followers(), self.view_edits()).await;
         self.view_tokens().await;
         self.view_git_logs(Stage::Settled).await;
         for node in self.nodes() {
@@ -180,6 +179,14 @@ impl Judge {
                 Err(error) => self.find(|found| found.troubles.push(format!("{error:#}"))),
             }
         }
+    }
+
+    async fn finish_followers(&self) {
+        // A follower may have seen what was lost with a disk.
+        let Some(node) = self.nodes().pop().filter(|_| self.hosts.iter().all(|host| host.store() == 0)) else { return };
+        let Self { weather, history, hosts, .. } = self;
+        let followers = PREFIXES.map(|prefix| Follower { weather, history, hosts, prefix });
+        join_all(followers.iter().map(|follower| follower.finish(node))).await;
     }
 
     /// Has a node of another cluster take a write: one of no client, so that it is found wherever else it is shown.
@@ -287,12 +294,12 @@ impl Judge {
         Err(last)
     }
 
-    /// All that a node shows, but for the artifacts of git logs.
+    /// All that a node shows, but for the artifacts of git logs and editors.
     async fn copy_of(&self, node: u8) -> anyhow::Result<Copy> {
         let mut copy = Copy { node, ..Copy::default() };
         for projection in self.listed(node, "/projections").await? {
             let id = text(&projection, "artifact_id");
-            if !self.history.git_logs().logs.contains_key(&id) {
+            if !id.starts_with(ROOT) && !self.history.git_logs().logs.contains_key(&id) {
                 copy.artifacts.insert(id.clone(), self.artifact(node, &id).await?);
             }
         }

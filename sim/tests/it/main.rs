@@ -1,5 +1,7 @@
 //! What `plimsoll-sim` does, by the binary: each run in a process of its own, as a run has to be.
 
+#[cfg(feature = "planted")]
+mod coverage;
 mod evidence;
 mod figures;
 #[cfg(feature = "planted")]

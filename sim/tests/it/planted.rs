@@ -1,10 +1,5 @@
 //! Each planted bug is found within a stated number of seeds, in a scenario that has its conditions (see [`Bug`]).
 
-#![expect(
-    clippy::print_stdout,
-    reason = "the search takes minutes, and its log shows how close each bug is to its limit"
-)]
-
 use plimsoll_domain::planted::Bug;
 
 use super::{simulate, text};
@@ -18,13 +13,14 @@ const PANIC: &str = "its process died";
 /// The seeds that run side by side before the search looks at their results.
 const SEEDS_AT_ONCE: usize = 2;
 
-/// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks.
-const SEARCHES: [(&str, &str, usize, &str); 54] = [
+/// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks. The promise may be
+/// followed by the first words of its message.
+const SEARCHES: [(&str, &str, usize, &str); 55] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("conflict-without-asking", STANDARD, 40, "honest"),
     ("pending-over-resolved", STANDARD, 40, "converge"),
-    ("digest-left-out", STANDARD, 100, "honest"),
+    ("digest-left-out", "regressions/left-behind-a-cut-5.toml", 40, "honest"),
     ("high-water-not-persisted", "regressions/set-back-in-a-crash-5.toml", 100, "forward"),
     ("drift-bound-off", "unnoticed-clock", 40, "fenced"),
     ("tombstone-collected-early", STANDARD, 40, "gone"),
@@ -74,6 +70,7 @@ const SEARCHES: [(&str, &str, usize, &str); 54] = [
     ("late-pre-vote", "regressions/silent-leader-2.toml", 40, "available"),
     ("silent-seed-ignored", "init-after-wipe", 10, "single"),
     ("revocation-in-memory", "revocations", 10, "revoked"),
+    ("deletion-skipped", STANDARD, 40, "followed: missed deletion"),
 ];
 
 fn run(scenario: &str, seed: usize, more: &[&str]) -> String {
@@ -89,7 +86,7 @@ fn search(bug: &str, scenario: &str, seeds_max: usize, promise: &str) -> Option<
         std::thread::scope(|scope| {
             let runs =
                 Vec::from_iter((first..first + SEEDS_AT_ONCE).map(|seed| (seed, scope.spawn(move || finds(seed)))));
-            runs.into_iter().find_map(|(seed, run)| run.join().unwrap().then_some(seed))
+            runs.into_iter().find_map(|(seed, run)| run.join().expect("the simulator can be run").then_some(seed))
         })
     })?;
     let without = run(scenario, found, &[]);
@@ -114,7 +111,7 @@ fn each_planted_bug_is_found_within_its_number_of_seeds() {
 #[test]
 fn a_regression_breaks_with_its_bug() {
     for (name, seed, bug, promise) in [
-        ("left-behind-a-cut", 3, "departed-uncounted", "honest"),
+        ("left-behind-a-cut", 5, "departed-uncounted", "honest"),
         ("left-while-stalled", 2, "departed-uncounted", "honest"),
         ("set-back-in-a-crash", 5, "high-water-not-persisted", "forward"),
         ("cut-before-the-ledger", 1, "second-ledger", "live"),

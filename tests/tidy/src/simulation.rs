@@ -66,7 +66,7 @@ pub(crate) fn calibration(_: Depth) -> Result<(), Trouble> {
     run(measure.arg("calibration"))
 }
 
-/// What the simulation would find, were it in the product.
+/// Checks that the simulation finds each planted bug, and reaches each coverage mark. Both need the feature `planted`.
 pub(crate) fn planted_bugs(_: Depth) -> Result<(), Trouble> {
     let package = ["--package", "plimsoll-sim", "--features", "planted"];
     run(cargo().args(["test", "--quiet", "--locked", "--profile", "sim"]).args(package).args([
@@ -74,5 +74,6 @@ pub(crate) fn planted_bugs(_: Depth) -> Result<(), Trouble> {
         "simulator",
         "--",
         "planted",
+        "coverage",
     ]))
 }

@@ -81,7 +81,13 @@ pub static STEPS: [Step; 22] = [
     Step::new(Lane::Computing, "docs", "rustdoc", documentation).long(),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
     Step::new(Lane::Computing, "macos", "the workspace and its tests compile for macOS", macos::check).long(),
-    Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
+    Step::new(
+        Lane::Computing,
+        "planted",
+        "the simulation finds planted bugs and reaches rare branches",
+        simulation::planted_bugs,
+    )
+    .long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),

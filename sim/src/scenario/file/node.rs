@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use plimsoll_node::config::{Config, ConfigError, SETTINGS, Setting, Sources};
 
 use super::reader::{Item, Reader, hint};
+use crate::scenario::later_keys::SMALL_BATCHES;
 use crate::scenario::{DiskKind, Settings, queues};
 
 /// Settings that are the simulation's.
@@ -44,8 +45,11 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
     if let Some(disk) = table.item("disk").and_then(|item| item.one_of(&DISKS)) {
         settings.disk = disk;
     }
+    if let Some(fraction) = table.item(SMALL_BATCHES).and_then(|item| item.number(0.0..=1.0)) {
+        settings.product.insert(SMALL_BATCHES.to_owned(), fraction.to_string());
+    }
     let mut is_sound = true;
-    for (key, item) in table.all().iter().filter(|(key, _)| !["disk", queues::TABLE].contains(key)) {
+    for (key, item) in table.all().iter().filter(|(key, _)| !["disk", SMALL_BATCHES, queues::TABLE].contains(key)) {
         match text_of(key, item) {
             Some(text) => _ = settings.product.insert((*key).to_owned(), text),
             None => is_sound = false,

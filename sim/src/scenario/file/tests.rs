@@ -246,6 +246,7 @@ fn an_inconsistent_scenario_is_refused_with_its_reason() {
     refused("[[links.pair]]\nregions = [\"eu\", \"eu\"]", "for one there is `within`");
     refused("[[region]]\nname = \"n7\"", "must not be called as hosts are");
     refused("[[region]]\nname = \"eu\"", "there is another region of this name");
+    refused("[node]\nsmall_batches = 2", "must be a number from 0 to 1");
     refused("[workload]\nresolves = 0.7\nretires = 0.6", "together they must be at most 1");
     refused("[workload]\nwithout = [\"e1-1\", \"e1 2\"]", "8:20: workload.without: must be the id of a transition");
     refused("[workload]\nwithout = \"e1-1\"", "must be a list, and is a text");

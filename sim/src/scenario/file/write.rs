@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::node::DISKS;
 use super::place::LEADER;
 use crate::faults::{Event, Fault, HostNumber};
-use crate::scenario::later_keys::{ACK, LEDGER_ASSERTIONS, TOKEN_RATE};
+use crate::scenario::later_keys::{ACK, LEDGER_ASSERTIONS, SMALL_BATCHES, TOKEN_RATE};
 use crate::scenario::quantity::shown;
 use crate::scenario::{Assertion, Link, Scenario, Workload};
 
@@ -53,8 +53,11 @@ fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::R
     }
     let disk = DISKS.iter().find(|(_, disk)| *disk == settings.disk).map_or("", |(name, _)| name);
     writeln!(text, "\n[node]\ndisk = \"{disk}\"")?;
-    let mut of_nodes =
-        settings.product.iter().filter(|(key, _)| ![TOKEN_RATE, ACK, LEDGER_ASSERTIONS].contains(&key.as_str()));
+    if settings.product.contains_key(SMALL_BATCHES) {
+        writeln!(text, "{SMALL_BATCHES} = {:?}", scenario.small_batches())?;
+    }
+    let written_apart = [TOKEN_RATE, ACK, LEDGER_ASSERTIONS, SMALL_BATCHES];
+    let mut of_nodes = settings.product.iter().filter(|(key, _)| !written_apart.contains(&key.as_str()));
     of_nodes.try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
     push_workload(text, workload)?;
     if scenario.token_rate() > 0.0 {

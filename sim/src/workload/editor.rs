@@ -1,0 +1,238 @@
+//! An editor: a probe that uses every field, precondition and list filter of the API.
+//!
+//! All editors work on the same few artifacts, at random nodes, so their writes often conflict. They move on to new artifacts during
+//! the run. That leaves many final states to judge, and deleted artifacts that stay deleted until their purge.
+
+mod script;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use http::Method;
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use serde_json::json;
+use tokio::time::sleep;
+
+use self::script::{Action, Draft, Precondition, Script};
+use super::{Clients, Pace, now};
+use crate::client::{Answer, Asking, ask, encoded};
+use crate::history::edits::{Condition, ConditionalWrites, FOLDERS, Post};
+use crate::history::followed::Version;
+use crate::history::listing::{Listing, Query, Row};
+use crate::history::{Outcome, Try, stamp_of};
+use crate::net::Weather;
+
+/// Only the first nodes have an editor near them.
+const EDITORS_MAX: u8 = 3;
+
+/// An editor's actions for each post of an emitter, and its most actions in a second and in a run.
+const ACTIONS_PER_POST: f64 = 0.6;
+const RATE_MAX: f64 = 3.0;
+const ACTIONS_MAX: f64 = 200.0;
+
+/// The artifacts that are edited at one time.
+const ARTIFACTS_AT_ONCE: u64 = 3;
+
+/// The oldest of them is replaced by a new one whenever each editor has had the time for this many actions.
+const ACTIONS_PER_ARTIFACT: f64 = 6.0;
+
+/// Only one artifact in this many gets two contents under one id, because the fold is not judged for those.
+const TWO_CONTENTS_EVERY: u64 = 4;
+
+/// How long an answer is waited for. It is short, so that a node that is down does not hold up the editor.
+const PATIENCE: Duration = Duration::from_millis(1_500);
+
+/// The time for a ref to reach other nodes before it is resolved there.
+const REPLICATION_TIME: Duration = Duration::from_millis(100);
+
+/// The actions a second of the editor near a node. A workload of plain posts, as that of `scale`, has no editor.
+pub(super) fn rate(clients: &Clients) -> f64 {
+    let scenario = &clients.plan.scenario;
+    if clients.is_plain() || clients.nearest > EDITORS_MAX || clients.plan.unposted.contains("editors") {
+        return 0.0;
+    }
+    (scenario.workload.posts * ACTIONS_PER_POST).min(RATE_MAX).min(ACTIONS_MAX / scenario.lasting.as_secs_f64())
+}
+
+/// Edits until the time is up.
+pub(super) async fn edit(clients: &Clients, mut rng: StdRng, pace: Pace) {
+    let workload = &clients.plan.scenario.workload;
+    let mut last_read = BTreeMap::new();
+    let mut count = 0;
+    while pace.next(&mut rng).await {
+        count += 1;
+        let oldest = (now().as_secs_f64() * pace.rate / ACTIONS_PER_ARTIFACT) as u64;
+        let number = oldest + rng.random_range(0..ARTIFACTS_AT_ONCE);
+        let artifact = format!("{}{number}", FOLDERS[number as usize % FOLDERS.len()]);
+        let node = rng.random_range(1..=clients.nodes());
+        let has_two_contents =
+            workload.doubled > 0.0 && number.is_multiple_of(TWO_CONTENTS_EVERY) && rng.random_bool(0.3);
+        let mut script = Script { rng: &mut rng, name: format!("d{}-{count}", clients.nearest) };
+        let action = if has_two_contents { script.two_contents() } else { script.action(workload) };
+        let editor = Editor { clients, artifact: &artifact, node, other: clients.after(node) };
+        editor.act(action, last_read.entry(number).or_default()).await;
+    }
+}
+
+/// Performs one action.
+struct Editor<'a> {
+    clients: &'a Clients,
+    artifact: &'a str,
+    node: u8,
+    /// For actions that need a second node.
+    other: u8,
+}
+
+enum Write<'a> {
+    Post(&'a Draft),
+    Deletion,
+}
+
+impl Editor<'_> {
+    /// `last_read` is the version that this editor has last read of the artifact.
+    async fn act(&self, action: Action, last_read: &mut Option<Version>) {
+        let Self { clients, node, other, .. } = *self;
+        match action {
+            Action::Post(draft) => {
+                if !self.post(&draft, node).await {
+                    self.post(&draft, other).await;
+                }
+            }
+            Action::Backdate { draft, occurred_at } => {
+                self.post(&draft, node).await;
+                self.post(&Draft { occurred_at: Some(occurred_at), ..draft }, other).await;
+            }
+            Action::ResolveTwice { opening, callbacks } => {
+                if self.post(&opening, node).await {
+                    sleep(REPLICATION_TIME).await;
+                    join(self.post(&callbacks[0], node), self.post(&callbacks[1], other)).await;
+                }
+            }
+            Action::PostTwoContents(drafts) => {
+                clients.history.edits().of(self.artifact).has_two_contents = true;
+                join(self.post(&drafts[0], node), self.post(&drafts[1], other)).await;
+            }
+            Action::Race { precondition, drafts } => {
+                self.write_if(precondition, &[Write::Post(&drafts[0]), Write::Post(&drafts[1])], last_read).await;
+            }
+            Action::Delete { precondition, afterwards } => {
+                if let Some(precondition) = precondition {
+                    self.write_if(precondition, &[Write::Deletion], last_read).await;
+                } else {
+                    self.write(&Write::Deletion, node, None).await;
+                }
+                if let Some(draft) = afterwards {
+                    self.post(&draft, node).await;
+                }
+            }
+            Action::List(index) => {
+                let queries = Query::of_seed(clients.plan.seed);
+                if let Ok(listing) = list(&clients.weather, node, &queries[index % queries.len()]).await {
+                    clients.history.edits().listings.push(listing);
+                }
+            }
+        }
+    }
+
+    /// Returns whether the post was acknowledged.
+    async fn post(&self, draft: &Draft, node: u8) -> bool {
+        self.write(&Write::Post(draft), node, None).await.is_some_and(|attempt| attempt.outcome == Outcome::Stands)
+    }
+
+    /// Sends writes at once with the same precondition, and reads the version before and after them.
+    async fn write_if(&self, precondition: Precondition, writes: &[Write<'_>], last_read: &mut Option<Version>) {
+        let store = self.clients.store(self.node);
+        let Some(cursor) = self.read_cursor().await else { return };
+        let before = Version::of(&cursor.body);
+        let condition = match precondition {
+            Precondition::PresentVersion => before.map_or(Condition::IsAbsent, Condition::Matches),
+            Precondition::EarlierVersion => last_read.or(before).map_or(Condition::IsAbsent, Condition::Matches),
+            Precondition::Exists => Condition::Exists,
+            Precondition::IsAbsent => Condition::IsAbsent,
+        };
+        *last_read = before;
+        let attempts = join_all(writes.iter().map(|write| self.write(write, self.node, Some(condition)))).await;
+        let attempts = attempts.into_iter().flatten().collect();
+        let Some(cursor) = self.read_cursor().await else { return };
+        if self.clients.is_current(store) {
+            let writes = ConditionalWrites { condition, before, after: Version::of(&cursor.body), attempts };
+            self.clients.history.edits().of(self.artifact).conditional_writes.push(writes);
+        }
+    }
+
+    async fn read_cursor(&self) -> Option<Answer> {
+        let path = format!("/projections/{}/cursor", encoded(self.artifact));
+        let asking = Asking { patience: PATIENCE, ..Asking::of(self.node, Method::GET, &path) };
+        ask(&self.clients.weather, asking).await.ok().filter(|answer| matches!(answer.status, 200 | 404))
+    }
+
+    /// Sends a write, and records it. `None` if the plan leaves it out.
+    async fn write(&self, write: &Write<'_>, node: u8, condition: Option<Condition>) -> Option<Try> {
+        let Self { clients, artifact, .. } = *self;
+        let Write::Post(draft) = write else {
+            clients.history.begin_deletion(artifact, node);
+            let path = format!("/projections/{}", encoded(artifact));
+            let attempt = self.send(Asking::of(node, Method::DELETE, &path), condition).await;
+            tracing::info!(artifact, node, outcome = ?attempt.outcome, "was told of the deletion");
+            clients.history.edits().of(artifact).deletions.push(attempt.clone());
+            return Some(attempt);
+        };
+        let Draft { id, content, occurred_at } = (*draft).clone();
+        if clients.plan.unposted.contains(&id) {
+            return None;
+        }
+        let mut transition = json!(content);
+        transition["artifact_id"] = json!(artifact);
+        transition["transition_id"] = json!(id);
+        if let Some(time) = &occurred_at {
+            transition["occurred_at"] = json!(time);
+        }
+        tracing::info!(id, %transition, "posts");
+        let asking =
+            Asking { body: transition.to_string(), ..Asking::of(node, Method::POST, "/projections/transitions") };
+        let attempt = self.send(asking, condition).await;
+        tracing::info!(id, node, outcome = ?attempt.outcome, "was told");
+        let post = Post { content, occurred_at, attempt: attempt.clone() };
+        clients.history.edits().of(artifact).posts.entry(id).or_default().push(post);
+        Some(attempt)
+    }
+
+    async fn send(&self, mut asking: Asking<'_>, condition: Option<Condition>) -> Try {
+        asking.patience = PATIENCE;
+        asking.headers.extend(condition.map(|condition| match condition {
+            Condition::Matches(version) => ("if-match", format!("\"{}\"", version.token)),
+            Condition::Exists => ("if-match", "*".to_owned()),
+            Condition::IsAbsent => ("if-none-match", "*".to_owned()),
+        }));
+        let asked = now();
+        let store = self.clients.store(asking.node);
+        // If the disk was replaced meanwhile, either store may have answered.
+        let answer = ask(&self.clients.weather, asking).await.ok().filter(|_| self.clients.is_current(store));
+        let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
+        Try { store, asked, told: now(), disks: 1, outcome, stamp: answer.as_ref().and_then(stamp_of) }
+    }
+}
+
+/// Reads all pages of a list, and its counts.
+pub(crate) async fn list(weather: &Weather, node: u8, query: &Query) -> anyhow::Result<Listing> {
+    let get = async |path: &str| {
+        let answer = ask(weather, Asking::of(node, Method::GET, path)).await?;
+        anyhow::ensure!(answer.status == 200, "n{node} answered {path} with {} {}", answer.status, answer.text);
+        Ok(answer.body)
+    };
+    let mut rows = Vec::new();
+    let mut path = query.list_path();
+    loop {
+        let mut page = get(&path).await?;
+        rows.append(&mut serde_json::from_value::<Vec<Row>>(page["items"].take())?);
+        let Some(next) = page["next"].as_str() else { break };
+        path = format!("{}&page={}", query.list_path(), encoded(next));
+    }
+    let counts = match query.counts_path() {
+        Some(path) => Some(serde_json::from_value(get(&path).await?)?),
+        None => None,
+    };
+    Ok(Listing { node, query: query.clone(), is_settled: false, rows, counts })
+}
