@@ -1,6 +1,7 @@
 //! What open pages cost a node. Each page is one change feed of the same tenant.
 
 mod cors;
+mod failover;
 mod readers;
 
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -52,6 +53,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     many_feeds(table, &folder.path().join("many"))?;
     backlog(table, &folder.path().join("backlog"))?;
     backlog_of_other_prefixes(table, &folder.path().join("prefixes"))?;
+    failover::measure(table, folder.path())?;
     posts_beside_feeds(table, &folder.path().join("posts"))?;
     cors::measure(table, folder.path())
 }

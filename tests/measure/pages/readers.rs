@@ -17,6 +17,9 @@ use tokio::time::sleep;
 const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
+/// The artifact whose events are counted apart.
+pub(super) const MARKER: &str = "quiet/marker";
+
 /// Closes its connections when it is dropped.
 pub(super) struct Readers {
     tally: Arc<Tally>,
@@ -28,6 +31,7 @@ struct Tally {
     /// The connections that have caught up.
     current: AtomicU64,
     changes: AtomicU64,
+    markers: AtomicU64,
 }
 
 enum Protocol {
@@ -41,15 +45,20 @@ impl Readers {
     }
 
     pub(super) fn of_prefixes(node: &Node, prefix_of: impl Fn(u64) -> String, count: u64) -> Self {
-        Self::open(node.url.trim_start_matches("http://"), |number| Protocol::Feed { prefix: prefix_of(number) }, count)
+        Self::open(&[address_of(node)], |number| Protocol::Feed { prefix: prefix_of(number) }, count)
+    }
+
+    /// Feeds that move to the spare node when their connections end.
+    pub(super) fn with_spare(node: &Node, spare: &Node, prefix: &str, count: u64) -> Self {
+        Self::open(&[address_of(node), address_of(spare)], |_| Protocol::Feed { prefix: prefix.to_owned() }, count)
     }
 
     /// Subscribers of the channel `pages`.
     pub(super) fn of_redis(address: &str, count: u64) -> Self {
-        Self::open(address, |_| Protocol::Redis, count)
+        Self::open(&[address], |_| Protocol::Redis, count)
     }
 
-    fn open(address: &str, protocol_of: impl Fn(u64) -> Protocol, count: u64) -> Self {
+    fn open(addresses: &[&str], protocol_of: impl Fn(u64) -> Protocol, count: u64) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime starts");
         let tally = Arc::new(Tally::default());
         for number in 0..count {
@@ -60,7 +69,7 @@ impl Readers {
                 next_id: String::new(),
                 is_current: false,
             };
-            runtime.spawn(reader.run(address.to_owned(), number));
+            runtime.spawn(reader.run(addresses.iter().map(ToString::to_string).collect(), number));
         }
         let readers = Self { tally, _runtime: runtime };
         until("all readers are connected", || readers.current() == count);
@@ -74,6 +83,14 @@ impl Readers {
     pub(super) fn changes(&self) -> u64 {
         self.tally.changes.load(Ordering::Relaxed)
     }
+
+    pub(super) fn markers(&self) -> u64 {
+        self.tally.markers.load(Ordering::Relaxed)
+    }
+}
+
+fn address_of(node: &Node) -> &str {
+    node.url.trim_start_matches("http://")
 }
 
 struct Reader {
@@ -86,11 +103,14 @@ struct Reader {
 }
 
 impl Reader {
-    async fn run(mut self, address: String, mut seed: u64) {
+    async fn run(mut self, mut addresses: Vec<String>, mut seed: u64) {
         let mut pause = PAUSE_FIRST;
         loop {
             // A page reconnects after any kind of failure.
-            drop(self.read(&address).await);
+            drop(self.read(&addresses[0]).await);
+            if self.position.is_some() {
+                addresses.rotate_left(1);
+            }
             if std::mem::take(&mut self.is_current) {
                 self.tally.current.fetch_sub(1, Ordering::Relaxed);
                 pause = PAUSE_FIRST;
@@ -134,6 +154,8 @@ impl Reader {
             self.tally.changes.fetch_add(1, Ordering::Relaxed);
         } else if let Some(id) = line.strip_prefix("id: ") {
             id.clone_into(&mut self.next_id);
+        } else if line.strip_prefix(r#"data: {"artifact_id":""#).is_some_and(|rest| rest.starts_with(MARKER)) {
+            self.tally.markers.fetch_add(1, Ordering::Relaxed);
         } else if line.starts_with("HTTP/1.1 ") && !line.starts_with("HTTP/1.1 200") {
             return Err(io::Error::other(line));
         } else if !self.is_current && (line == "subscribe" || line.contains(r#""state":"current""#)) {
