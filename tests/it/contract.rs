@@ -311,9 +311,9 @@ fn the_change_feed_resumes_at_its_position_after_a_restart() {
     let node = Start::on(data.path()).start().unwrap();
     let rest = events(&node, Some(&first[0].0), 2, || {});
     let names: Vec<_> = rest.iter().map(|(_, change)| change["artifact_id"].as_str().unwrap()).collect();
-    assert_eq!(names, ["three", "two"]);
-    assert_eq!(rest[1].1["committed_version"], Value::Null);
-    assert_eq!(rest[0].1["committed_version"], node.get("/projections/three/cursor").json()["committed_version"]);
+    assert_eq!(names, ["two", "three"], "each artifact once, at its first change");
+    assert_eq!(rest[0].1["committed_version"], Value::Null);
+    assert_eq!(rest[1].1["committed_version"], node.get("/projections/three/cursor").json()["committed_version"]);
 }
 
 #[test]

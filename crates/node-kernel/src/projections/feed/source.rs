@@ -199,7 +199,7 @@ fn encode(artifact: &ArtifactId, ArtifactState { as_of, token, winner, metadata 
 }
 
 /// The state of the task.
-struct Publisher<'a> {
+pub(super) struct Publisher<'a> {
     source: &'a Source,
     /// An end of the log that the tip has yet to pass. Under constant writes, it may never reach the newest one.
     target: Tip,
@@ -209,7 +209,7 @@ struct Publisher<'a> {
 
 impl<'a> Publisher<'a> {
     /// Begins at the end of the log. Anything before that may have changed any artifact.
-    fn start(source: &'a Source) -> Self {
+    pub(super) fn start(source: &'a Source) -> Self {
         let end = Tip::at_end(&source.app);
         for channel in source.audience.lock().channels.values() {
             channel.note_change(end.sequence);
@@ -261,7 +261,7 @@ impl<'a> Publisher<'a> {
     }
 
     /// Moves the tip past the next page. Returns the pause before the next read, or `None` if there is a backlog.
-    async fn read_page(&mut self) -> Option<Duration> {
+    pub(super) async fn read_page(&mut self) -> Option<Duration> {
         let mut tip = *self.source.tip.read();
         let before = tip.sequence;
         let end = Tip::at_end(&self.source.app);

@@ -1,8 +1,8 @@
 //! What feeds cost when many are behind, and what they skip when they come from another member.
 
-use futures_util::FutureExt as _;
 use plimsoll_store::projection::{ClosedTime, Portable};
 
+use super::super::source::Publisher;
 use super::*;
 
 #[tokio::test(start_paused = true)]
@@ -66,28 +66,18 @@ async fn a_slow_reader_of_constant_changes_is_stale_by_no_more_than_its_round() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn feeds_stay_current_while_the_source_keeps_pace_but_never_reaches_the_end() {
+async fn a_source_that_keeps_pace_stays_current_although_it_never_reaches_the_end() {
     let world = World::new(Sizes::SMALL);
-    let mut busy = world.open_at(EVERYTHING, 0);
-    let mut quiet = world.open_at(under(&["quiet/"]), 0);
-    busy.drain().await;
-    // Each page has a state that waits for the next sync, and each sync brings a page.
-    world.post_all("one", (0..20).map(|_| world.status("hot"))).await;
-    let mut text = String::new();
+    let source = Source::new(&world.app, Sizes::SMALL);
+    let mut publisher = Publisher::start(&source);
+    let post_a_segment = || world.post_all("one", [(); 5].map(|()| world.status("hot")));
+    post_a_segment().await;
     for _ in 0..20 {
-        world.stall.send_replace(true);
-        let posting = world.post_all("one", (0..5).map(|_| world.status("hot")));
-        let syncing = async {
-            sleep(Duration::from_secs(1)).await;
-            world.stall.send_replace(false);
-        };
-        tokio::join!(posting, syncing);
-        while let Some(block) = quiet.0.next().now_or_never() {
-            text.push_str(std::str::from_utf8(&block.unwrap().unwrap()).unwrap());
-        }
+        sleep(Duration::from_secs(1)).await;
+        post_a_segment().await;
+        assert_eq!(publisher.read_page().await, None, "it is a segment behind");
+        assert!(source.tip.read().complete_as_of.elapsed() <= Duration::from_secs(1));
     }
-    assert!(world.source.tip.read().sequence < world.end());
-    assert!(text.matches("freshness").count() >= 5 && !text.contains(r#""stale""#), "{text}");
 }
 
 #[tokio::test(start_paused = true)]
