@@ -64,7 +64,7 @@ const SEARCHES: [(&str, &str, usize, &str); 55] = [
     ("refusal-overtaken", "late-bytes", 100, "refused"),
     ("rollback-unnoticed", "old-copies", 60, PANIC),
     ("dead-voter-chosen", "planted/dead-voter.toml", 40, "ready"),
-    ("vote-leaves-region", "churn", 40, "spread"),
+    ("vote-leaves-region", "planted/lost-region.toml", 10, "spread"),
     ("corrections-ignored", "regressions/corrected-clocks-1.toml", 40, "timely"),
     ("single-peer-fences", "regressions/slow-peer-1.toml", 40, "fenced"),
     ("late-pre-vote", "regressions/silent-leader-2.toml", 40, "available"),
