@@ -28,6 +28,8 @@ const SEEDS: &[&[&str]] = &[
     &["--seconds", "10", "--seed", "710000970"],
     // An empty node took its own roster, repeated by an empty node of protocol 4, as proof of a cluster, and refused the real one.
     &["--seconds", "10", "--seed", "747667961"],
+    // The leader polled a learner on a connection that was dead in one direction, so a new ledger got no voters.
+    &["--seconds", "10", "--seed", "780036895"],
 ];
 
 #[test]

@@ -42,6 +42,10 @@ const DETOUR_KEPT_FOR: Duration = Duration::from_secs(30);
 /// A member that sends requests by a detour is up, even before the failure detector knows it.
 const HEARD_LATELY: Duration = Duration::from_secs(10);
 
+/// After this many routine requests without an answer, the next ones count as urgent. Their callers give up too early to get the roster's
+/// connection replaced, and no keep-alive notices soon that it is dead in only one direction.
+const ROUTINE_UNANSWERED_MAX: u32 = 2;
+
 /// The size of an `echo` in both directions: more than a packet of any common network, jumbo frames included.
 pub(crate) const ECHO_BYTES: usize = 9_216;
 
@@ -90,9 +94,7 @@ impl LedgerLinks {
             (!peer.entry.gone && member.versions.newest >= HAS_LEDGER).then(|| member.peer.clone())
         };
         let address = self.context.roster.peer(node, address)??;
-        if urgency == Urgency::Routine
-            && self.pool.with_slot(node, |slot| !slot.link.as_ref().is_some_and(Link::is_open))
-        {
+        if urgency == Urgency::Routine && self.takes_shared_route(node) {
             return self.shared_route(node);
         }
         let silence_max = self.timing().quorum + SILENCE_MARGIN;
@@ -114,6 +116,18 @@ impl LedgerLinks {
             self.pool.with_slot(node, |slot| next_fallback(slot, turn));
         }
         route
+    }
+
+    /// Whether a routine request does without the ledger's own connection. If so, it is counted.
+    fn takes_shared_route(&self, node: NodeId) -> bool {
+        let is_connected = self.context.roster.link(node).is_some();
+        self.pool.with_slot(node, |slot| {
+            if slot.link.as_ref().is_some_and(Link::is_open) {
+                return false;
+            }
+            slot.routine_unanswered = if is_connected { slot.routine_unanswered.saturating_add(1) } else { 0 };
+            slot.routine_unanswered <= ROUTINE_UNANSWERED_MAX
+        })
     }
 
     /// The roster's connection, or a detour if the member is up without one.
@@ -174,6 +188,10 @@ impl LedgerLinks {
             () = fell_silent.notified(), if matches!(kind, RouteKind::Detour(_)) => Err(LinkError::Ended),
         };
         self.pool.with_slot(node, |slot| {
+            // A member without a ledger answers with a status.
+            if matches!(answer, Ok(_) | Err(LinkError::Status(_))) {
+                slot.routine_unanswered = 0;
+            }
             if answer.is_ok() {
                 slot.unanswered_since = None;
             } else if let RouteKind::Roster(failed) | RouteKind::Detour(failed) = kind {

@@ -31,6 +31,8 @@ pub(crate) struct Slot {
     pub(crate) fallback: Turn,
     /// Fails the requests that wait on a detour. Its connection belongs to the roster, and so cannot be aborted.
     pub(crate) fallback_fell_silent: Arc<Notify>,
+    /// The routine requests that were sent on the roster's connection since the member last answered.
+    pub(crate) routine_unanswered: u32,
 }
 
 /// Selects one of the fallback routes to a member. They take turns: the roster's connection first, and then each detour.
