@@ -149,6 +149,23 @@ async fn imports_that_fill_the_whole_queue_leave_room_for_an_ordinary_post() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_small_page_of_a_peer_waits_behind_its_large_one_while_the_queue_is_full() {
+    let large = delivery_of(posts(100)).await;
+    let small = Delivery { after: large.up_to, facts: Vec::new(), up_to: large.up_to + 1, ..large.clone() };
+    let (store, _writer) = Fixture::open(Arc::new(Memory::new()), 7, |_| {});
+    let part = posts(90);
+    for name in ["one", "two"] {
+        let tenant = TenantId::parse(name).unwrap();
+        let series = Series::default();
+        while tokio::time::timeout(SYNC, store.projections.enqueue(&tenant, part.clone(), &series)).await.is_ok() {}
+    }
+    let queued = store.projections.queue_length();
+    let pages = async { tokio::join!(biased; store.projections.receive(large), store.projections.receive(small)) };
+    assert!(tokio::time::timeout(SYNC, pages).await.is_err());
+    assert_eq!(store.projections.queue_length(), queued);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_watermark_of_a_delivery_over_several_groups_is_never_ahead_of_its_facts() {
     let store = with_small_groups(Arc::new(Memory::new()));
     let delivery = delivery_of(posts(9)).await;

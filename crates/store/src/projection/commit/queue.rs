@@ -51,7 +51,8 @@ impl Admission {
         const NEVER_CLOSED: &str = "the semaphores are never closed";
         let charge = Charge::of(work);
         let of_owner = self.of_owner(work).acquire_many_owned(charge.to_owner).await.expect(NEVER_CLOSED);
-        let of_all = Arc::clone(&self.of_all).acquire_many_owned(charge.to_all).await.expect(NEVER_CLOSED);
+        // A small request waits here too. If it were free, it would overtake a large one of its owner.
+        let of_all = Arc::clone(&self.of_all).acquire_many_owned(charge.to_owner).await.expect(NEVER_CLOSED);
         Ticket { _of_owner: of_owner, _of_all: of_all }
     }
 
