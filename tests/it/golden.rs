@@ -129,6 +129,7 @@ fn golden_heads_and_refs() {
         posted_since: None,
     };
     let projection = Projection {
+        has_undo_marks: false,
         seen: Some(stamp(2)),
         tombstone: Some(stamp(0)),
         winner: Some(winner),

@@ -122,7 +122,14 @@ mod tests {
     fn answer(artifact_id: &str, transition_id: &str, second: &str) -> Accepted {
         let ([artifact_id, transition_id], committed_version) =
             ([artifact_id, transition_id].map(str::to_owned), version(second));
-        Accepted { artifact_id, transition_id, committed_version, updated_at: String::new(), superseded: false }
+        Accepted {
+            artifact_id,
+            transition_id,
+            committed_version,
+            updated_at: String::new(),
+            superseded: false,
+            undone: false,
+        }
     }
 
     fn check(recent_writes: &RecentWrites, artifact_id: &str, expected: Option<(&str, &str)>) {

@@ -7,6 +7,7 @@
 pub mod acknowledging;
 pub(crate) mod anti_entropy;
 pub mod bookmarks;
+pub mod catching_up;
 pub(crate) mod data_of_departed;
 pub(crate) mod earlier_releases;
 pub(crate) mod feed_choice;

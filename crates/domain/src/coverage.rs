@@ -56,6 +56,14 @@ marks! {
     FeedSkipsSeen,
     /// The writer ends a group in the middle of a request.
     RequestSplit,
+    /// A stored transition is undone or redone.
+    UndoMerged,
+    /// A transition arrives with a value that is already erased here.
+    ErasedOnArrival,
+    /// A deletion that applied is undone.
+    DeletionUndone,
+    /// Two nodes have accepted one transition id for two artifacts, and both transitions are kept.
+    IdKeptTwice,
 }
 
 #[cfg(feature = "planted")]

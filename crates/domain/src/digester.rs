@@ -1,5 +1,7 @@
 //! Digests of fields. They must never change: replicas compare them, and they are stored.
 
+use crate::timestamp::Timestamp;
+
 /// Enough for the fields of most facts and projections.
 const FIELDS_BYTES_USUAL: usize = 512;
 
@@ -23,6 +25,11 @@ impl Digester {
 
     pub(crate) fn number(&mut self, number: u64) {
         self.0.extend_from_slice(&number.to_be_bytes());
+    }
+
+    pub(crate) fn stamp(&mut self, stamp: Timestamp) {
+        self.number(stamp.time.get());
+        self.number(stamp.node.number());
     }
 
     pub(crate) fn wide_number(&mut self, number: u128) {

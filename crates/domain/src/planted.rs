@@ -210,6 +210,10 @@ bugs! {
     /// A deleted artifact whose latest fact is a post without a status gets no event in the change feed. Breaks *followed*.
     /// Needs such a post soon after the deletion, and a reader that pauses or reconnects over both.
     DeletionSkipped = "deletion-skipped",
+    /// A transition loses its erasures when it is joined with a retry that another node has accepted as new.
+    ErasedComesBack = "erased-comes-back",
+    /// A transition with an undo mark or an erasure is purged like any other.
+    MarkPurged = "mark-purged",
 }
 
 impl fmt::Display for Bug {

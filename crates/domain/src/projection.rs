@@ -11,12 +11,15 @@
 //! 4. A tombstone hides every transition with an earlier place, whenever either arrives.
 //! 5. The token carries the greatest stamp ever seen for the artifact, superseded retries included ([`Token`]).
 //! 6. Of two contents under one transition id, that of the smaller effective stamp stands. Contents that differ only in how far their
-//!    refs are resolved are no conflict: they merge ([`Transition::merge`]).
+//!    refs are resolved are no conflict: they merge ([`Transition::merge`]). One id in two artifacts is two transitions ([`IdScope`]).
+//! 7. An undone fact takes no part in rules 2 to 4, and an erased field is as if it had never been posted ([`Amendments`]).
 
+mod amendments;
 mod artifact_limits;
 mod attribute;
 mod explain;
 mod fact;
+mod field;
 mod fingerprint;
 mod fold;
 mod group;
@@ -26,23 +29,29 @@ mod key;
 mod mentions;
 mod metadata;
 mod number;
+mod past;
 mod place;
 mod produced_refs;
 mod purging;
 pub mod reconcile;
 mod registers;
+mod repair;
+mod repeats;
 mod search;
+mod selection;
 mod submission;
 mod token;
 mod transition;
 
+pub use amendments::{Amendments, Signature, UndoMark};
 pub use artifact_limits::{Limits, REMEMBERED_NAMES_MAX};
 pub use attribute::{
     ATTRIBUTE_VALUE_BYTES_MAX, ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, AttributeFilter, AttributeName, AttributeRule,
     AttributeValue,
 };
 pub use explain::{DecidedRef, Decider, Explanation, Why, explain};
-pub use fact::{Body, Fact, Joined, Provenance};
+pub use fact::{Body, Fact, IdScope, Joined, Provenance};
+pub use field::{Field, NotAField};
 pub use fingerprint::{FactHash, Fingerprint};
 pub use fold::{History, Merge, Merged, Projection, Winner};
 pub use group::{REMOVED, status_group};
@@ -52,11 +61,15 @@ pub use key::FactKey;
 pub use mentions::Mentions;
 pub use metadata::{Metadata, REF_MARKS_MAX, RefMark};
 pub use number::{LosesDigits, Number};
+pub use past::DeletionThen;
 pub use place::Place;
 pub use produced_refs::{RefKey, RefRows, RefState, RefsDigest, Resolution};
 pub use purging::{Horizon, purge_until};
 pub use registers::{Placed, Registers};
+pub use repair::{Effect, Erasure, Repair};
+pub use repeats::Repeats;
 pub use search::SearchTerm;
+pub use selection::Selection;
 pub use submission::{Draft, Submission};
 pub use token::{NotAToken, Token};
 pub use transition::{ProducedRef, RefDraft, Transition};

@@ -5,11 +5,11 @@
 //!
 //! Format 5 may also hold records of version 3. A directory gets that number with its first such fact, so that an earlier release refuses
 //! it as a whole from then on, and opens it until then. Format 6 is the same for records of version 4, which have a title or a URL,
-//! and format 7 for those of version 5, which have attributes.
+//! format 7 for those of version 5, which have attributes, and format 8 for those of version 6, which have amendments.
 
 use plimsoll_domain::projection::Fact;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
-use plimsoll_wire::record::{RecordError, v3, v4, v5};
+use plimsoll_wire::record::{RecordError, v3, v4, v5, v6};
 use thiserror::Error;
 
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Table};
@@ -20,15 +20,18 @@ use crate::projection::layout;
 pub const OLDEST: u64 = 4;
 
 /// The newest format that this version writes.
-pub const CURRENT: u64 = WITH_ATTRIBUTES;
+pub const CURRENT: u64 = WITH_AMENDMENTS;
 
 const WITH_PLACES: u64 = 5;
 const WITH_TITLES: u64 = 6;
 const WITH_ATTRIBUTES: u64 = 7;
+pub(crate) const WITH_AMENDMENTS: u64 = 8;
 
 /// The oldest format that can hold a fact.
 pub(crate) fn needed_for(fact: &Fact) -> u64 {
-    if v5::is_needed_for(fact) {
+    if v6::is_needed_for(fact) {
+        WITH_AMENDMENTS
+    } else if v5::is_needed_for(fact) {
         WITH_ATTRIBUTES
     } else if v4::is_needed_for(fact) {
         WITH_TITLES

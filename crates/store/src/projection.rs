@@ -7,6 +7,8 @@
 //! | what an artifact's state is | `projections` |
 //! | lists | `pages` |
 //! | an artifact's transitions, also after its retirement | `history` |
+//! | an artifact at an earlier time | `past` |
+//! | who wrote what, and how it is taken back | `write_log`, `repairs` |
 //! | what has changed since | `feed` |
 //! | how a reader goes on at another node | `bookmark`, `closed_time` |
 //! | where replicas differ | `anti_entropy` |
@@ -27,14 +29,17 @@ pub(crate) mod layout;
 pub(crate) mod notes;
 pub(crate) mod packed_facts;
 pub(crate) mod pages;
+mod past;
 pub(crate) mod position;
 pub(crate) mod projections;
 pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
+mod repairs;
 mod restored;
 mod runs;
 mod scans;
 pub(crate) mod shared;
+mod write_log;
 
 pub use anti_entropy::RangeSummary;
 pub use bookmark::{Bookmark, BookmarkWriter, NotABookmark, Portable};
@@ -42,14 +47,18 @@ pub use closed_time::ClosedTime;
 pub use commit::client_writes::ARTIFACT_REFS_MAX;
 pub use commit::held_back::Series;
 pub use commit::losing_contents::REUSES_MAX;
+pub use commit::repairs::RepairOrder;
 pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
 pub use cursor_cache::{Cursor, CursorEntry, Presence};
 pub use feed::{ArtifactState, Change, Changes, FactPage, Stamps};
-pub use history::{Past, Retirement};
+pub use history::{Past, Retirement, Undone};
 pub use notes::NOTE_BYTES_MAX;
-pub use pages::{ListFilter, PAGE_ROWS_MAX, Page, Summary};
+pub use pages::{ListFilter, ListPage, PAGE_ROWS_MAX, Page, Summary};
+pub use past::{AsOf, Then, UnknownArtifacts};
 pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
+pub use repairs::{Example, Remainder, RepairJob, RepairMode, RepairStep};
 pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, SinceKey, SinceOrder};
 pub use shared::{ConflictCounts, Progress};
+pub use write_log::{LogOrder, LogPage, Logged};

@@ -26,6 +26,7 @@
 //! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
 //! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
 //! | 22 | facts of [version 5](crate::record::v5) |
+//! | 23 | facts of [version 6](crate::record::v6) |
 
 pub mod blobs;
 pub mod ledger;
@@ -40,7 +41,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 22;
+pub const NEWEST: u16 = 23;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -119,6 +120,9 @@ pub const ABBREVIATES_DEPARTED: u16 = 21;
 
 /// From this version on nodes read facts with attributes, marks of refs, or a `since`.
 pub const HAS_ATTRIBUTES: u16 = 22;
+
+/// From this version on nodes read facts that are undone or erased, or whose id another artifact has too.
+pub const HAS_AMENDMENTS: u16 = 23;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -5,10 +5,12 @@
 //!
 //! The same holds for titles and URLs, and members before protocol 19.
 
+use std::sync::Arc;
+
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::Fact;
-use plimsoll_wire::peer::HAS_PLACES;
 use plimsoll_wire::peer::v1::RosterEntry;
+use plimsoll_wire::peer::{HAS_AMENDMENTS, HAS_PLACES};
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{decode_fact, encode_fact};
 
@@ -32,6 +34,13 @@ pub(crate) fn has_any(context: &Context) -> bool {
 pub(crate) fn has_any_before(context: &Context, protocol: u16) -> bool {
     context.options.versions.newest < protocol
         || context.roster.view(|peers| peers.values().any(|peer| is_member_before(&peer.entry, protocol)))
+}
+
+/// Lets the store ask whether it may keep two transitions with one id. It needs to know only when it meets them.
+pub(crate) fn inform_store(context: &Arc<Context>) {
+    let weak = Arc::downgrade(context);
+    let all_read_amendments = move || weak.upgrade().is_some_and(|context| !has_any_before(&context, HAS_AMENDMENTS));
+    context.projections.watch_members_with(all_read_amendments);
 }
 
 /// The form in which a peer gets facts.

@@ -118,6 +118,7 @@ fn accepted(transition: PostTransition) -> Accepted {
         committed_version: COMMITTED_VERSION.to_owned(),
         updated_at: UPDATED_AT.to_owned(),
         superseded: false,
+        undone: false,
     }
 }
 

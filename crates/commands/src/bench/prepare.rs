@@ -174,6 +174,7 @@ mod tests {
                     committed_version: String::new(),
                     updated_at: String::new(),
                     superseded: false,
+                    undone: false,
                 };
                 let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted) };
                 answer.push_str(&serde_json::to_string(&line).unwrap());

@@ -66,7 +66,7 @@ type Namings<'a> = Vec<(Decider, Option<&'a Resolution>)>;
 
 pub fn explain<'a>(visible: impl IntoIterator<Item = &'a Fact>) -> Explanation {
     let mut transitions: Vec<_> =
-        visible.into_iter().filter_map(|fact| Some((Decider::of(fact)?, fact.transition()?))).collect();
+        visible.into_iter().filter_map(|fact| Some((Decider::of(fact)?, fact.live_transition()?))).collect();
     transitions.sort_by_key(|(by, _)| by.place.stamp());
     let mut refs: BTreeMap<&RefKey, Namings<'a>> = BTreeMap::new();
     for (by, transition) in &transitions {

@@ -1,8 +1,10 @@
 //! Facts: the unit that is stored, sent and reconciled.
 
+use super::amendments::Amendments;
 use super::place::Place;
 use super::produced_refs::RefKey;
 use super::transition::{ProducedRef, Transition};
+use crate::coverage::{self, Mark};
 use crate::id::{ArtifactId, Author};
 use crate::planted::{self, Bug};
 use crate::timestamp::{Timestamp, UnixNanos};
@@ -16,12 +18,26 @@ pub struct Fact {
     pub body: Body,
     /// The effective stamp: the smallest it was given.
     pub first: Timestamp,
-    /// The greatest stamp it was given. It only moves the artifact's token forward.
+    /// The greatest stamp that it or an amendment was given. It only moves the artifact's token forward.
     pub last: Timestamp,
     /// The earliest time that a writer gave, if that is before `first`. A tombstone has none.
     pub occurred_at: Option<UnixNanos>,
     /// `None` if it was first accepted while a member had an earlier release.
     pub provenance: Option<Provenance>,
+    pub amendments: Amendments,
+    pub id_scope: IdScope,
+}
+
+/// Where the id of a transition is unique. A join takes the greater scope of this list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IdScope {
+    /// No other transition of the tenant may have it.
+    Tenant,
+    /// Another artifact may have a transition with the same id.
+    ///
+    /// If two nodes accept one id for two artifacts, the transition of the greater artifact gets this scope. The artifacts decide because
+    /// they never change, as stamps do. So all nodes choose alike, and the other transition keeps the id from being used again.
+    Artifact,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,8 +68,16 @@ pub struct Joined {
 }
 
 impl Fact {
-    pub const fn new(body: Body, stamp: Timestamp) -> Self {
-        Self { body, first: stamp, last: stamp, occurred_at: None, provenance: None }
+    pub fn new(body: Body, stamp: Timestamp) -> Self {
+        Self {
+            body,
+            first: stamp,
+            last: stamp,
+            occurred_at: None,
+            provenance: None,
+            amendments: Amendments::default(),
+            id_scope: IdScope::Tenant,
+        }
     }
 
     pub const fn artifact(&self) -> &ArtifactId {
@@ -67,6 +91,24 @@ impl Fact {
         match &self.body {
             Body::Transition(transition) => Some(transition),
             Body::Tombstone(_) => None,
+        }
+    }
+
+    pub fn is_undone(&self) -> bool {
+        self.amendments.undo_mark().is_some_and(|mark| mark.is_undone)
+    }
+
+    /// Its transition, unless that is undone.
+    pub fn live_transition(&self) -> Option<&Transition> {
+        self.transition().filter(|_| !self.is_undone())
+    }
+
+    /// For a tombstone, the deletion that applies: its own, or the one before it if it is undone.
+    pub fn deleted_at(&self) -> Option<Timestamp> {
+        match self.amendments.undo_mark() {
+            _ if self.transition().is_some() => None,
+            Some(mark) if mark.is_undone => mark.earlier_tombstone,
+            _ => Some(self.first),
         }
     }
 
@@ -84,16 +126,59 @@ impl Fact {
         self.provenance.as_ref().map(|provenance| &provenance.author)
     }
 
-    /// Joins two facts of one transition id: the smaller effective stamp with its author, and the greater last stamp.
+    /// The same fact with more amendments, and without the fields that they erase.
+    #[must_use]
+    pub fn with_amendments(&self, added: &Amendments) -> Self {
+        let mut fact = Self { amendments: self.amendments.join(added), ..self.clone() };
+        fact.last = added.stamps().fold(fact.last, Timestamp::max);
+        if let Body::Transition(transition) = &mut fact.body {
+            transition.erase(added);
+        }
+        fact
+    }
+
+    /// Joins two facts of one transition id, or two tombstones of one artifact.
+    ///
+    /// Each transition first gets the amendments of the other. So contents are compared without the fields that either has erased, and an
+    /// erasure holds whichever content stands.
+    pub fn join(&self, other: &Self) -> Joined {
+        if self.transition().is_none() {
+            return Joined { fact: self.join_tombstones(other), conflict: false, disputes: Vec::new() };
+        }
+        if self.amendments == other.amendments {
+            return self.join_transitions(other);
+        }
+        if planted::has(Bug::ErasedComesBack) && self.first != other.first && self.amendments.has_erasures() {
+            let last = self.last.max(other.last);
+            let fact = Self { body: other.body.clone(), last, amendments: other.amendments.clone(), ..self.clone() };
+            return Joined { fact, conflict: false, disputes: Vec::new() };
+        }
+        let theirs = other.with_amendments(&self.amendments);
+        if theirs.body != other.body {
+            coverage::hit(Mark::ErasedOnArrival);
+        }
+        self.with_amendments(&other.amendments).join_transitions(&theirs)
+    }
+
+    /// The later deletion stands. A mark applies to all deletions before it, even to those that its node did not know.
+    fn join_tombstones(&self, other: &Self) -> Self {
+        let later = if (self.first, &self.provenance) >= (other.first, &other.provenance) { self } else { other };
+        let mark = self.amendments.undo_mark().max(other.amendments.undo_mark());
+        let mark = mark.filter(|mark| mark.signature.stamp > later.first);
+        Self { last: self.last.max(other.last), amendments: Amendments::new(mark.cloned(), [].into()), ..later.clone() }
+    }
+
+    /// Takes the smaller effective stamp with its author, and the greater last stamp.
     ///
     /// If they are [one transition](Transition::merge), it gets the earlier place and the refs of both. Otherwise the content of the
     /// smaller effective stamp stands, with its own place. Should one stamp ever come with two contents, which no correct node does, the
     /// smaller content stands, so that replicas agree even then.
-    pub fn join(&self, other: &Self) -> Joined {
+    fn join_transitions(&self, other: &Self) -> Joined {
         let (earlier, later) =
             if (self.first, &self.body) <= (other.first, &other.body) { (self, other) } else { (other, self) };
         let (earlier, later) = if planted::has(Bug::GreaterStampKept) { (later, earlier) } else { (earlier, later) };
-        let mut fact = Self { last: self.last.max(other.last), ..earlier.clone() };
+        let id_scope = self.id_scope.max(other.id_scope);
+        let mut fact = Self { last: self.last.max(other.last), id_scope, ..earlier.clone() };
         if earlier.first == later.first {
             // An earlier release may have relayed one of them, without its provenance.
             fact.provenance = fact.provenance.max(later.provenance.clone());
@@ -110,11 +195,16 @@ impl Fact {
         Joined { fact, conflict: false, disputes }
     }
 
-    /// Whether a replica with this fact has all that the writer of `other` posted under the same id: its time, and its resolved refs.
+    /// Whether a replica with this fact has all that `other` says under the same id: its time, its resolved refs and its amendments.
     /// A tombstone covers the earlier ones of its artifact.
     pub fn covers(&self, other: &Self) -> bool {
-        let Some((own, theirs)) = self.transition().zip(other.transition()) else { return self.first >= other.first };
+        let Some((own, theirs)) = self.transition().zip(other.transition()) else {
+            return self.first >= other.first && self.last >= other.last;
+        };
+        let theirs = theirs.without_erased(&self.amendments);
         let has_time = other.occurred_at.is_none_or(|time| self.place().time() <= time);
-        !own.is_same_transition(theirs) || (has_time && theirs.resolved_beyond(own).next().is_none())
+        let has_content =
+            !own.is_same_transition(&theirs) || (has_time && theirs.resolved_beyond(own).next().is_none());
+        has_content && self.amendments.cover(&other.amendments)
     }
 }

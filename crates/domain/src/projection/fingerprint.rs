@@ -2,12 +2,11 @@
 
 use std::fmt;
 
-use super::fact::{Body, Fact};
-use super::metadata::digest_since;
+use super::fact::{Body, Fact, IdScope};
+use super::metadata::{Tag, digest_since};
 use super::transition::ProducedRef;
 use crate::digester::Digester;
 use crate::id::{Status, TenantId};
-use crate::timestamp::Timestamp;
 
 /// The digest of a set of facts: equal if and only if the sets are, short of an accident once in 2^128.
 ///
@@ -21,7 +20,7 @@ pub struct Fingerprint {
     pub count: u64,
 }
 
-/// The hash of one fact's content, tenant, time and both stamps.
+/// The hash of one fact's content, tenant, time, amendments and both stamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FactHash(u128);
 
@@ -91,8 +90,8 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
     let mut digester = Digester::new("plimsoll fact 1");
     digester.text(tenant.as_str());
     digester.text(fact.artifact().as_str());
-    add_stamp(&mut digester, fact.first);
-    add_stamp(&mut digester, fact.last);
+    digester.stamp(fact.first);
+    digester.stamp(fact.last);
     match &fact.body {
         Body::Tombstone(_) => digester.number(0),
         Body::Transition(transition) => {
@@ -111,12 +110,11 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
         transition.metadata.add_to(&mut digester);
         digest_since(&mut digester, transition.since);
     }
+    fact.amendments.add_to(&mut digester);
+    if fact.id_scope == IdScope::Artifact {
+        Tag::IdOfArtifact.add_to(&mut digester);
+    }
     digester.finish_128()
-}
-
-fn add_stamp(digester: &mut Digester, stamp: Timestamp) {
-    digester.number(stamp.time.get());
-    digester.number(stamp.node.number());
 }
 
 fn add_ref(digester: &mut Digester, produced: &ProducedRef) {
@@ -138,7 +136,7 @@ mod tests {
     use super::*;
     use crate::id::{ArtifactId, NodeId};
     use crate::projection::{RefDraft, Transition};
-    use crate::timestamp::UnixNanos;
+    use crate::timestamp::{Timestamp, UnixNanos};
 
     fn stamp(time: u64) -> Timestamp {
         Timestamp { time: UnixNanos::new(time), node: NodeId::new(7) }

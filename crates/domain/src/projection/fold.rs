@@ -1,10 +1,10 @@
 //! The fold: from a set of facts to the state of an artifact, at once or one fact at a time.
 
-use super::fact::{Body, Fact, Joined};
+use super::fact::{Fact, Joined};
 use super::mentions::Mentions;
 use super::metadata::{Metadata, digest_since};
 use super::place::Place;
-use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest};
+use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest, Resolution};
 use super::registers::Registers;
 use super::token::Token;
 use super::transition::{ProducedRef, Transition};
@@ -20,7 +20,7 @@ use crate::timestamp::{Timestamp, UnixNanos};
 pub struct Projection {
     /// The greatest stamp ever seen for the artifact; `None` before its first fact.
     pub seen: Option<Timestamp>,
-    /// The greatest tombstone, if there was one.
+    /// The deletion that applies: the greatest, unless that is undone.
     pub tombstone: Option<Timestamp>,
     /// The transition that gives the status; `None` while no transition with a status is visible.
     pub winner: Option<Winner>,
@@ -28,6 +28,8 @@ pub struct Projection {
     pub refs: RefsDigest,
     /// Like the refs, these may be here before a winner is.
     pub registers: Registers,
+    /// Whether a transition was ever undone. Without a winner, readers are then told that the artifact is gone.
+    pub has_undo_marks: bool,
 }
 
 /// The transition that gives an artifact its status.
@@ -72,15 +74,24 @@ pub struct Merged {
 }
 
 impl Merged {
-    /// Which of the two merged facts has said something that is dropped: its content, or the resolution of a ref.
-    pub fn lost_of<'a>(&self, known: &'a Fact, arriving: &'a Fact) -> Option<&'a Fact> {
+    /// Whether the merge has erased more fields than the stored fact had.
+    pub fn erases_from(&self, known: &Fact) -> bool {
+        self.fact.amendments.erased().len() > known.amendments.erased().len()
+    }
+
+    /// Which of the two merged facts has said something that is dropped: its content, or the resolution of a ref. The fields that are
+    /// erased are left out of it.
+    pub fn lost_of(&self, known: &Fact, arriving: &Fact) -> Option<Fact> {
         let standing = self.fact.transition()?;
-        let is_outvoted =
-            |(key, resolution)| standing.resolution_of(key).is_some_and(|stands| !stands.agrees_with(resolution));
-        [arriving, known].into_iter().find(|fact| match self.conflict {
-            true => fact.body != self.fact.body,
-            false => fact.transition().is_some_and(|transition| transition.resolutions().any(is_outvoted)),
-        })
+        let is_outvoted = |key: &RefKey, resolution: &Resolution| {
+            standing.resolution_of(key).is_some_and(|stands| !stands.agrees_with(resolution))
+        };
+        let has_lost = |transition: &Transition| match self.conflict {
+            true => *transition.without_erased(&self.fact.amendments) != *standing,
+            false => transition.resolutions().any(|(key, resolution)| is_outvoted(key, resolution)),
+        };
+        let lost = [arriving, known].into_iter().find(|fact| fact.transition().is_some_and(has_lost))?;
+        Some(lost.with_amendments(&self.fact.amendments))
     }
 }
 
@@ -134,22 +145,33 @@ impl Projection {
 
     /// Folds a set of facts of one artifact from scratch.
     pub fn fold<'a>(facts: impl Iterator<Item = &'a Fact> + Clone) -> (Self, RefRows) {
-        let mut projection = Self::default();
-        let mut rows = RefRows::default();
-        rows.replace();
-        for fact in facts.clone() {
-            projection.observe_stamps(fact);
-        }
+        let tombstones = facts.clone().filter(|fact| fact.transition().is_none()).cloned();
+        let tombstone = tombstones.reduce(|joined, next| joined.join(&next).fact);
+        let (mut projection, mut rows) = Self::after_deletion(tombstone.and_then(|fact| fact.deleted_at()));
         for fact in facts {
-            projection.apply(&mut rows, fact);
+            projection.include(&mut rows, fact);
         }
         (projection, rows)
     }
 
+    /// The start of a fold whose facts are [included](Self::include) one at a time, in any order.
+    pub fn after_deletion(tombstone: Option<Timestamp>) -> (Self, RefRows) {
+        let mut rows = RefRows::default();
+        rows.replace();
+        (Self { seen: tombstone, tombstone, ..Self::default() }, rows)
+    }
+
+    /// Adds a fact to a fold. Of a tombstone, only the stamps count.
+    pub fn include(&mut self, rows: &mut RefRows, fact: &Fact) {
+        self.observe(fact);
+        self.apply(rows, fact);
+    }
+
     /// Merges one fact into the state. The result is the same as that of [`Projection::fold`] over all facts.
     ///
-    /// `known` is the stored fact with the same transition id. `rows` has loaded each ref of `arriving` and of `known`. `history` is read
-    /// only if the past changes: a known transition turns out to be older or to have other content, or a tombstone arrives late.
+    /// `known` is the stored fact with the same transition id, or the stored tombstone. `rows` has loaded each ref of `arriving` and of
+    /// `known`. `history` is read only if the past changes: a known transition turns out to be older or to have other content, a fact is
+    /// amended, or a tombstone arrives late.
     ///
     /// # Errors
     /// The error of `history`. The caller then has to discard the state, the rows and the mentions.
@@ -170,21 +192,29 @@ impl Projection {
             None => Joined { fact: arriving.clone(), conflict: false, disputes: Vec::new() },
             Some(known) => known.join(arriving),
         };
-        if self.is_duplicate(known, &fact) {
+        if known == Some(&fact) {
             return Ok(Merged { merge: Merge::Duplicate, fact, conflict, disputes });
         }
-        self.observe_stamps(&fact);
-        let is_retry = known.is_some_and(|known| known.place() == fact.place() && known.body == fact.body);
+        self.observe(&fact);
+        let is_retry = known
+            .is_some_and(|known| known.place() == fact.place() && known.live_transition() == fact.live_transition());
         if fact.transition().is_none() {
+            if fact.deleted_at() < self.tombstone {
+                coverage::hit(Mark::DeletionUndone);
+            }
+            self.tombstone = fact.deleted_at();
             *mentions = Mentions::default();
             disputes = self.refold(rows, history)?;
-            if self.is_visible() {
+            if self.is_visible() && !fact.is_undone() {
                 coverage::hit(Mark::LateTombstone);
             }
         } else if !is_retry {
             if let Some(known) = known {
                 if !conflict && fact.place() < known.place() {
                     coverage::hit(Mark::RepeatMovedEarlier);
+                }
+                if fact.is_undone() != known.is_undone() {
+                    coverage::hit(Mark::UndoMerged);
                 }
                 self.withdraw((rows, mentions), known, Some(&fact), history)?;
             }
@@ -221,7 +251,7 @@ impl Projection {
         successor: Option<&Fact>,
         history: &H,
     ) -> Result<(), H::Error> {
-        let Some(transition) = known.transition() else { return Ok(()) };
+        let Some(transition) = known.live_transition() else { return Ok(()) };
         if self.hides(known.place()) {
             return Ok(());
         }
@@ -230,7 +260,8 @@ impl Projection {
         let may_change = |produced: &&ProducedRef| {
             let key = &produced.key;
             let decides = matches!(rows.get(key), Some(RefState::Resolved { stamp, .. }) if *stamp == known.first);
-            let kept = successor.and_then(|successor| Some((successor.first, successor.transition()?.state_of(key)?)));
+            let kept =
+                successor.and_then(|successor| Some((successor.first, successor.live_transition()?.state_of(key)?)));
             kept.is_none_or(|kept| decides && kept != (known.first, *produced))
         };
         let changing: Vec<&ProducedRef> = transition.ref_states().filter(may_change).collect();
@@ -270,7 +301,8 @@ impl Projection {
 
     /// Folds the visible history again.
     fn refold<H: History>(&mut self, rows: &mut RefRows, history: &H) -> Result<Vec<RefKey>, H::Error> {
-        *self = Self { seen: self.seen, tombstone: self.tombstone, ..Self::default() };
+        *self =
+            Self { seen: self.seen, tombstone: self.tombstone, has_undo_marks: self.has_undo_marks, ..Self::default() };
         rows.replace();
         let mut disputes = Vec::new();
         for fact in history.between(self.floor(), None) {
@@ -279,19 +311,10 @@ impl Projection {
         Ok(disputes)
     }
 
-    fn is_duplicate(&self, known: Option<&Fact>, fact: &Fact) -> bool {
-        match &fact.body {
-            Body::Transition(_) => known == Some(fact),
-            Body::Tombstone(_) => self.tombstone >= Some(fact.first),
-        }
-    }
-
-    /// Takes note of a fact's stamps: rules 4 and 5.
-    fn observe_stamps(&mut self, fact: &Fact) {
+    /// Takes note of a fact, whether it counts or not: rule 5.
+    fn observe(&mut self, fact: &Fact) {
         self.seen = self.seen.max(Some(fact.last));
-        if matches!(fact.body, Body::Tombstone(_)) {
-            self.tombstone = self.tombstone.max(Some(fact.first));
-        }
+        self.has_undo_marks |= fact.transition().is_some() && fact.amendments.undo_mark().is_some();
     }
 
     /// The place up to which the tombstone hides transitions.
@@ -304,9 +327,9 @@ impl Projection {
         self.floor() >= Some(place) && !planted::has(Bug::RetiredComesBack)
     }
 
-    /// Applies a fact, unless a tombstone hides it: rules 2 and 3.
+    /// Applies a fact, unless it is undone or a tombstone hides it: rules 2 and 3.
     fn apply(&mut self, rows: &mut RefRows, fact: &Fact) -> Vec<RefKey> {
-        let Some(transition) = fact.transition() else { return Vec::new() };
+        let Some(transition) = fact.live_transition() else { return Vec::new() };
         if self.hides(fact.place()) {
             return Vec::new();
         }
@@ -315,7 +338,7 @@ impl Projection {
     }
 
     fn apply_values(&mut self, fact: &Fact) {
-        let Some(transition) = fact.transition() else { return };
+        let Some(transition) = fact.live_transition() else { return };
         if transition.status.is_some() && self.winner.as_ref().is_none_or(|winner| winner.place < fact.place()) {
             self.winner = Winner::of(fact);
         }

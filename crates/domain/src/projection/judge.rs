@@ -102,7 +102,8 @@ pub fn judge(
     let Submission { transition, occurred_at, .. } = submission;
     let mut resolved: Vec<_> = transition.resolutions().collect();
     if let Some(known) = known {
-        resolved = transition.resolved_beyond(same_transition(transition, known)?).collect();
+        let stored = same_transition(&transition.without_erased(&known.amendments), known)?;
+        resolved = transition.resolved_beyond(stored).collect();
         let Some((key, _)) = resolved.first() else {
             let is_earlier = occurred_at.is_some_and(|time| time < known.place().time());
             return Ok(if is_earlier { Verdict::Backdate } else { Verdict::Repeat });
@@ -123,6 +124,10 @@ pub fn judge(
         coverage::hit(Mark::PreconditionFailed);
         let token = if projection.is_visible() { projection.token(&transition.artifact) } else { None };
         return Err(Refusal::Moved { token });
+    }
+    // Its refs have no rows to check against. It keeps the resolutions, so that they are there after a redo.
+    if known.is_some_and(Fact::is_undone) {
+        return Ok(Verdict::Resolve);
     }
     for (key, resolution) in resolved {
         let row = if projection.is_visible() { rows.get(key) } else { None };

@@ -1,12 +1,12 @@
 //! The key that identifies a fact on every replica.
 
-use super::fact::{Body, Fact};
+use super::fact::{Body, Fact, IdScope};
 use crate::id::{ArtifactId, TenantId, TransitionId};
 
 /// The key of a fact. A replica keeps one fact for each key.
 ///
 /// The first bytes of a BLAKE3 hash of the tenant and the transition id, or of the tenant and the artifact for its
-/// tombstone. Joined facts have one key, and keys are spread evenly, whatever ids a client makes up: so a prefix of the
+/// tombstone, or of all three for an id with [`IdScope::Artifact`]. Joined facts have one key, and keys are spread evenly, whatever ids a client makes up: so a prefix of the
 /// key is a fair share of all facts. It is on disk, and replicas compare by it: its bytes stay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FactKey([u8; Self::BYTES]);
@@ -20,26 +20,35 @@ impl FactKey {
 
     pub fn of(tenant: &TenantId, fact: &Fact) -> Self {
         match &fact.body {
-            Body::Transition(transition) => Self::of_transition(tenant, &transition.id),
+            Body::Transition(transition) => Self::of_id(tenant, &transition.artifact, &transition.id, fact.id_scope),
             Body::Tombstone(artifact) => Self::of_tombstone(tenant, artifact),
         }
     }
 
+    pub fn of_id(tenant: &TenantId, artifact: &ArtifactId, transition: &TransitionId, scope: IdScope) -> Self {
+        match scope {
+            IdScope::Tenant => Self::of_transition(tenant, transition),
+            IdScope::Artifact => {
+                Self::of_names(&["identity in artifact", tenant.as_str(), artifact.as_str(), transition.as_str()])
+            }
+        }
+    }
+
+    /// The key of the transition that has this id for its whole tenant.
     pub fn of_transition(tenant: &TenantId, transition: &TransitionId) -> Self {
-        Self::of_names("identity", tenant, transition.as_str())
+        Self::of_names(&["identity", tenant.as_str(), transition.as_str()])
     }
 
     pub fn of_tombstone(tenant: &TenantId, artifact: &ArtifactId) -> Self {
-        Self::of_names("tombstone", tenant, artifact.as_str())
+        Self::of_names(&["tombstone", tenant.as_str(), artifact.as_str()])
     }
 
     pub const fn bytes(self) -> [u8; Self::BYTES] {
         self.0
     }
 
-    /// No name holds a zero byte, so each ends with one.
-    fn of_names(purpose: &str, tenant: &TenantId, name: &str) -> Self {
-        let parts = [purpose, tenant.as_str(), name];
+    /// Takes a purpose and some names. None holds a zero byte, so each ends with one.
+    fn of_names(parts: &[&str]) -> Self {
         let mut names = Vec::with_capacity(parts.iter().map(|part| part.len() + 1).sum());
         for part in parts {
             names.extend_from_slice(part.as_bytes());

@@ -52,7 +52,7 @@ impl Mentions {
     }
 
     pub(super) fn add(&mut self, fact: &Fact) {
-        let Some((refs, transition)) = self.0.as_mut().zip(fact.transition()) else { return };
+        let Some((refs, transition)) = self.0.as_mut().zip(fact.live_transition()) else { return };
         for produced in transition.ref_states() {
             let OfRef { pending, resolutions } = refs.entry(produced.key.clone()).or_default();
             let Some(resolution) = &produced.resolution else {
@@ -65,7 +65,7 @@ impl Mentions {
     }
 
     pub(super) fn remove(&mut self, fact: &Fact) {
-        let Some((refs, transition)) = self.0.as_mut().zip(fact.transition()) else { return };
+        let Some((refs, transition)) = self.0.as_mut().zip(fact.live_transition()) else { return };
         for produced in transition.ref_states() {
             let Some(OfRef { pending, resolutions }) = refs.get_mut(&produced.key) else { continue };
             match produced.resolution {

@@ -123,15 +123,18 @@ impl Metadata {
 ///
 /// The numbers count down from the greatest, which no time and no length of a text can be.
 #[derive(Clone, Copy)]
-enum Tag {
+pub(super) enum Tag {
     Attribute = 0,
     RemovedRef = 1,
     RestoredRef = 2,
     Since = 3,
+    UndoMark = 4,
+    Erasure = 5,
+    IdOfArtifact = 6,
 }
 
 impl Tag {
-    fn add_to(self, digester: &mut Digester) {
+    pub(super) fn add_to(self, digester: &mut Digester) {
         digester.number(u64::MAX - self as u64);
     }
 }

@@ -26,6 +26,12 @@ impl Place {
         Self::new(occurred_at, Timestamp { time: UnixNanos::new(u64::MAX), node: NodeId::new(0) })
     }
 
+    /// The least place whose time is after this one.
+    pub const fn first_after(time: UnixNanos) -> Self {
+        let time = UnixNanos::new(time.get().saturating_add(1));
+        Self { time, stamp: Timestamp { time, node: NodeId::new(0) } }
+    }
+
     /// The writer's time, or else that of the stamp.
     pub const fn time(self) -> UnixNanos {
         self.time

@@ -12,7 +12,8 @@ use std::time::Duration;
 use super::fact::Fact;
 use super::fingerprint::Fingerprint;
 use super::fold::Projection;
-use crate::timestamp::UnixNanos;
+use crate::planted::{self, Bug};
+use crate::timestamp::{Timestamp, UnixNanos};
 
 /// The number of purges per retention. All nodes purge at the same moments, so their replicas are equal again within seconds.
 const PURGES: u64 = 8;
@@ -37,13 +38,27 @@ pub fn purge_until(now: UnixNanos, retention: Duration) -> UnixNanos {
 
 impl Projection {
     /// Whether a transition of this artifact is purged with the cutoff `until`.
-    ///
-    /// A transition that was stamped after the tombstone stays, although it is hidden: its stamp is part of the artifact's token (rule 5).
     pub fn purges(&self, fact: &Fact, until: UnixNanos) -> bool {
-        let is_old = |tombstone| self.winner.is_none() && tombstone <= until;
-        self.tombstone
-            .is_some_and(|tombstone| is_old(tombstone.time) && fact.last < tombstone && fact.transition().is_some())
+        let is_due = |tombstone: Timestamp| self.winner.is_none() && tombstone.time <= until;
+        self.tombstone.is_some_and(|tombstone| is_due(tombstone) && is_purgeable(fact, tombstone))
     }
+
+    /// Whether a fact that the latest deletion has hidden shows that no purge with a cutoff up to `until` has removed the others.
+    ///
+    /// Only an artifact with a status can be deleted. So without a hidden status they are gone, even if the retention is longer by now.
+    pub fn disproves_purge(&self, hidden: &Fact, until: UnixNanos) -> bool {
+        match self.tombstone {
+            Some(tombstone) if tombstone.time <= until => self.winner.is_some() && is_purgeable(hidden, tombstone),
+            _ => hidden.transition().is_some_and(|transition| transition.status.is_some()),
+        }
+    }
+}
+
+/// A transition that was stamped after the tombstone stays, although it is hidden: its stamp is part of the artifact's token (rule 5).
+/// So does an amended one. Otherwise a retry, or a member with an old disk, could bring it back without its amendments.
+fn is_purgeable(fact: &Fact, tombstone: Timestamp) -> bool {
+    let is_amended = !fact.amendments.is_empty() && !planted::has(Bug::MarkPurged);
+    fact.transition().is_some() && fact.last < tombstone && !is_amended
 }
 
 #[cfg(test)]
@@ -57,7 +72,6 @@ mod laws {
     use super::*;
     use crate::id::{ArtifactId, NodeId, TenantId};
     use crate::projection::{Body, FactKey, Transition};
-    use crate::timestamp::Timestamp;
 
     const NODES: usize = 3;
     const RETENTION: u64 = 16;

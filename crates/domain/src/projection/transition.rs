@@ -1,13 +1,15 @@
 //! The content of a transition: parsed, valid, not yet stamped.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::amendments::Amendments;
 use super::invalid::{Invalid, NUMBER_MAX, PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, Rule};
 use super::metadata::Metadata;
-use super::produced_refs::{RefKey, Resolution};
+use super::produced_refs::{RefKey, RefState, Resolution};
 use crate::id::{ArtifactId, Status, TransitionId, check_plain};
 use crate::timestamp::UnixNanos;
 
@@ -29,7 +31,7 @@ pub struct Transition {
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
-    /// `None` for a callback, whose refs are all resolved. It may have only metadata instead.
+    /// `None` for a callback, whose refs are all resolved. It may have only metadata instead, or nothing after an erasure.
     pub status: Option<Status>,
     refs: Vec<ProducedRef>,
     pub metadata: Metadata,
@@ -124,6 +126,26 @@ impl Transition {
             .map(|(index, draft)| ProducedRef::parse(index, draft))
             .collect::<Result<Vec<_>, _>>()?;
         Ok(Self { artifact, id, status, refs: in_canonical_order(refs)?, metadata, since: None })
+    }
+
+    /// What is left of a transition after all its fields were erased.
+    pub fn emptied(artifact: ArtifactId, id: TransitionId) -> Self {
+        Self { artifact, id, status: None, refs: Vec::new(), metadata: Metadata::default(), since: None }
+    }
+
+    /// The same transition without the fields that are erased.
+    pub fn without_erased(&self, amendments: &Amendments) -> Cow<'_, Self> {
+        let mut transition = Cow::Borrowed(self);
+        if amendments.has_erasures() {
+            transition.to_mut().erase(amendments);
+        }
+        transition
+    }
+
+    pub(super) fn erase(&mut self, amendments: &Amendments) {
+        for (field, _) in amendments.erased() {
+            self.metadata.erase(field);
+        }
     }
 
     /// # Errors
@@ -258,6 +280,14 @@ impl RefKey {
 }
 
 impl ProducedRef {
+    /// A merged ref, as readers see it.
+    pub fn of(key: RefKey, state: RefState) -> Self {
+        match state {
+            RefState::Pending => Self { key, resolution: None },
+            RefState::Resolved { resolution, .. } => Self { key, resolution: Some(resolution) },
+        }
+    }
+
     /// Checks the rules of one ref, the one with this index among those of its transition.
     ///
     /// # Errors

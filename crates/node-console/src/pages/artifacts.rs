@@ -105,7 +105,7 @@ fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, ro
 
 async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<Rows> {
     let mut other_names = BTreeSet::new();
-    let mut found = ProjectionPage { items: Vec::new(), next: start.map(str::to_owned) };
+    let mut found = ProjectionPage { items: Vec::new(), next: start.map(str::to_owned), unknown: None };
     for _ in 0..READS_MAX {
         let url = selection.list_url().with("limit", ROWS - found.items.len()).with_some("page", found.next);
         let page: ProjectionPage = api.get(url).await?;

@@ -48,8 +48,8 @@ use crate::tasks::health::LEDGER;
 
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
 
-/// The prefix of the paths whose responses have staleness headers.
-const READS: &str = "/projections";
+/// The prefixes of the paths whose responses have staleness headers.
+const READS: [&str; 2] = ["/projections", "/writes"];
 
 /// A read with the method `POST`.
 const POSTED_READ: &str = "/projections/cursors";
@@ -428,7 +428,7 @@ impl RequestContext {
 
 fn is_read<B>(request: &Request<B>) -> bool {
     let path = request.uri().path();
-    path == POSTED_READ || request.method() == Method::GET && path.starts_with(READS)
+    path == POSTED_READ || request.method() == Method::GET && READS.iter().any(|prefix| path.starts_with(prefix))
 }
 
 fn reads_or_waits<B>(request: &Request<B>) -> bool {

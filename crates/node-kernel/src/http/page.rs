@@ -44,6 +44,10 @@ impl Limit {
     pub fn or_default(limit: Option<Self>) -> usize {
         limit.map_or(LIMIT_DEFAULT, |Self(limit)| limit)
     }
+
+    pub(crate) fn or_max(limit: Option<Self>) -> usize {
+        limit.map_or(LIMIT_MAX, |Self(limit)| limit)
+    }
 }
 
 parameters! {
@@ -109,7 +113,8 @@ pub fn encode_numbered(list: List, number: u64, floor: u64) -> String {
     }
 }
 
-fn decode(list: List, page: &str) -> Option<String> {
+/// The name in a page of this list.
+pub(crate) fn decode(list: List, page: &str) -> Option<String> {
     let digits = page.strip_prefix(char::from(list.0))?;
     String::from_utf8(HEXLOWER.decode(digits.as_bytes()).ok()?).ok()
 }

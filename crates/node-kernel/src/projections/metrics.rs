@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use plimsoll_domain::projection::Repair;
 use plimsoll_store::Accepted;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::{Kind, Problem};
@@ -17,12 +18,16 @@ pub(crate) struct WriteCounters {
     accepted: AtomicU64,
     repeated: AtomicU64,
     refused: BTreeMap<&'static str, AtomicU64>,
+    undone: AtomicU64,
+    redone: AtomicU64,
+    erased: AtomicU64,
 }
 
 impl Default for WriteCounters {
     fn default() -> Self {
         let refused = Kind::ALL.iter().map(|kind| (kind.name(), AtomicU64::new(0))).collect();
-        Self { accepted: AtomicU64::new(0), repeated: AtomicU64::new(0), refused }
+        let zero = AtomicU64::default;
+        Self { accepted: zero(), repeated: zero(), refused, undone: zero(), redone: zero(), erased: zero() }
     }
 }
 
@@ -31,6 +36,15 @@ impl WriteCounters {
     pub(super) fn accepted(&self, accepted: &Accepted) {
         let writes = if accepted.repeated { &self.repeated } else { &self.accepted };
         writes.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn repaired(&self, repair: &Repair, writes: u64) {
+        let counter = match repair {
+            Repair::Undo => &self.undone,
+            Repair::Redo => &self.redone,
+            Repair::Erase(_) => &self.erased,
+        };
+        counter.fetch_add(writes, Ordering::Relaxed);
     }
 
     pub(super) fn refused(&self, problem: &Problem) {
@@ -45,6 +59,11 @@ pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, t
         .by("outcome", [("accepted", load(&writes.accepted)), ("repeated", load(&writes.repeated))]);
     counter(text, "plimsoll_writes_refused_total", "Refused writes by the name of the problem.")
         .by("problem", writes.refused.iter().map(|(problem, count)| (problem, load(count))));
+    counter(text, "plimsoll_writes_repaired_total", "Writes that requests to this node have undone, redone or erased.")
+        .by(
+            "repair",
+            [("undo", load(&writes.undone)), ("redo", load(&writes.redone)), ("erase", load(&writes.erased))],
+        );
     render_store(projections, text);
 
     let tenants = app.access.tenants();

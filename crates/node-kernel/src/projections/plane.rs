@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use plimsoll_domain::id::{Author, TenantId};
-use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES, OLDEST};
+use plimsoll_domain::projection::purge_until;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::peer::{HAS_AMENDMENTS, HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES, OLDEST};
 
 use super::artifact_index::ArtifactIndex;
 use super::feed::source::{Sizes, Source};
@@ -22,7 +24,7 @@ use crate::tasks::supervisor::Supervisor;
 const HOUSEKEEPING: Product = "housekeeping";
 
 /// The versions of the peer protocol that have brought new kinds of facts, newest first.
-pub const FACT_PROTOCOLS: [u16; 3] = [HAS_ATTRIBUTES, HAS_TITLES, HAS_PLACES];
+pub const FACT_PROTOCOLS: [u16; 4] = [HAS_AMENDMENTS, HAS_ATTRIBUTES, HAS_TITLES, HAS_PLACES];
 
 pub struct ProjectionPlane {
     pub(super) app: App,
@@ -107,7 +109,12 @@ impl ProjectionPlane {
         FACT_PROTOCOLS.into_iter().find(|version| self.all_members_speak(*version)).unwrap_or(OLDEST)
     }
 
-    fn all_members_speak(&self, version: u16) -> bool {
+    /// The artifacts that were deleted by this time may be purged, here or at another member.
+    pub(super) fn purge_cutoff(&self) -> UnixNanos {
+        purge_until(self.app.clock.time(), self.settings.retention)
+    }
+
+    pub(super) fn all_members_speak(&self, version: u16) -> bool {
         match &self.app.cluster {
             Some(cluster) => !cluster.has_member_before(version),
             None => !self.settings.lacked_protocols.contains(&version),

@@ -1,6 +1,7 @@
 //! The routes of the projection plane, with one module for each.
 
 mod accepted_write;
+mod amendments;
 mod artifact_path;
 mod batch;
 mod changes;
@@ -10,6 +11,7 @@ mod cursors;
 mod explanation;
 mod history;
 mod listing;
+mod past;
 mod position;
 mod projection;
 mod retirement;
@@ -17,6 +19,7 @@ mod submitting;
 #[cfg(test)]
 mod tests;
 mod transition;
+mod writes;
 
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -40,4 +43,5 @@ pub fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
         .routes(routes!(conflicts::get_conflicts))
         .routes(routes!(conflicts::list_conflicts))
         .routes(routes!(explanation::get_explanation))
+        .merge(writes::router())
 }

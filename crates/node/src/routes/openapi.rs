@@ -32,6 +32,7 @@ pub(super) fn base() -> OpenApi {
         (name = "overview", description = "What has happened lately, and how current this node's data is."),
         (name = "transitions", description = "Post the statuses of artifacts."),
         (name = "projections", description = "Read the statuses of artifacts, and delete artifacts."),
+        (name = "writes", description = "Find writes by author and time, follow them, and undo or erase them."),
         (name = "directives", description = "Texts that say what work is for, with a revision for each pull request. They are stored in \
             the ledger: one order of events for all nodes."),
         (name = "validation", description = "Post-merge validation: whether the trunk is green, and why not."),

@@ -13,8 +13,9 @@ use plimsoll_wire::record::v2::{self, FactLocation};
 
 use crate::engine::{Direction, KeyRange, Row, Table};
 use crate::error::ReadError;
+use crate::projection::commit::staging::Staging;
 use crate::projection::pages::{Page, YIELD_ROWS};
-use crate::projection::projections::{Projections, TORN_READS_MAX};
+use crate::projection::projections::{Projections, TORN_READS_MAX, retry_if_moved};
 
 /// A store's range fingerprints and digests, always as of the latest commit. It keeps the store open.
 #[derive(Debug, Clone)]
@@ -104,12 +105,13 @@ impl Projections {
 
     /// Which of these facts a fact on the disk here [covers](plimsoll_domain::projection::Fact::covers).
     pub async fn covered(&self, facts: &[StoredFact]) -> Result<Vec<bool>, ReadError> {
-        let keys: Vec<FactKey> = facts.iter().map(|stored| FactKey::of(&stored.tenant, &stored.fact)).collect();
-        let here = self.facts_by_key(&keys)?;
+        let mut covered = Vec::with_capacity(facts.len());
+        for StoredFact { tenant, fact } in facts {
+            let known = retry_if_moved(|| async { Staging::over(&*self.engine).known_fact(tenant, fact) }).await?;
+            covered.push(known.in_artifact.is_some_and(|here| here.fact.covers(fact)));
+        }
         self.synced().await?;
-        let covers =
-            |(here, asked): (Option<StoredFact>, &StoredFact)| here.is_some_and(|here| here.fact.covers(&asked.fact));
-        Ok(here.into_iter().zip(facts).map(covers).collect())
+        Ok(covered)
     }
 
     /// The digests of the facts of a range with greater keys than `after`, in the order of keys, at most `limit`: as of

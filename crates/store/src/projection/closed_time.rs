@@ -17,9 +17,6 @@ use crate::projection::commit::request::Work;
 use crate::projection::layout;
 use crate::projection::projections::Projections;
 
-/// The least number of facts from one mark to the next: a page of the feed.
-const FACTS_BETWEEN_MARKS: u64 = 1_000;
-
 /// The number of tags that stand for the departed members in an abbreviated closed time.
 const DIGEST_TAGS: usize = 4;
 
@@ -128,21 +125,18 @@ impl Projections {
         Ok(ClosedTime::of_tags(time, members))
     }
 
-    /// Stores a closed time, and marks the end of the log if that has grown by a page. Returns once both are durable.
+    /// Returns once it is durable.
     pub async fn store_closed_time(&self, closed: &ClosedTime) -> Result<(), WriteError> {
-        let mut rows = vec![(layout::CLOSED.to_vec(), Some(v1::encode_closed_time(closed.time, &closed.members)))];
-        let end = self.progress();
-        if end.durable >= self.marked_sequence(end.latest)? + FACTS_BETWEEN_MARKS {
-            rows.push((layout::mark(end.latest), Some(v1::encode_number(end.durable))));
-        }
-        self.write_durably(Work::Meta(rows)).await
+        let row = (layout::CLOSED.to_vec(), Some(v1::encode_closed_time(closed.time, &closed.members)));
+        self.write_durably(Work::Meta(vec![row])).await
     }
 
-    /// A sequence up to which no fact is stamped later than a time: that of the latest such mark, or 0.
+    /// A durable sequence up to which no fact is stamped later than a time: that of the latest such mark, or 0.
     pub fn marked_sequence(&self, time: UnixNanos) -> Result<u64, ReadError> {
         let marks = KeyRange::prefix_to(layout::MARK_PREFIX, layout::mark(time));
         let latest = self.engine.scan(Table::Meta, marks, Direction::Backward).next().transpose()?;
-        Ok(latest.map(|(_, value)| v1::decode_number(&value)).transpose()?.unwrap_or_default())
+        let marked = latest.map(|(_, value)| v1::decode_number(&value)).transpose()?.unwrap_or_default();
+        Ok(marked.min(self.shared.durable()))
     }
 }
 

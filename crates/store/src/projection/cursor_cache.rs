@@ -35,7 +35,7 @@ pub struct CursorEntry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
     Projected,
-    /// A tombstone hides its transitions, or they turned out to belong to another artifact.
+    /// A tombstone hides its transitions, or they are undone, or they turned out to belong to another artifact.
     Retired,
     /// Only callbacks or titles are here, ahead of the transition with its status.
     Incomplete,
@@ -46,7 +46,9 @@ impl CursorEntry {
         let has_history = head.history.apart.is_some() || !head.history.recent.is_empty();
         let presence = match &head.projection {
             projection if projection.is_visible() => Presence::Projected,
-            projection if projection.tombstone.is_none() && has_history => Presence::Incomplete,
+            projection if projection.tombstone.is_none() && !projection.has_undo_marks && has_history => {
+                Presence::Incomplete
+            }
             _ => Presence::Retired,
         };
         Self { token, presence }

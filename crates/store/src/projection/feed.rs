@@ -93,12 +93,12 @@ pub struct ArtifactState {
 }
 
 /// The result of scanning a part of the log.
-struct LogScan {
+pub(super) struct LogScan {
     /// Whether the sequences had no gap. A commit that is not durable may have moved the missing fact to the end, and a crash
     /// would bring it back: so a page with a gap waits for the sync.
-    whole: bool,
+    pub(super) whole: bool,
     /// How far it went, where it went to the end.
-    ended_at: Option<u64>,
+    pub(super) ended_at: Option<u64>,
 }
 
 impl Projections {
@@ -233,7 +233,7 @@ impl Projections {
     }
 
     /// Passes the durable facts between two sequences to `show`, until the page is full or `show` breaks.
-    fn follow(
+    pub(super) fn follow(
         &self,
         after: u64,
         up_to: u64,

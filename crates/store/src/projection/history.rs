@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Fact, Place, Transition};
+use plimsoll_domain::projection::{Fact, Place, Projection, RefRows, Repeats, Transition};
+use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory};
 
 use crate::engine::{Direction, Table};
@@ -25,6 +26,14 @@ pub struct Past {
     pub fact: Fact,
     /// Its own status. For a callback, that of the transition before it, or of the first one if it precedes them all.
     pub status: Status,
+    pub repeats: Repeats,
+}
+
+/// Whether a history has the transitions that are undone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Undone {
+    LeftOut,
+    Included,
 }
 
 /// The latest retirement of an artifact.
@@ -36,7 +45,7 @@ pub struct Retirement {
 }
 
 /// The transitions of an artifact that count, or that counted until it was retired.
-struct Life<'a> {
+pub(super) struct Life<'a> {
     projections: &'a Projections,
     tenant: &'a TenantId,
     artifact: &'a ArtifactId,
@@ -45,6 +54,7 @@ struct Life<'a> {
     floor: Option<Place>,
     /// The place of the tombstone after them.
     end: Option<Place>,
+    undone: Undone,
 }
 
 impl Projections {
@@ -64,6 +74,23 @@ impl Projections {
         .await
     }
 
+    /// The same with the transitions that are undone, even if the artifact has no status without them.
+    pub async fn history_with_undone(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        before: Option<Place>,
+        limit: usize,
+    ) -> Result<Option<Page<Past, Place>>, ReadError> {
+        retry_if_moved(|| async {
+            let head = self.head(tenant, artifact)?.unwrap_or_default();
+            let page = Life::present(self, (tenant, artifact), head, Undone::Included).page(before, limit).await?;
+            let is_empty = before.is_none() && page.items.is_empty() && page.next.is_none();
+            Ok((!is_empty).then_some(page))
+        })
+        .await
+    }
+
     /// The latest retirement of an artifact, and a page of the transitions that it has hidden, as far as they are not purged.
     pub async fn hidden_history(
         &self,
@@ -71,13 +98,12 @@ impl Projections {
         artifact: &ArtifactId,
         before: Option<Place>,
         limit: usize,
+        undone: Undone,
     ) -> Result<Option<(Retirement, Page<Past, Place>)>, ReadError> {
         retry_if_moved(|| async {
             let Some((retirement, head)) = self.retirement_now(tenant, artifact).await? else { return Ok(None) };
-            let Fact { first, provenance, .. } = &retirement.tombstone;
-            let floor = provenance.as_ref().and_then(|provenance| provenance.previous_tombstone).map(Place::from);
-            let life = Life { projections: self, tenant, artifact, head, floor, end: Some((*first).into()) };
-            Ok(Some((retirement, life.page(before, limit).await?)))
+            let page = Life::hidden_by(self, tenant, &retirement.tombstone, head, undone).page(before, limit).await?;
+            Ok(Some((retirement, page)))
         })
         .await
     }
@@ -93,11 +119,28 @@ impl Projections {
         tenant: &TenantId,
         artifact: &ArtifactId,
     ) -> Result<Option<(Retirement, StoredHead)>, ReadError> {
-        // The head is read second, so that it has this tombstone or a later one.
-        let Some(known) = Staging::over(&*self.engine).known_tombstone(tenant, artifact)? else { return Ok(None) };
-        let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
+        let (tombstone, head) = self.tombstone_and_head(tenant, artifact)?;
         self.wait_durable(head.sequence).await?;
-        Ok(Some((Retirement { tombstone: known.fact, is_revived: head.projection.is_visible() }, head)))
+        let Some((stamp, stored)) = tombstone.and_then(|fact| Some((fact.deleted_at()?, fact))) else {
+            return Ok(None);
+        };
+        // Of the deletion before an undone one, only the stamp is known.
+        let tombstone = if stored.is_undone() { Fact::new(stored.body, stamp) } else { stored };
+        Ok(Some((Retirement { tombstone, is_revived: head.projection.is_visible() }, head)))
+    }
+
+    /// The stored tombstone of an artifact, and its head. A deletion between the two reads looks like a fact that has moved.
+    pub(super) fn tombstone_and_head(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+    ) -> Result<(Option<Fact>, StoredHead), ReadError> {
+        let head = self.head(tenant, artifact)?.unwrap_or_default();
+        let tombstone = Staging::over(&*self.engine).known_tombstone(tenant, artifact)?.map(|known| known.fact);
+        if tombstone.as_ref().is_some_and(|fact| fact.deleted_at() != head.projection.tombstone) {
+            return Err(ReadError::Dangling { sequence: head.sequence });
+        }
+        Ok((tombstone, head))
     }
 
     /// The facts of an artifact that a reader sees and that are `wanted`, the greatest place first: up to `limit` of them and some 16 MiB,
@@ -149,7 +192,7 @@ impl Projections {
             self.wait_durable(head.sequence).await?;
             return Ok(None);
         }
-        Ok(Some(Life { projections: self, tenant, artifact, floor: head.projection.floor(), end: None, head }))
+        Ok(Some(Life::present(self, (tenant, artifact), head, Undone::LeftOut)))
     }
 
     /// The entries of a history, the greatest place first: those in the head, then those in the table. An entry that has moved to the table
@@ -173,9 +216,55 @@ impl Projections {
     }
 }
 
-impl Life<'_> {
+impl<'a> Life<'a> {
+    /// The transitions that no deletion hides.
+    pub(super) fn present(
+        projections: &'a Projections,
+        (tenant, artifact): (&'a TenantId, &'a ArtifactId),
+        head: StoredHead,
+        undone: Undone,
+    ) -> Self {
+        Self { projections, tenant, artifact, floor: head.projection.floor(), end: None, head, undone }
+    }
+
+    /// The transitions between a deletion and the one before it.
+    pub(super) fn hidden_by(
+        projections: &'a Projections,
+        tenant: &'a TenantId,
+        tombstone: &'a Fact,
+        head: StoredHead,
+        undone: Undone,
+    ) -> Self {
+        let previous = tombstone.provenance.as_ref().and_then(|provenance| provenance.previous_tombstone);
+        let (floor, end) = (previous.map(Place::from), Some(tombstone.place()));
+        Self { projections, tenant, artifact: tombstone.artifact(), head, floor, end, undone }
+    }
+
+    /// Folds the transitions between another deletion and a place, as `change` gives them.
+    pub(super) async fn fold(
+        mut self,
+        deletion: Option<Timestamp>,
+        before: Option<Place>,
+        change: impl Fn(Fact) -> Fact,
+    ) -> Result<(Projection, RefRows), ReadError> {
+        self.floor = deletion.map(Place::from);
+        let (mut projection, mut rows) = Projection::after_deletion(deletion);
+        let mut newest = self.head.sequence;
+        for transition in self.transitions(before) {
+            let (sequence, fact) = transition?;
+            newest = newest.max(sequence);
+            projection.include(&mut rows, &change(fact));
+            tokio::task::coop::consume_budget().await;
+        }
+        self.projections.wait_durable(newest).await?;
+        Ok((projection, rows))
+    }
+
     /// The transitions before a place, the greatest place first, each with its sequence.
-    fn transitions(&self, before: Option<Place>) -> impl Iterator<Item = Result<(u64, Fact), ReadError>> + Send {
+    pub(super) fn transitions(
+        &self,
+        before: Option<Place>,
+    ) -> impl Iterator<Item = Result<(u64, Fact), ReadError>> + Send {
         let prefix = layout::of_artifact(self.tenant, self.artifact);
         let entries = self.projections.entries(&prefix, &self.head.history, before.into_iter().chain(self.end).min());
         let entries = entries.take_while(|entry| !matches!(entry, Ok((place, _)) if Some(*place) <= self.floor));
@@ -185,7 +274,9 @@ impl Life<'_> {
             let own = stored.filter(|stored| stored.tenant == *self.tenant && stored.fact.artifact() == self.artifact);
             Ok((location.sequence, own.ok_or(ReadError::Dangling { sequence: location.sequence })?.fact))
         });
-        facts.filter(|fact| !matches!(fact, Ok((_, fact)) if fact.transition().is_none()))
+        let is_wanted =
+            |fact: &Fact| fact.transition().is_some() && (self.undone == Undone::Included || !fact.is_undone());
+        facts.filter(move |entry| entry.as_ref().map_or(true, |(_, fact)| is_wanted(fact)))
     }
 
     async fn facts_where(&self, limit: usize, wanted: impl Fn(&Fact) -> bool) -> Result<Vec<Fact>, ReadError> {
@@ -232,12 +323,17 @@ impl Life<'_> {
             None => None,
         };
         self.projections.wait_durable(newest).await?;
-        // Callbacks are left out only where no transition has a status: those with one are purged.
-        let items = facts.into_iter().rev().filter_map(|fact| {
-            status = status_of(&fact).or(status.take());
-            Some(Past { status: status.clone()?, fact })
-        });
-        let mut items: Vec<Past> = items.collect();
+        let posted_status = |fact: &Fact| fact.transition()?.status.clone();
+        // If all statuses are undone, callbacks show one of those.
+        status = status.or_else(|| facts.iter().rev().find_map(posted_status));
+        let mut items = Vec::with_capacity(facts.len());
+        for fact in facts.into_iter().rev() {
+            status = status_of(&fact).or(status);
+            // Callbacks are left out only where no transition has a status: those with one are purged.
+            if let Some(status) = posted_status(&fact).or_else(|| status.clone()) {
+                items.push(Past { status, repeats: self.projections.repeats_of(self.tenant, &fact)?, fact });
+            }
+        }
         items.reverse();
         Ok(Page { items, next })
     }
@@ -268,5 +364,5 @@ impl Life<'_> {
 }
 
 fn status_of(fact: &Fact) -> Option<Status> {
-    fact.transition()?.status.clone()
+    fact.live_transition()?.status.clone()
 }

@@ -6,6 +6,7 @@
 //! | Meta | `leaves`, `leaves/` first byte of a key | sequence of the checkpoint of leaves, and 256 of its leaves |
 //! | Meta | `note/` name | what others keep |
 //! | Meta | `reuse/` hash of tenant and artifact, `FactKey` | a content that lost to another under the same id |
+//! | Meta | `repeat/` `FactKey` within the artifact | the repeats that have changed a transition |
 //! | Meta | `gone/` sequence | a fact of the checkpoint that was taken out after it |
 //! | Meta | `closed` | the latest closed time that was stored, and the tags of its members |
 //! | Meta | `mark/` time | a sequence up to which no fact has a later stamp |
@@ -13,7 +14,7 @@
 //! | Meta | `horizon` | what members of earlier versions have agreed to purge |
 //! | Meta | `binding`, `forget/` key of a head | a promise of theirs: removed |
 //! | Log | sequence of the first | a pack: facts of consecutive sequences, each with its tenant |
-//! | Identity | `FactKey`: hash of tenant and transition id, or of tenant and artifact for its tombstone | location: sequence, and offset in its pack |
+//! | Identity | `FactKey`: hash of tenant and transition id, with the artifact if another has the id too, or of tenant and artifact for its tombstone | location: sequence, and offset in its pack |
 //! | Head | tenant 0 artifact | projection, its latest sequence, its newest history, its refs while they are few |
 //! | History | hash of tenant and artifact, place | location of an entry that is not in the head |
 //! | Ref | hash of tenant and artifact, hash of the ref's key | the ref's key and state, where they are not in the head |
@@ -30,8 +31,8 @@
 
 use std::ops::Bound;
 
-use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::{Place, RefKey};
+use plimsoll_domain::id::{ArtifactId, NodeId, TenantId, TransitionId};
+use plimsoll_domain::projection::{FactKey, IdScope, Place, RefKey};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::StoredHistory;
@@ -104,6 +105,16 @@ pub(crate) const REUSE_PREFIX: &[u8] = b"reuse/";
 /// The part of [`REUSE_PREFIX`] for one artifact.
 pub(crate) fn reuses(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     [REUSE_PREFIX, of_artifact(tenant, artifact).as_slice()].concat()
+}
+
+/// Meta: the content that lost under one transition id.
+pub(crate) fn reuse(tenant: &TenantId, artifact: &ArtifactId, id: &TransitionId) -> Vec<u8> {
+    [&reuses(tenant, artifact)[..], &FactKey::of_transition(tenant, id).bytes()].concat()
+}
+
+/// Meta: the repeats that have changed a transition.
+pub(crate) fn repeats(tenant: &TenantId, artifact: &ArtifactId, id: &TransitionId) -> Vec<u8> {
+    [b"repeat/", &FactKey::of_id(tenant, artifact, id, IdScope::Artifact).bytes()[..]].concat()
 }
 
 /// Meta: a sequence up to which no fact is stamped later than a time.

@@ -10,8 +10,10 @@ use plimsoll_wire::record::v2::{self, ScannedHead};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
+use crate::projection::commit::committer::token_of;
 use crate::projection::history::Retirement;
 use crate::projection::layout;
+use crate::projection::past::{AsOf, UnknownArtifacts};
 use crate::projection::projections::Projections;
 
 /// The most rows one page looks at: a filter that fits few of them ends the page early.
@@ -29,6 +31,15 @@ pub struct Page<Item, Start> {
     pub items: Vec<Item>,
     /// The start of the next page; `None` on the last.
     pub next: Option<Start>,
+}
+
+/// A part of a list of artifacts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListPage<Item, Start> {
+    pub items: Vec<Item>,
+    /// The start of the next page; `None` on the last.
+    pub next: Option<Start>,
+    pub unknown: UnknownArtifacts,
 }
 
 /// A projection without its refs.
@@ -64,6 +75,8 @@ pub struct ListFilter<'a> {
     pub text: Option<&'a SearchTerm>,
     /// All of these must match.
     pub attributes: &'a [AttributeFilter],
+    /// The list has the artifacts as they were then, and the filters apply to those states.
+    pub as_of: Option<AsOf>,
 }
 
 /// Applies a filter to one artifact after another.
@@ -126,10 +139,25 @@ impl Projections {
         matches: impl Fn(&str) -> bool,
         after: Option<&ArtifactId>,
         limit: usize,
-    ) -> Result<Page<Summary, ArtifactId>, ReadError> {
+    ) -> Result<ListPage<Summary, ArtifactId>, ReadError> {
         let mut selector = Selector::new(filter);
         let selects = |id: &str, head: &ScannedHead<'_>| selector.selects(id, head);
-        self.page_of_heads((tenant, filter.prefix), matches, selects, Summary::of, after, limit).await
+        let mut page = self.page_of_heads((tenant, filter), matches, selects, Summary::of, after, limit).await?;
+        if filter.as_of.is_some() {
+            self.set_present_tokens(tenant, &mut page.items).await?;
+        }
+        Ok(page)
+    }
+
+    /// A state of the past has no version of its own, because a late post can change it.
+    pub(super) async fn set_present_tokens(&self, tenant: &TenantId, items: &mut [Summary]) -> Result<(), ReadError> {
+        for item in items {
+            if let Some(head) = self.head(tenant, &item.artifact)? {
+                self.wait_durable(head.sequence).await?;
+                item.token = token_of(&head.projection, &item.artifact);
+            }
+        }
+        Ok(())
     }
 
     /// One artifact as a list has it, if it is projected here.
@@ -150,8 +178,9 @@ impl Projections {
         let is_retired = |_: &str, head: &ScannedHead<'_>| {
             Ok(head.base.projection.tombstone.is_some_and(|tombstone| tombstone.time >= since))
         };
-        let Page { items: artifacts, next } =
-            self.page_of_heads((tenant, ""), |_| true, is_retired, |artifact, _| Some(artifact), after, limit).await?;
+        let all = (tenant, ListFilter::default());
+        let ListPage { items: artifacts, next, .. } =
+            self.page_of_heads(all, |_| true, is_retired, |artifact, _| Some(artifact), after, limit).await?;
         let mut items = Vec::with_capacity(artifacts.len());
         for artifact in artifacts {
             items.extend(self.retirement(tenant, &artifact).await?);
@@ -162,21 +191,21 @@ impl Projections {
     /// A page of the items that `item` makes of the artifacts whose ids begin with a prefix and match, and whose heads are selected.
     async fn page_of_heads<Item>(
         &self,
-        (tenant, prefix): (&TenantId, &str),
+        (tenant, ListFilter { prefix, as_of, .. }): (&TenantId, ListFilter<'_>),
         matches: impl Fn(&str) -> bool,
         mut selects: impl FnMut(&str, &ScannedHead<'_>) -> Result<bool, RecordError>,
         item: fn(ArtifactId, Projection) -> Option<Item>,
         after: Option<&ArtifactId>,
         limit: usize,
-    ) -> Result<Page<Item, ArtifactId>, ReadError> {
+    ) -> Result<ListPage<Item, ArtifactId>, ReadError> {
+        let mut page = ListPage { items: Vec::new(), next: None, unknown: UnknownArtifacts::default() };
         // The page of another list may begin outside the prefix.
         let after = after.filter(|after| after.as_str() >= prefix);
         if after.is_some_and(|after| !after.as_str().starts_with(prefix)) {
-            return Ok(Page { items: Vec::new(), next: None });
+            return Ok(page);
         }
         let after = after.map(|after| layout::head(tenant, after));
         let range = KeyRange::prefix_after(&layout::head_of_text(tenant, prefix), after);
-        let mut page = Page { items: Vec::new(), next: None };
         let mut newest = 0;
         let mut last = None;
         let mut bytes = 0;
@@ -195,6 +224,7 @@ impl Projections {
             if !matches(name) {
                 continue;
             }
+            let Some(value) = self.row_as_of((tenant, name), value, as_of, &mut page.unknown).await? else { continue };
             let head = v2::scan_head(&value)?;
             // Also of what is left out: an item that is hidden by a change not yet durable must not be missing.
             newest = newest.max(head.base.sequence);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Expectation, FactKey, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Token, Winner,
+    Expectation, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Token, Winner,
 };
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredRefs};
@@ -22,9 +22,11 @@ use crate::format::{self, Format, FormatError};
 use crate::options::Options;
 use crate::projection::commit::committer::Committer;
 use crate::projection::commit::held_back::Series;
+use crate::projection::commit::lookup::Known;
 use crate::projection::commit::queue::{Admission, Queue};
 use crate::projection::commit::reply::{Reply, unless_hanging};
 use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work};
+use crate::projection::commit::staging::Staging;
 use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
 use crate::projection::runs::Runs;
@@ -113,6 +115,12 @@ impl Projections {
     /// Signals each time the writer makes progress.
     pub fn watch_progress(&self) -> watch::Receiver<Progress> {
         self.shared.progress()
+    }
+
+    /// Tells the writer how to find out whether all members can read facts with amendments. Without it, the node is alone. Only the first
+    /// call counts.
+    pub fn watch_members_with(&self, all_read_amendments: impl Fn() -> bool + Send + Sync + 'static) {
+        self.shared.all_read_amendments.get_or_init(|| Box::new(all_read_amendments));
     }
 
     pub fn queue_length(&self) -> usize {
@@ -305,14 +313,7 @@ impl Projections {
         };
         let mut digest = RefsDigest::default();
         rows.iter().for_each(|(key, state)| digest.add(key, state));
-        let told = rows.into_iter().map(|(key, state)| {
-            let resolution = match state {
-                RefState::Pending => None,
-                RefState::Resolved { resolution, .. } => Some(resolution),
-            };
-            ProducedRef { key, resolution }
-        });
-        let mut refs: Vec<_> = told.collect();
+        let mut refs: Vec<_> = rows.into_iter().map(|(key, state)| ProducedRef::of(key, state)).collect();
         refs.sort();
         Ok((refs, digest))
     }
@@ -338,18 +339,14 @@ impl Projections {
         artifact: &ArtifactId,
         transition: &TransitionId,
     ) -> Result<bool, ReadError> {
-        let Some(value) = self.engine.get(Table::Identity, &FactKey::of_transition(tenant, transition).bytes())? else {
-            return Ok(false);
-        };
-        let location = v2::decode_location(&value)?;
-        let sequence = location.sequence;
-        if !planted::has(Bug::ContainsTooEarly) {
-            self.wait_durable(sequence).await?;
+        let Known { in_artifact, elsewhere } =
+            Staging::over(&*self.engine).known_transition(tenant, artifact, transition)?;
+        if let Some(known) = in_artifact.as_ref().or(elsewhere.as_ref())
+            && !planted::has(Bug::ContainsTooEarly)
+        {
+            self.wait_durable(known.location.sequence).await?;
         }
-        let stored = self.fact_at(location)?.ok_or(ReadError::Dangling { sequence })?;
-        let here = stored.fact.transition().filter(|here| stored.tenant == *tenant && here.id == *transition);
-        let here = here.ok_or(ReadError::Dangling { sequence })?;
-        Ok(here.artifact == *artifact)
+        Ok(in_artifact.is_some())
     }
 
     pub fn usage(&self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {

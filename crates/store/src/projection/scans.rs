@@ -14,7 +14,8 @@ use plimsoll_wire::record::v2::{self, ScannedHead};
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::layout;
-use crate::projection::pages::{ListFilter, PAGE_ATTRIBUTE_BYTES_MAX, Page, Selector, Summary, YIELD_ROWS};
+use crate::projection::pages::{ListFilter, ListPage, PAGE_ATTRIBUTE_BYTES_MAX, Selector, Summary, YIELD_ROWS};
+use crate::projection::past::UnknownArtifacts;
 use crate::projection::projections::Projections;
 
 /// The most artifacts that a scan looks at. Retired artifacts do not count.
@@ -51,6 +52,7 @@ pub struct Census {
     pub folders: Vec<Folder>,
     /// `false` if the prefix has more than [`SCANNED_MAX`] artifacts.
     pub is_complete: bool,
+    pub unknown: UnknownArtifacts,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,7 +87,7 @@ impl Projections {
         matches: impl Fn(&str) -> bool,
         (order, after): (SinceOrder, Option<&SinceKey>),
         limit: usize,
-    ) -> Result<Option<Page<Summary, SinceKey>>, ReadError> {
+    ) -> Result<Option<ListPage<Summary, SinceKey>>, ReadError> {
         let after = after.map(|(since, artifact)| (order.rank(*since), artifact.as_str()));
         let mut first: BTreeMap<(u64, ArtifactId), Projection> = BTreeMap::new();
         let mut bytes = 0;
@@ -108,14 +110,20 @@ impl Projections {
             }
             Ok(())
         };
-        if !self.scan(tenant, filter.prefix, keep).await? {
+        let (is_complete, unknown) = self.scan(tenant, filter, keep).await?;
+        if !is_complete {
             return Ok(None);
         }
         let summaries = first.into_iter().filter_map(|((_, artifact), projection)| Summary::of(artifact, projection));
-        let items: Vec<Summary> = summaries.collect();
+        let mut items: Vec<Summary> = summaries.collect();
+        if filter.as_of.is_some() {
+            self.set_present_tokens(tenant, &mut items).await?;
+        }
         let last = if end.is_some() { items.last() } else { None };
         let next = last.map(|last| (last.winner.since(), last.artifact.clone()));
-        Ok(Some(Page { items, next }))
+        // They have no place in this order, so the first page has them all.
+        let unknown = if after.is_none() { unknown } else { UnknownArtifacts::default() };
+        Ok(Some(ListPage { items, next, unknown }))
     }
 
     /// Counts the projections by the groups of their statuses, and finds their folders.
@@ -135,17 +143,18 @@ impl Projections {
             note_folder(&mut folders, filter.prefix, id);
             Ok(())
         };
-        let is_complete = self.scan(tenant, filter.prefix, count).await?;
-        Ok(Census { groups: groups(statuses).await, folders, is_complete })
+        let (is_complete, unknown) = self.scan(tenant, filter, count).await?;
+        Ok(Census { groups: groups(statuses).await, folders, is_complete, unknown })
     }
 
-    /// Calls `visit` for each projected artifact, by id. Returns whether it has come to the end of the prefix.
+    /// Calls `visit` for each projected artifact, by id. Returns whether it has come to the end of the prefix, and what it had to leave out.
     async fn scan(
         &self,
         tenant: &TenantId,
-        prefix: &str,
+        ListFilter { prefix, as_of, .. }: ListFilter<'_>,
         mut visit: impl FnMut(&str, UnixNanos, ScannedHead<'_>) -> Result<(), RecordError>,
-    ) -> Result<bool, ReadError> {
+    ) -> Result<(bool, UnknownArtifacts), ReadError> {
+        let mut unknown = UnknownArtifacts::default();
         let range = KeyRange::prefix(&layout::head_of_text(tenant, prefix));
         let mut projected = 0;
         let mut newest = 0;
@@ -154,6 +163,8 @@ impl Projections {
                 tokio::task::yield_now().await;
             }
             let (key, value) = row?;
+            let id = layout::head_artifact(tenant, &key).unwrap_or_default();
+            let Some(value) = self.row_as_of((tenant, id), value, as_of, &mut unknown).await? else { continue };
             let head = v2::scan_head(&value)?;
             newest = newest.max(head.base.sequence);
             let Some(since) = head.base.projection.winner.as_ref().map(Winner::since) else { continue };
@@ -161,11 +172,10 @@ impl Projections {
             if projected > SCANNED_MAX {
                 break;
             }
-            let id = layout::head_artifact(tenant, &key).unwrap_or_default();
             visit(id, since, head)?;
         }
         self.wait_durable(newest).await?;
-        Ok(projected <= SCANNED_MAX)
+        Ok((projected <= SCANNED_MAX, unknown))
     }
 }
 

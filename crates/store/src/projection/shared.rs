@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError, RwLock};
+use std::sync::{Mutex, OnceLock, PoisonError, RwLock};
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -91,6 +91,8 @@ pub(crate) struct Shared {
     pub(crate) purged_until: AtomicU64,
     /// Set by the writer when a tombstone from before that cut-off arrives.
     pub(crate) has_late_tombstone: AtomicBool,
+    /// Asks the cluster, if the node is in one.
+    pub(crate) all_read_amendments: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// The time that the writer spends on groups.
     pub(crate) writing: Stopwatch,
     /// The time that the syncer spends on groups.
@@ -129,6 +131,7 @@ impl Shared {
             purged_transitions: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
+            all_read_amendments: OnceLock::new(),
             writing: Stopwatch::default(),
             syncing: Stopwatch::default(),
             hangs: watch::Sender::new(false),
@@ -206,6 +209,11 @@ impl Shared {
 
     pub(crate) fn fence(&self) -> Option<Fence> {
         *self.fence.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether all members can read facts with amendments.
+    pub(crate) fn all_read_amendments(&self) -> bool {
+        self.all_read_amendments.get().is_none_or(|ask| ask())
     }
 
     pub(crate) fn purged_until(&self) -> UnixNanos {

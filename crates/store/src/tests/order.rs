@@ -119,7 +119,12 @@ async fn a_replay_with_times_leaves_a_purged_artifact_retired() {
     store.pass(1);
     store.projections.purge(store.moment()).await.unwrap();
     let id = artifact("spec");
-    let (retirement, page) = store.projections.hidden_history(&store.tenant, &id, None, 9).await.unwrap().unwrap();
+    let (retirement, page) = store
+        .projections
+        .hidden_history(&store.tenant, &id, None, 9, crate::projection::Undone::LeftOut)
+        .await
+        .unwrap()
+        .unwrap();
     assert_eq!((retirement.tombstone.author(), page.items.len()), (author().as_ref(), 0));
     let replayed = store.accept(first()).await;
     assert!(!replayed.repeated && replayed.superseded);

@@ -24,6 +24,7 @@ mod tokens;
 mod transitions;
 mod validation;
 mod whereabouts;
+mod writes;
 
 use std::collections::BTreeMap;
 
@@ -68,8 +69,8 @@ use states::typed_fields;
 pub use states::{
     ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,
     FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState,
-    RefKind, RefReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy,
-    TokenSource, TokenState, WaitKind,
+    RefKind, RefReason, RemainderReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind,
+    StepState, Strategy, TokenSource, TokenState, WaitKind,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, TokenPage};
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
@@ -80,6 +81,10 @@ pub use validation::{
 };
 pub use whereabouts::{
     Evidence, StaleHistory, WaitingFor, WhereArtifact, WhereMatch, WhereRef, WhereStep, Whereabouts,
+};
+pub use writes::{
+    Amendment, Amendments, EraseRequest, FieldChange, LoggedWrite, Remainder, RepairExample, RepairStep, UndoRequest,
+    UnknownPast, WriteFeedPage, WritePage, WriteSelection,
 };
 
 /// A transition with a status, and without a time. `NewTransition` can express every post.
@@ -152,6 +157,9 @@ pub struct Accepted {
     /// Present, and `true`, if on this node another transition gives the status, or a deletion hides this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub superseded: bool,
+    /// Present, and `true`, if the transition is a repeat of one that was undone. It stays undone until `redo` brings it back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undone: bool,
 }
 
 /// The version of an artifact.

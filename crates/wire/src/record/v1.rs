@@ -1,7 +1,7 @@
 //! Version 1 of the stored records.
 //!
 //! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes. Those of facts
-//! also write and read the versions [3](super::v3), [4](super::v4) and [5](super::v5).
+//! also write and read the versions [3](super::v3), [4](super::v4), [5](super::v5) and [6](super::v6).
 
 mod horizon;
 
@@ -20,6 +20,7 @@ use super::stamp::StampV1;
 use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::v5::{self, FactV5};
+use super::v6::{self, FactV6};
 use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of};
 use crate::compact;
 
@@ -185,6 +186,7 @@ impl TryFrom<HeadV1<'_>> for StoredHead {
             winner: head.winner.map(Winner::try_from).transpose()?,
             refs: RefsDigest { sum: head.refs_sum, count: head.refs_count },
             registers: Registers::default(),
+            has_undo_marks: false,
         };
         Ok(Self { projection, sequence: head.sequence })
     }
@@ -264,6 +266,10 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     };
     let base =
         FactV1 { tenant: Cow::Borrowed(tenant.as_str()), first: fact.first.into(), last: fact.last.into(), body };
+    if let Some(amended) = FactV6::of(fact) {
+        let (texts, named) = (FactV4::of(fact).unwrap_or_default(), FactV5::of(fact).unwrap_or_default());
+        return encode(v6::SCHEMA, &(base, FactV3::of(fact), texts, amended, named));
+    }
     if let Some(named) = FactV5::of(fact) {
         return encode(v5::SCHEMA, &(base, FactV3::of(fact), FactV4::of(fact).unwrap_or_default(), named));
     }
@@ -276,7 +282,16 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
 
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     let mut since = None;
+    let mut amended = None;
     let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
+        Some(v6::SCHEMA) => {
+            let ((base, added, texts, of_v6), rest): ((_, FactV3<'_>, FactV4<'_>, FactV6<'_>), _) =
+                decode_start(v6::SCHEMA, value)?;
+            let mut metadata = texts.into_metadata()?;
+            since = decode_tail::<FactV5<'_>>(rest)?.add_to(&mut metadata)?;
+            amended = Some(of_v6);
+            (base, Some(added), metadata)
+        }
         Some(v5::SCHEMA) => {
             let ((base, added, texts), rest): ((_, FactV3<'_>, FactV4<'_>), _) = decode_start(v5::SCHEMA, value)?;
             let mut metadata = texts.into_metadata()?;
@@ -290,7 +305,11 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
         Some(v3::SCHEMA) => decode(v3::SCHEMA, value).map(|(base, added)| (base, Some(added), Metadata::default()))?,
         _ => (decode(SCHEMA, value)?, None, Metadata::default()),
     };
+    let may_be_empty = amended.as_ref().is_some_and(FactV6::has_erasures) && metadata.is_empty() && since.is_none();
     let body = match body {
+        BodyV1::Transition { artifact, id, status, refs } if may_be_empty && status.is_empty() && refs.is_empty() => {
+            Body::Transition(Transition::emptied(ArtifactId::parse(artifact)?, TransitionId::parse(id)?))
+        }
         BodyV1::Transition { artifact, id, status, refs } => {
             let refs = refs.into_iter().map(RefDraft::from).collect();
             let status = (added.is_none() || !status.is_empty()).then(|| status.into_owned());
@@ -309,13 +328,16 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     if let Some(added) = added {
         added.add_to(&mut fact)?;
     }
+    if let Some(amended) = amended {
+        amended.add_to(&mut fact)?;
+    }
     Ok(StoredFact { tenant: TenantId::parse(tenant.into_owned())?, fact })
 }
 
 /// Reads the first fields of a fact, which are the same in all versions.
 fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields, RecordError> {
     match schema_of(value) {
-        Some(schema @ (v3::SCHEMA | v4::SCHEMA | v5::SCHEMA)) => decode_first(schema, value),
+        Some(schema @ (v3::SCHEMA | v4::SCHEMA | v5::SCHEMA | v6::SCHEMA)) => decode_first(schema, value),
         _ => decode_first(SCHEMA, value),
     }
 }

@@ -17,6 +17,7 @@ use super::v1::{self, HeadV1, RefRowV1};
 use super::v3::{self, HeadV3};
 use super::v4::{self, HeadV4};
 use super::v5::{self, EncodedHeadV5, HeadV5};
+use super::v6;
 use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_start, encode, is_v1, schema_of};
 
 const SCHEMA: u8 = 2;
@@ -109,7 +110,7 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
-/// Writes a head in the oldest version that can hold it: this one, [3](super::v3), [4](super::v4) or [5](super::v5).
+/// Writes a head in the oldest version that can hold it: this one, [3](super::v3), [4](super::v4), [5](super::v5) or [6](super::v6).
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -124,8 +125,11 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
             .collect(),
         refs,
     };
-    if let Some(named) = HeadV5::of(&head.projection) {
-        return encode(v5::SCHEMA, &(base, HeadV3::of(head), HeadV4::of(&head.projection).unwrap_or_default(), named));
+    let named = HeadV5::of(&head.projection);
+    if named.is_some() || head.projection.has_undo_marks {
+        let schema = if head.projection.has_undo_marks { v6::SCHEMA } else { v5::SCHEMA };
+        let texts = HeadV4::of(&head.projection).unwrap_or_default();
+        return encode(schema, &(base, HeadV3::of(head), texts, named.unwrap_or_default()));
     }
     match HeadV4::of(&head.projection) {
         Some(metadata) => encode(v4::SCHEMA, &(base, HeadV3::of(head), metadata)),
@@ -170,8 +174,8 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
         return Ok(ScannedHead { base: v1::decode_head(value)?.into(), named: None });
     }
     let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
-        Some(v5::SCHEMA) => {
-            let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), _) = decode_start(v5::SCHEMA, value)?;
+        Some(schema @ (v5::SCHEMA | v6::SCHEMA)) => {
+            let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), _) = decode_start(schema, value)?;
             (base, Some(times), Some(metadata), Some(EncodedHeadV5(named)))
         }
         Some(v4::SCHEMA) => {
@@ -181,7 +185,8 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
         Some(v3::SCHEMA) => decode(v3::SCHEMA, value).map(|(base, times)| (base, Some(times), None, None))?,
         _ => (decode(SCHEMA, value)?, None, None, None),
     };
-    let v1::StoredHead { projection, sequence } = head.try_into()?;
+    let v1::StoredHead { mut projection, sequence } = head.try_into()?;
+    projection.has_undo_marks = schema_of(value) == Some(v6::SCHEMA);
     let place = |stamp: StampV1| projection::Place::from(Timestamp::from(stamp));
     let recent = recent.into_iter().map(|(stamp, location)| Ok((place(stamp), location.try_into()?)));
     let history =

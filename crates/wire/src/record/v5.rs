@@ -35,7 +35,7 @@ pub fn new_field_of(transition: &Transition) -> Option<&'static str> {
 }
 
 /// Follows a fact of version 4.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct FactV5<'a> {
     since: Option<u64>,
     #[serde(borrow)]
@@ -225,7 +225,7 @@ impl<'a> MarkV5<'a> {
 }
 
 /// Collects entries that must be in the order of their names.
-fn sorted<Name: Ord, Value>(
+pub(super) fn sorted<Name: Ord, Value>(
     entries: impl Iterator<Item = Result<(Name, Value), RecordError>>,
 ) -> Result<BTreeMap<Name, Value>, RecordError> {
     let mut map = BTreeMap::new();

@@ -4,7 +4,7 @@
 //! together with the end of its feed, and the reader inherits it when the stream has reached that end.
 
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_store::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
 use plimsoll_wire::http::v1;
 
@@ -30,6 +30,17 @@ impl ReaderProgress {
         let next = closed_time_and_end(app);
         let position = Position { sequence: next.1, ..app.projections.position() };
         Self { position, seen: next.0.clone(), next, seen_elsewhere: None }
+    }
+
+    /// Begins at the start of the feed, for a reader that wants no fact from before a time.
+    pub(crate) fn since(app: &App, time: UnixNanos) -> Self {
+        let mut reader = Self::now(app);
+        reader.position.sequence = 0;
+        if let Some(seen) = &mut reader.seen {
+            // A closed time of zero would mean that it is unknown.
+            seen.time = seen.time.min(UnixNanos::new(time.get().saturating_sub(1).max(1)));
+        }
+        reader
     }
 
     pub(crate) fn after(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
@@ -64,17 +75,33 @@ impl ReaderProgress {
 
     /// Whether the reader has got this change at another member.
     pub(super) fn has_seen(&self, entry: &Entry) -> bool {
+        self.has_seen_fact(entry.sequence, entry.first, entry.last)
+    }
+
+    /// The same for the fact with this sequence, and this first and last stamp.
+    pub(crate) fn has_seen_fact(&self, sequence: u64, first: Timestamp, last: Timestamp) -> bool {
         let Some((seen, up_to)) = &self.seen_elsewhere else { return false };
-        entry.sequence <= *up_to && seen.covers(entry.first, entry.last)
+        sequence <= *up_to && seen.covers(first, last)
+    }
+
+    pub(crate) const fn sequence(&self) -> u64 {
+        self.position.sequence
+    }
+
+    /// The reader's position as text. Call it after reading the data that the reader gets with it.
+    pub(crate) fn bookmark(&self, app: &App) -> String {
+        let mut text = String::new();
+        self.id_writer(app)(self.position.sequence, &mut text);
+        text
     }
 
     /// Moves forward to a sequence. A fact that had left the log before it may now be anywhere up to `moved_up_to`.
-    pub(super) fn advance(&mut self, sequence: u64, moved_up_to: u64) {
+    pub(crate) fn advance(&mut self, sequence: u64, moved_up_to: u64) {
         self.position.sequence = self.position.sequence.max(sequence);
         self.next.1 = self.next.1.max(moved_up_to);
     }
 
-    pub(super) fn update_seen(&mut self, app: &App) {
+    pub(crate) fn update_seen(&mut self, app: &App) {
         if self.inherit() {
             self.next = closed_time_and_end(app);
             self.inherit();
@@ -101,6 +128,7 @@ impl ReaderProgress {
         let positions = events.iter().skip(1).map(|(next, _)| next - 1).chain([self.position.sequence]);
         let mut write_id = self.id_writer(app);
         for (sequence, (_, data)) in positions.zip(events) {
+            text.push_str("id: ");
             write_id(sequence, text);
             text.extend(["\nevent: change\ndata: ", data, "\n\n"]);
         }
@@ -108,8 +136,7 @@ impl ReaderProgress {
 
     pub(super) fn position_event(&self, app: &App, heartbeat: &v1::FeedHeartbeat, text: &mut String) {
         let data = serde_json::to_string(heartbeat).expect("texts and numbers are JSON");
-        self.id_writer(app)(self.position.sequence, text);
-        text.extend(["\nevent: position\ndata: ", &data, "\n\n"]);
+        text.extend(["id: ", &self.bookmark(app), "\nevent: position\ndata: ", &data, "\n\n"]);
     }
 
     /// Writes the ids of events whose data was read before this call.
@@ -128,7 +155,6 @@ impl ReaderProgress {
             if bookmark.position.incarnation != incarnation {
                 writer = None;
             }
-            text.push_str("id: ");
             writer.get_or_insert_with(|| BookmarkWriter::new(&bookmark)).write(sequence, text);
         }
     }

@@ -28,7 +28,7 @@ pub(super) fn count_outcome(
 }
 
 /// Names the members that have to be upgraded, if that is why a write was refused.
-fn problem(plane: &ProjectionPlane, error: WriteError) -> ApiError {
+pub(super) fn problem(plane: &ProjectionPlane, error: WriteError) -> ApiError {
     let earlier: Vec<String> = match (&error, &plane.app.cluster) {
         (WriteError::UpgradeNeeded { protocol, .. }, Some(cluster)) => {
             cluster.members_before(*protocol).iter().map(ToString::to_string).collect()
@@ -161,6 +161,7 @@ pub(super) fn body(artifact: &ArtifactId, transition: &TransitionId, accepted: &
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
         superseded: accepted.superseded,
+        undone: accepted.is_undone,
     }
 }
 

@@ -5,16 +5,18 @@ use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{Decider, Place, RefMark, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::Past;
+use plimsoll_store::projection::{Past, Undone};
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, RefName, Said};
 
+use super::amendments::amendments;
 use super::artifact_path::ArtifactPath;
 use super::cursor::not_found;
 use super::explanation::said;
+use super::past::authorize_removed;
 use super::position::{AtLeast, PreferWait};
 use super::projection;
 use super::retirement::retirement;
-use crate::http::access::{Caller, Scope};
+use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, true_or_false};
@@ -32,6 +34,9 @@ parameters! {
         retired: Option<bool> = true_or_false,
         /// Like `retired`, and an artifact that has come back is also answered with its latest `retirement` and what that has hidden.
         hidden: Option<bool> = true_or_false,
+        /// With `true`, the transitions that are undone are listed too, even if the artifact has no status without them. Like `retired`, it
+        /// is not allowed by `anon_projections`.
+        undone: Option<bool> = true_or_false,
     }
 }
 
@@ -67,23 +72,29 @@ async fn read(
     app: &App,
     (caller, headers): (&Caller, &HeaderMap),
     artifact: ArtifactId,
-    Reach { retired, hidden }: Reach,
+    Reach { retired, hidden, undone }: Reach,
     paging: Paging,
 ) -> Result<Response, ApiError> {
     let tenant = &caller.tenant;
     let limit = paging.limit();
     let before = paging.after(HISTORY_LIST, Place::parse)?;
     let turns = &app.requests.turns;
+    let wants_retired = retired == Some(true) || hidden == Some(true);
+    let undone = if undone == Some(true) { Undone::Included } else { Undone::LeftOut };
+    if wants_retired || undone == Undone::Included {
+        authorize_removed(app, (caller, headers))?;
+    }
     let mut of_retired = None;
-    if retired == Some(true) || hidden == Some(true) {
-        if !caller.has_token {
-            app.authorize(headers, Scope::Read)?;
-        }
-        of_retired = turns.run(caller, || app.projections.hidden_history(tenant, &artifact, before, limit)).await??;
+    if wants_retired {
+        let read = || app.projections.hidden_history(tenant, &artifact, before, limit, undone);
+        of_retired = turns.run(caller, read).await??;
         of_retired.take_if(|(latest, _)| latest.is_revived && hidden != Some(true));
     }
     let (retirement, page) = match of_retired {
         Some((latest, page)) => (Some(retirement(&latest)), Some(page)),
+        None if undone == Undone::Included => {
+            (None, turns.run(caller, || app.projections.history_with_undone(tenant, &artifact, before, limit)).await??)
+        }
         None => (None, turns.run(caller, || app.projections.history(tenant, &artifact, before, limit)).await??),
     };
     let Some(page) = page else { return Err(not_found(app, tenant, &artifact).await) };
@@ -94,7 +105,7 @@ async fn read(
     }))
 }
 
-fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> {
+fn entry(Past { fact, status, repeats }: &Past, caller: &Caller) -> Option<HistoryEntry> {
     let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
     let produced_refs = projection::produced_refs(fact.refs());
     let callback = fact.transition()?.status.is_none();
@@ -113,5 +124,6 @@ fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> 
         occurred_at,
         author,
         callback,
+        amendments: amendments(fact, repeats, caller),
     })
 }

@@ -8,10 +8,11 @@ use http::{HeaderMap, Uri};
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_domain::projection::{AttributeFilter, SearchTerm, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{GroupCount, ListFilter, SinceOrder, Summary};
+use plimsoll_store::projection::{AsOf, GroupCount, ListFilter, SinceOrder, Summary};
 use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups};
 
 use super::accepted_write::updated_at;
+use super::past::{PastTime, unknown_past};
 use super::position::{AtLeast, PreferWait};
 use crate::http::access::Caller;
 use crate::http::app::App;
@@ -121,6 +122,7 @@ problems! {
         Filters,
         Content,
         Prefix,
+        PastTime,
         Paging,
         AtLeast,
         PreferWait,
@@ -131,11 +133,12 @@ pub(super) async fn list_projections(
     app: App,
     ProjectionReader(caller): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
-    Query((selection, at_least)): Query<(Selection, AtLeast)>,
+    Query((selection, (past, at_least))): Query<(Selection, (PastTime, AtLeast))>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let scan = list(app.clone(), caller.clone(), selection);
+    let as_of = past.authorized(&plane, &app, (&caller, &headers))?;
+    let scan = list(app.clone(), caller.clone(), selection, as_of);
     let read = plane.scans.respond(&app.projections, (caller.tenant.clone(), question(&uri)), scan);
     at_least.then(&app, (&caller, &headers), read).await
 }
@@ -148,7 +151,7 @@ fn question(uri: &Uri) -> String {
 
 type Selection = ((Filters, (Content, Prefix)), Paging);
 
-async fn list(app: App, caller: Caller, selection: Selection) -> Result<ProjectionPage, ApiError> {
+async fn list(app: App, caller: Caller, selection: Selection, as_of: Option<AsOf>) -> Result<ProjectionPage, ApiError> {
     let ((filters, (Content { text, attribute }, Prefix { prefix })), paging) = selection;
     let filter = ListFilter {
         prefix: prefix.as_deref().unwrap_or_default(),
@@ -157,6 +160,7 @@ async fn list(app: App, caller: Caller, selection: Selection) -> Result<Projecti
         except_group: filters.except_group.as_deref(),
         text: text.as_ref(),
         attributes: &attribute,
+        as_of,
     };
     let listing =
         Listing { app: &app, caller: &caller, filter, search: SearchText::new(filters.search.as_deref()), paging };
@@ -184,6 +188,7 @@ impl Listing<'_> {
         Ok(ProjectionPage {
             items: page.items.into_iter().map(summary).collect(),
             next: page.next.map(|artifact| page::encode(PROJECTIONS_LIST, artifact.as_str())),
+            unknown: unknown_past(page.unknown),
         })
     }
 
@@ -205,6 +210,7 @@ impl Listing<'_> {
         Ok(ProjectionPage {
             items: page.items.into_iter().map(summary).collect(),
             next: page.next.map(|(since, artifact)| page::encode(list, &format!("{} {artifact}", since.get()))),
+            unknown: unknown_past(page.unknown),
         })
     }
 }
@@ -217,25 +223,35 @@ impl Listing<'_> {
     get,
     path = "/status-groups",
     tag = "projections",
-    params(Content, Prefix),
+    params(Content, Prefix, PastTime),
     responses((status = 200, description = "The groups and the folders.", body = StatusGroups), OfListing),
 )]
 pub(super) async fn list_status_groups(
     app: App,
     ProjectionReader(caller): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
-    Query((content, Prefix { prefix })): Query<(Content, Prefix)>,
+    Query((content, (Prefix { prefix }, past))): Query<(Content, (Prefix, PastTime))>,
     uri: Uri,
+    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    let as_of = past.authorized(&plane, &app, (&caller, &headers))?;
     let asked = (caller.tenant.clone(), question(&uri));
-    plane.scans.respond(&app.projections, asked, count(app.clone(), caller, prefix.unwrap_or_default(), content)).await
+    let scan = count(app.clone(), caller, prefix.unwrap_or_default(), content, as_of);
+    plane.scans.respond(&app.projections, asked, scan).await
 }
 
-async fn count(app: App, caller: Caller, prefix: String, content: Content) -> Result<StatusGroups, ApiError> {
+async fn count(
+    app: App,
+    caller: Caller,
+    prefix: String,
+    content: Content,
+    as_of: Option<AsOf>,
+) -> Result<StatusGroups, ApiError> {
     let filter = ListFilter {
         prefix: &prefix,
         text: content.text.as_ref(),
         attributes: &content.attribute,
+        as_of,
         ..ListFilter::default()
     };
     let read = || app.projections.census(&caller.tenant, filter);
@@ -248,7 +264,13 @@ async fn count(app: App, caller: Caller, prefix: String, content: Content) -> Re
         spellings: spellings.into_iter().take(SPELLINGS_MAX).map(String::from).collect(),
     };
     let items = census.groups.into_iter().map(item).collect();
-    Ok(StatusGroups { items, folders, deepest_folders, complete: census.is_complete })
+    Ok(StatusGroups {
+        items,
+        folders,
+        deepest_folders,
+        complete: census.is_complete,
+        unknown: unknown_past(census.unknown),
+    })
 }
 
 /// List the statuses

@@ -1,22 +1,33 @@
 //! `GET /projections/{artifact_id}`.
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{ProducedRef, RefMark};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::{AsOf, Then, Whole};
 use plimsoll_wire::http::v1;
+use plimsoll_wire::problem::Kind;
 
 use super::accepted_write::updated_at;
 use super::artifact_path::ArtifactPath;
 use super::cursor;
+use super::past::PastTime;
 use super::position::{AtLeast, PreferWait};
 use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, check_none_match, matches_none};
 use crate::http::response::{cacheable_json, entity_tag};
-use crate::projections::routes::cursor::OfCursor;
+use crate::problems;
+use crate::projections::plane::ProjectionPlane;
+
+problems! {
+    OfProjection: NoSuchRoute, NotProjected, InvalidField, PositionGone, PastUnknown, NotYetReplicated;
+}
 
 /// Read the status of an artifact
 ///
@@ -29,6 +40,7 @@ use crate::projections::routes::cursor::OfCursor;
     tag = "projections",
     params(
         ArtifactPath,
+        PastTime,
         AtLeast,
         PreferWait,
         ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
@@ -36,21 +48,41 @@ use crate::projections::routes::cursor::OfCursor;
     ),
     responses(
         (status = 200, description = "The artifact.", body = v1::Projection,
-            headers(("ETag" = String, description = "The version, in double quotes."))),
+            headers(("ETag" = String, description = "The version, in double quotes. Absent with `as_of`."))),
         (status = 304, description = "The client already has the current version.",
             headers(("ETag" = String, description = "The version, in double quotes."))),
-        OfCursor,
+        OfProjection,
     ),
 )]
 pub(super) async fn get_projection(
     app: App,
     ProjectionReader(caller): ProjectionReader,
+    State(plane): State<Arc<ProjectionPlane>>,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
-    Query(at_least): Query<AtLeast>,
+    Query((past, at_least)): Query<(PastTime, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     check_none_match(&headers)?;
-    at_least.then(&app, (&caller, &headers), read(&app, &caller, artifact, &headers)).await
+    let reader = (&caller, &headers);
+    match past.authorized(&plane, &app, reader)? {
+        None => at_least.then(&app, reader, read(&app, &caller, artifact, &headers)).await,
+        // Boxed, so that reads of the present need no room for it.
+        Some(as_of) => Box::pin(at_least.then(&app, reader, read_past(&app, &caller, artifact, as_of))).await,
+    }
+}
+
+/// It has no entity tag, because a version names the present state.
+async fn read_past(app: &App, caller: &Caller, artifact: ArtifactId, as_of: AsOf) -> Result<Response, ApiError> {
+    let read = || app.projections.projection_as_of(&caller.tenant, &artifact, as_of);
+    match app.requests.turns.run(caller, read).await?? {
+        Then::Known(whole) => Ok(cacheable_json(&body(artifact, whole))),
+        Then::Absent => Err(ApiError::new(Kind::NotProjected, "the artifact had no status at that time")),
+        Then::Unknown => {
+            let detail =
+                "the state at that time is not stored: the artifact was purged, or deleted more than once since then";
+            Err(ApiError::new(Kind::PastUnknown, detail))
+        }
+    }
 }
 
 async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &HeaderMap) -> Result<Response, ApiError> {
@@ -64,9 +96,13 @@ async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &Header
     let Some(whole) = app.requests.turns.run(caller, read).await?? else {
         return Err(cursor::not_found(app, tenant, &artifact).await);
     };
+    let body = body(artifact, whole);
+    Ok(([(header::ETAG, entity_tag(&body.committed_version))], cacheable_json(&body)).into_response())
+}
+
+fn body(artifact: ArtifactId, whole: Whole) -> v1::Projection {
     let token = whole.token.to_text();
-    let entity_tag = entity_tag(&token);
-    let body = v1::Projection {
+    v1::Projection {
         artifact_id: artifact.into(),
         since: Some(whole.winner.since().to_text()),
         status: whole.winner.status.into(),
@@ -79,8 +115,7 @@ async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &Header
         produced_refs: produced_refs(&whole.refs),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
-    };
-    Ok(([(header::ETAG, entity_tag)], cacheable_json(&body)).into_response())
+    }
 }
 
 /// Refs in the form they are posted in.

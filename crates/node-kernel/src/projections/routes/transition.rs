@@ -7,7 +7,6 @@ use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::projection::FactKey;
 use plimsoll_store::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
@@ -74,7 +73,7 @@ pub(super) async fn post_transition(
         submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
     let accepted =
         accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match.as_ref()))?;
-    replication.of_write(&accepted, || FactKey::of_transition(&tenant, &transition)).await?;
+    replication.of_write(&accepted, || accepted.key(&tenant, &artifact, &transition)).await?;
     let body = accepted_write::body(&artifact, &transition, &accepted);
     let entity_tag = entity_tag(&body.committed_version);
     let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");

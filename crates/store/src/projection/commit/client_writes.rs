@@ -20,7 +20,9 @@ impl Group<'_> {
     pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
         let Post { submission, expectation, author, common_protocol } = post;
         self.check_fence()?;
-        let known = self.staging.known_transition(tenant, &submission.transition.id)?;
+        let known =
+            self.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
+        let known = known.in_artifact.or(known.elsewhere);
         let head = self.head(tenant, &submission.transition.artifact)?;
         let rows = self.rows(tenant, &head, [&submission.transition])?;
         let verdict =
@@ -79,11 +81,11 @@ impl Group<'_> {
 
     /// A write that was queued before the fence is refused too. A node that leaves hands over what it has once a later request is durable,
     /// and that request can overtake the write.
-    fn check_fence(&self) -> Result<(), WriteError> {
+    pub(super) fn check_fence(&self) -> Result<(), WriteError> {
         self.fence.map_or(Ok(()), |fence| Err(WriteError::Fenced(fence)))
     }
 
-    fn stamp(&mut self) -> Timestamp {
+    pub(super) fn stamp(&mut self) -> Timestamp {
         self.state.clock.stamp(self.now)
     }
 

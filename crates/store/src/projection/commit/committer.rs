@@ -42,6 +42,9 @@ const MENTIONS_TIME_MAX: Duration = Duration::from_secs(60);
 /// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
 const FILTER_SHARE: u64 = 16;
 
+/// The least number of facts from one mark of the log to the next: a page of the feed.
+const FACTS_BETWEEN_MARKS: u64 = 1_000;
+
 /// Owns the write state of a store, and turns groups of writes into batches.
 pub(crate) struct Committer {
     pub(crate) disk: Arc<Disk>,
@@ -60,6 +63,8 @@ pub(crate) struct State {
     had_facts: bool,
     /// The sequence of the latest fact.
     pub(crate) sequence: u64,
+    /// The sequence of the latest mark since the store was opened.
+    marked: u64,
     usages: BTreeMap<TenantId, StoredUsage>,
     /// The facts of the tenants that are not in `usages`. It wraps, as a stored usage may be too high.
     other_facts: u64,
@@ -72,6 +77,13 @@ pub(crate) struct State {
     pub(crate) shared: Arc<Shared>,
     /// The oldest tombstone that has retired an artifact with history in the current group.
     oldest_retirement: Option<UnixNanos>,
+}
+
+impl State {
+    /// Whether the store may hold facts that only members with amendments can read.
+    pub(super) const fn has_amendments_format(&self) -> bool {
+        self.format >= format::WITH_AMENDMENTS
+    }
 }
 
 impl Committer {
@@ -91,6 +103,7 @@ impl Committer {
             had_facts: sequence > 0,
             options,
             sequence,
+            marked: 0,
             mentions: BTreeMap::new(),
             mentions_since: UnixNanos::default(),
             usages: BTreeMap::new(),
@@ -116,7 +129,7 @@ impl Committer {
         if !(1..=MENTIONS_MAX).contains(&mentions.len()) || now.since(*mentions_since) > MENTIONS_TIME_MAX {
             (*mentions, *mentions_since) = (BTreeMap::new(), now);
         }
-        let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
+        let staging = Staging::with_filter(self.disk.engine(), &mut self.filter, self.state.has_amendments_format());
         let fence = self.state.shared.fence();
         Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, fence, now }
     }
@@ -197,23 +210,32 @@ impl Group<'_> {
         let names = (tenant.clone(), artifact.clone());
         let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
         let history = self.staging.history_of(tenant, artifact, &head.history, &self.state.shared.writing);
-        let same = known.as_ref().map(|known| &known.fact).filter(|known| known.transition().is_some());
-        let merged = head.projection.merge((&mut rows, &mut mentions), same, fact, &history)?;
+        let stored = known.as_ref().map(|known| &known.fact);
+        let merged = head.projection.merge((&mut rows, &mut mentions), stored, fact, &history)?;
+        let unchanged = Accepted::unchanged(&head.projection, &merged.fact);
         if merged.merge == Merge::Duplicate {
             self.keep_mentions(names, mentions, &head);
-            return Ok(Accepted::unchanged(&head.projection, fact));
+            return Ok(unchanged);
         }
-        let accepted = Accepted { repeated: false, is_changed: true, ..Accepted::unchanged(&head.projection, fact) };
+        let accepted = Accepted { repeated: false, is_changed: true, ..unchanged };
         let usage = self.usage(tenant)?;
-        let lost = same.and_then(|known| merged.lost_of(known, fact));
-        let reuse = lost.map(|lost| self.reuse(tenant, &merged.fact, lost)).transpose()?;
+        let local_rows = stored.map(|stored| self.rows_for_join(tenant, (stored, fact), &merged)).transpose()?;
         let removal = known.map(|known| self.staging.removal(known)).transpose()?;
         self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
         self.keep_mentions(names, mentions, &head);
         self.raise_format_for(fact);
-        self.keep_reuse(reuse.unwrap_or_default());
+        self.keep_local_rows(local_rows.unwrap_or_default());
+        if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
+            if replaced.id_scope != merged.fact.id_scope {
+                self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes().to_vec());
+            }
+            if merged.erases_from(replaced) {
+                // REWRITE-HOOK
+                tracing::debug!(%tenant, artifact = artifact.as_str(), "erased a value");
+            }
+        }
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.state.sequence = self.next_sequence();
         head.sequence = self.state.sequence;
@@ -383,6 +405,15 @@ impl Group<'_> {
         }
     }
 
+    /// Notes that no fact so far is stamped later than the clock, so that a reader of later facts can begin here.
+    fn mark_log(&mut self) {
+        if self.state.sequence >= self.state.marked + FACTS_BETWEEN_MARKS {
+            self.state.marked = self.state.sequence;
+            let key = layout::mark(self.state.clock.high_water());
+            self.staging.put(Table::Meta, key, v1::encode_number(self.state.sequence));
+        }
+    }
+
     pub(crate) fn usage(&mut self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {
         if let Some(usage) = self.state.usages.get(tenant) {
             return Ok(*usage);
@@ -418,6 +449,7 @@ impl Group<'_> {
             };
         }
         self.keep_clock();
+        self.mark_log();
         let mut changed = Changed::with_capacity(self.changed.len());
         for (key, Change { token, head }) in self.changed {
             let record = v2::encode_head(&head);

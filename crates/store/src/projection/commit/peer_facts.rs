@@ -7,14 +7,16 @@
 use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::{Fact, RefRows};
+use plimsoll_domain::projection::{Fact, IdScope, RefRows};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredWatermark};
 use plimsoll_wire::record::v2::StoredHead;
+use plimsoll_wire::record::v6;
 
 use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
 use crate::projection::commit::budget::{Budget, weight_of};
 use crate::projection::commit::committer::Group;
+use crate::projection::commit::lookup::Known;
 use crate::projection::commit::request::{Accepted, Delivery, Outcome};
 use crate::projection::commit::staging::LocatedFact;
 use crate::projection::layout;
@@ -84,7 +86,7 @@ impl Group<'_> {
 
     fn receive_fact(&mut self, tenant: &TenantId, fact: &Fact) -> Result<Accepted, WriteError> {
         self.observe(fact.last)?;
-        let known = self.staging.known_fact(tenant, fact)?;
+        let Known { in_artifact: known, elsewhere } = self.staging.known_fact(tenant, fact)?;
         // Most are too young, and cost no look at their artifact.
         if known.is_none() && fact.last.time <= self.state.shared.purged_until() {
             let projection = self.head(tenant, fact.artifact())?.projection;
@@ -96,10 +98,29 @@ impl Group<'_> {
         if known.as_ref().is_none_or(|known| known.fact != *fact) {
             self.check_room()?;
         }
-        match known {
-            Some(known) if known.fact.artifact() != fact.artifact() => self.receive_reused_id(tenant, fact, known),
-            known => self.merge(tenant, fact, known),
+        match elsewhere.filter(|_| known.is_none() && fact.id_scope == IdScope::Tenant) {
+            None => self.merge(tenant, fact, known),
+            Some(holder) if self.may_keep_both(fact) => self.keep_both(tenant, fact, holder),
+            Some(holder) => self.keep_earlier(tenant, fact, holder),
         }
+    }
+
+    /// Whether all members can read a transition whose id another artifact has too.
+    fn may_keep_both(&self, arriving: &Fact) -> bool {
+        self.state.has_amendments_format() || v6::is_needed_for(arriving) || self.state.shared.all_read_amendments()
+    }
+
+    /// Two nodes have accepted one transition id for two artifacts. The greater artifact gives up its claim to the id: see [`IdScope`].
+    fn keep_both(&mut self, tenant: &TenantId, fact: &Fact, holder: LocatedFact) -> Result<Accepted, WriteError> {
+        coverage::hit(Mark::IdKeptTwice);
+        let artifacts = [holder.fact.artifact().as_str(), fact.artifact().as_str()];
+        tracing::info!(%tenant, ?artifacts, "two nodes accepted one transition id for two artifacts: both are kept");
+        let within_artifact = |fact: &Fact| Fact { id_scope: IdScope::Artifact, ..fact.clone() };
+        if fact.artifact() > holder.fact.artifact() {
+            return self.merge(tenant, &within_artifact(fact), None);
+        }
+        self.merge(tenant, &within_artifact(&holder.fact), Some(holder))?;
+        self.merge(tenant, fact, None)
     }
 
     fn merge(&mut self, tenant: &TenantId, fact: &Fact, known: Option<LocatedFact>) -> Result<Accepted, WriteError> {
@@ -108,7 +129,7 @@ impl Group<'_> {
     }
 
     /// The head and the refs that a fact is merged into.
-    fn state_for(
+    pub(super) fn state_for(
         &mut self,
         tenant: &TenantId,
         fact: &Fact,
@@ -120,15 +141,10 @@ impl Group<'_> {
         Ok((head, rows))
     }
 
-    /// One transition id for two artifacts, from two nodes: rule 6 of the merge. The smaller effective stamp's content
+    /// The same while a member has an earlier release, which can keep only one of them. The smaller effective stamp's content
     /// stands, and so its artifact; the other artifact is as if it had never had the transition, but for the stamp part
     /// of its token, which does not go back.
-    fn receive_reused_id(
-        &mut self,
-        tenant: &TenantId,
-        fact: &Fact,
-        known: LocatedFact,
-    ) -> Result<Accepted, WriteError> {
+    fn keep_earlier(&mut self, tenant: &TenantId, fact: &Fact, known: LocatedFact) -> Result<Accepted, WriteError> {
         let joined = known.fact.join(fact).fact;
         if joined.body == known.fact.body {
             let is_new = joined != known.fact;
@@ -136,7 +152,7 @@ impl Group<'_> {
             let merged = self.merge(tenant, &joined, Some(known))?;
             self.count_conflicts((tenant, joined.artifact()), 0, usize::from(is_new));
             self.raise_format_for(fact);
-            self.keep_reuse(reuse);
+            self.keep_local_rows(reuse);
             return Ok(merged);
         }
         // All that can fail is read before the first of the two artifacts changes.
@@ -144,7 +160,7 @@ impl Group<'_> {
         let reuse = self.reuse(tenant, &joined, &known.fact)?;
         self.retract(tenant, known)?;
         self.count_conflicts((tenant, joined.artifact()), 0, 1);
-        self.keep_reuse(reuse);
+        self.keep_local_rows(reuse);
         self.admit(tenant, &joined, None, head, rows)
     }
 }

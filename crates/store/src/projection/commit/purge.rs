@@ -67,13 +67,14 @@ impl Group<'_> {
     }
 
     fn purge_fact(&mut self, tenant: &TenantId, head: &mut StoredHead, fact: &Fact) -> Result<(), ReadError> {
-        let known = self.staging.known_fact(tenant, fact)?.filter(|known| known.fact == *fact);
+        let known = self.staging.known_fact(tenant, fact)?.in_artifact.filter(|known| known.fact == *fact);
         let removal = self.staging.removal(known.ok_or(ReadError::Dangling { sequence: head.sequence })?)?;
         let usage = self.usage(tenant)?;
         // From here on nothing fails.
         let usage = self.remove(tenant, head, usage, Some(removal));
         self.set_usage(tenant, usage);
         self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes().to_vec());
+        self.remove_local_rows(tenant, fact);
         self.state.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
-use plimsoll_domain::projection::{Expectation, Fact, Projection, Submission, Token, Transition};
+use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
+use plimsoll_domain::projection::{Expectation, Fact, FactKey, IdScope, Projection, Submission, Token, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredFact};
@@ -12,6 +12,7 @@ use tokio::sync::{oneshot, watch};
 use crate::error::{StoreFailure, WriteError};
 use crate::projection::commit::held_back::Series;
 use crate::projection::commit::queue::Ticket;
+use crate::projection::commit::repairs::{RepairOrder, Target};
 use crate::projection::position::Position;
 
 /// An accepted or repeated write.
@@ -25,6 +26,9 @@ pub struct Accepted {
     pub superseded: bool,
     /// The artifact's token as it stands now.
     pub token: Token,
+    /// Whether it is a repeat of a transition that is undone.
+    pub is_undone: bool,
+    pub id_scope: IdScope,
 }
 
 impl Accepted {
@@ -33,7 +37,19 @@ impl Accepted {
         let winner = projection.winner.as_ref().map(|winner| &winner.transition);
         let superseded = fact.transition().is_some_and(|transition| winner != Some(&transition.id));
         let token = projection.token(fact.artifact()).expect("an artifact with a fact has a token");
-        Self { repeated: true, is_changed: false, superseded, token }
+        Self {
+            repeated: true,
+            is_changed: false,
+            superseded,
+            token,
+            is_undone: fact.is_undone(),
+            id_scope: fact.id_scope,
+        }
+    }
+
+    /// The key under which the accepted transition is stored.
+    pub fn key(&self, tenant: &TenantId, artifact: &ArtifactId, transition: &TransitionId) -> FactKey {
+        FactKey::of_id(tenant, artifact, transition, self.id_scope)
     }
 }
 
@@ -109,6 +125,8 @@ pub(crate) enum Owner {
 pub(crate) enum Work {
     Submit(TenantId, Vec<Post>, Option<Series>),
     Retire(TenantId, ArtifactId, Expectation, Option<Author>),
+    /// Stored facts to undo, redo or erase.
+    Repair(TenantId, RepairOrder, Vec<Target>),
     /// Facts of a peer.
     Receive(Delivery),
     /// Facts that were missing here.
@@ -122,7 +140,9 @@ pub(crate) enum Work {
 impl Work {
     pub(super) fn owner(&self) -> Owner {
         match self {
-            Self::Submit(tenant, ..) | Self::Retire(tenant, ..) => Owner::Tenant(tenant.clone()),
+            Self::Submit(tenant, ..) | Self::Retire(tenant, ..) | Self::Repair(tenant, ..) => {
+                Owner::Tenant(tenant.clone())
+            }
             Self::Receive(delivery) => Owner::Peer(delivery.peer),
             Self::Absorb(_) => Owner::AntiEntropy,
             Self::Meta(_) | Self::Purge(..) => Owner::Node,
@@ -133,6 +153,7 @@ impl Work {
         match self {
             Self::Submit(_, posts, _) => posts.len(),
             Self::Retire(..) => 1,
+            Self::Repair(_, _, targets) => targets.len(),
             Self::Receive(delivery) => delivery.facts.len(),
             Self::Absorb(facts) => facts.len(),
             Self::Meta(_) | Self::Purge(..) => 0,
@@ -141,7 +162,7 @@ impl Work {
 
     /// Whether it is a client's, and kept out by a fence.
     pub(crate) const fn is_of_a_client(&self) -> bool {
-        matches!(self, Self::Submit(..) | Self::Retire(..))
+        matches!(self, Self::Submit(..) | Self::Retire(..) | Self::Repair(..))
     }
 
     /// Whether its sender waits for a disk that hangs. The feed of a peer does: no client waits for it, and it goes on when the disk does.
@@ -169,6 +190,7 @@ impl Work {
         match self {
             Self::Submit(_, posts, _) => posts.iter().map(|post| bytes_of(&post.submission.transition)).sum(),
             Self::Retire(..) => REQUEST_BYTES,
+            Self::Repair(_, _, targets) => REQUEST_BYTES * targets.len(),
             Self::Receive(_) | Self::Absorb(_) => {
                 let facts = self.facts().map(|stored| stored.fact.transition());
                 facts.map(|transition| transition.map_or(REQUEST_BYTES, bytes_of)).sum()

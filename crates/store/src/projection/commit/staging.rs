@@ -6,8 +6,8 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
-use plimsoll_domain::projection::{Body, Fact, FactKey, History, Place, RefKey, RefRows, RefState, Transition};
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::projection::{Fact, FactKey, History, IdScope, Place, RefKey, RefRows, RefState, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
@@ -34,6 +34,8 @@ pub(crate) struct Staging<'a> {
     packing: Packing,
     /// The writer has one. It learns of each fact that is put here.
     filter: Option<&'a mut KeyFilter>,
+    /// Whether a transition may have [`IdScope::Artifact`]. If not, a post saves the second lookup.
+    pub(super) may_have_artifact_ids: bool,
 }
 
 /// A row of the log.
@@ -58,12 +60,12 @@ pub(crate) struct Removal {
 
 impl<'a> Staging<'a> {
     pub(crate) fn over(engine: &'a dyn Engine) -> Self {
-        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None }
+        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None, may_have_artifact_ids: true }
     }
 
     /// The same, where the engine is not asked for facts that `filter` excludes.
-    pub(super) fn with_filter(engine: &'a dyn Engine, filter: &'a mut KeyFilter) -> Self {
-        Self { filter: Some(filter), ..Self::over(engine) }
+    pub(super) fn with_filter(engine: &'a dyn Engine, filter: &'a mut KeyFilter, may_have_artifact_ids: bool) -> Self {
+        Self { filter: Some(filter), may_have_artifact_ids, ..Self::over(engine) }
     }
 
     pub(crate) fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
@@ -125,7 +127,7 @@ impl<'a> Staging<'a> {
     }
 
     /// The fact at a location of the log that something points to.
-    fn fact_at(&self, location: FactLocation) -> Result<StoredFact, ReadError> {
+    pub(super) fn fact_at(&self, location: FactLocation) -> Result<StoredFact, ReadError> {
         self.fact_near(location, &mut None)
     }
 
@@ -143,50 +145,9 @@ impl<'a> Staging<'a> {
         packed_facts::fact_in(&last.insert(pack).row, location)?.ok_or_else(dangling)
     }
 
-    /// The stored fact with the same transition id; for a tombstone, the artifact's stored one.
-    pub(crate) fn known_fact(&self, tenant: &TenantId, fact: &Fact) -> Result<Option<LocatedFact>, ReadError> {
-        match fact.transition() {
-            Some(transition) => self.known_transition(tenant, &transition.id),
-            None => self.known_tombstone(tenant, fact.artifact()),
-        }
-    }
-
-    /// The fact of a transition id.
-    pub(crate) fn known_transition(
-        &self,
-        tenant: &TenantId,
-        id: &TransitionId,
-    ) -> Result<Option<LocatedFact>, ReadError> {
-        let is_it = |fact: &Fact| fact.transition().is_some_and(|transition| transition.id == *id);
-        self.known(tenant, FactKey::of_transition(tenant, id), is_it)
-    }
-
-    /// The one tombstone of an artifact that is kept.
-    pub(crate) fn known_tombstone(
-        &self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-    ) -> Result<Option<LocatedFact>, ReadError> {
-        let is_it = |fact: &Fact| matches!(&fact.body, Body::Tombstone(buried) if buried == artifact);
-        self.known(tenant, FactKey::of_tombstone(tenant, artifact), is_it)
-    }
-
-    fn known(
-        &self,
-        tenant: &TenantId,
-        key: FactKey,
-        is_it: impl Fn(&Fact) -> bool,
-    ) -> Result<Option<LocatedFact>, ReadError> {
-        if self.filter.as_ref().is_some_and(|filter| !filter.may_contain(key)) {
-            return Ok(None);
-        }
-        let Some(value) = self.get(Table::Identity, &key.bytes())? else { return Ok(None) };
-        let location = v2::decode_location(&value)?;
-        let StoredFact { tenant: owner, fact } = self.fact_at(location)?;
-        if owner != *tenant || !is_it(&fact) {
-            return Err(ReadError::Dangling { sequence: location.sequence });
-        }
-        Ok(Some(LocatedFact { location, fact }))
+    /// `false` only if no fact has this key.
+    pub(super) fn may_contain(&self, key: FactKey) -> bool {
+        self.filter.as_ref().is_none_or(|filter| filter.may_contain(key))
     }
 
     /// The facts of an artifact, by place, tombstones and hidden ones included. They are read as they are taken.
@@ -243,6 +204,7 @@ impl<'a> Staging<'a> {
         if let Some(filter) = &mut self.filter {
             filter.insert(key);
         }
+        self.may_have_artifact_ids |= fact.id_scope == IdScope::Artifact;
         (location, bytes)
     }
 
@@ -259,7 +221,7 @@ impl<'a> Staging<'a> {
     }
 
     /// Takes a fact out of the log and out of the history of its artifact. Its identity stays: what takes its place, a
-    /// joined fact or a greater tombstone, has the same one.
+    /// joined fact or a greater tombstone, usually has the same one.
     pub(crate) fn remove_fact(&mut self, tenant: &TenantId, history: &mut StoredHistory, removal: Removal) {
         let Removal { known: LocatedFact { location, fact }, rest } = removal;
         match history.recent.iter().position(|(place, _)| *place == fact.place()) {

@@ -258,6 +258,16 @@ fn decide(group: &mut Group<'_>, request: &mut Request, budget: &mut Budget) -> 
             }
             *posts = undecided.collect();
         }
+        Work::Repair(tenant, order, targets) => {
+            let mut undecided = std::mem::take(targets).into_iter();
+            while !budget.is_spent()
+                && let Some(target) = undecided.next()
+            {
+                outcomes.push(group.repair(tenant, order, &target));
+                budget.spend(if target.is_deletion() { weight_of(None) } else { 1 });
+            }
+            *targets = undecided.collect();
+        }
         Work::Receive(delivery) => group.receive(delivery, outcomes, budget),
         Work::Absorb(facts) => group.absorb(facts, outcomes, budget),
         Work::Retire(tenant, artifact, expectation, author) => {

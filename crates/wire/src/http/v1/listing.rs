@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::UnknownPast;
 use super::attributes::{AttributeValue, Attributes};
 
 /// An artifact in a list, without its refs.
@@ -52,6 +53,10 @@ pub struct ProjectionPage {
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]
     pub next: Option<String>,
+    /// With `as_of`, the artifacts that may be missing from this page. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub unknown: Option<UnknownPast>,
 }
 
 /// How many artifacts have which status.
@@ -67,6 +72,10 @@ pub struct StatusGroups {
     pub deepest_folders: Vec<String>,
     /// `false` if the prefix has over 250,000 artifacts. Only the first 250,000 are counted then.
     pub complete: bool,
+    /// With `as_of`, the artifacts that may be missing from the counts. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub unknown: Option<UnknownPast>,
 }
 
 /// The artifacts whose statuses are spellings of one status.

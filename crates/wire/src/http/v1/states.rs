@@ -169,6 +169,10 @@ open_enums! {
     RefReason {
         Alone = "alone", Resolved = "resolved", Later = "later",
     }
+    /// Why an undo leaves an effect in place.
+    RemainderReason {
+        Purged = "purged", RepeatedStatus = "repeated_status", ResolvedRef = "resolved_ref", EarlierTime = "earlier_time",
+    }
     /// The state of a node, as it reports it.
     NodeState {
         Starting = "starting", CatchingUp = "catching_up", Ready = "ready", ClockFenced = "clock_fenced",

@@ -10,7 +10,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::attributes::{AttributeChange, Attributes, IntoAttribute, RefName, read_posted};
-use super::{PostTransition, ProducedRef};
+use super::{Amendments, PostTransition, ProducedRef};
 
 /// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title, a URL or attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -233,6 +233,9 @@ pub struct HistoryEntry {
     /// Present, and `true`, if it was posted without a status.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub callback: bool,
+    /// What was done to it later.
+    #[serde(flatten)]
+    pub amendments: Amendments,
 }
 
 impl<'a> From<&'a HistoryEntry> for Change<'a> {

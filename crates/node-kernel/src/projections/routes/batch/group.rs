@@ -226,10 +226,11 @@ async fn under_replicated(
     lines: &[Named],
     outcomes: &[Outcome],
 ) -> BTreeMap<usize, ApiError> {
-    let is_untold = |(_, _, outcome): &(_, _, &Outcome)| outcome.as_ref().is_ok_and(|accepted| !feed.of(accepted));
-    let key = |line: &Remembered| FactKey::of_transition(&sender.tenant, &line.transition);
-    let (places, keys): (Vec<usize>, Vec<FactKey>) =
-        decided(lines, outcomes).filter(is_untold).map(|(place, line, _)| (place, key(line))).unzip();
+    let untold = decided(lines, outcomes).filter_map(|(place, line, outcome)| {
+        let accepted = outcome.as_ref().ok().filter(|accepted| !feed.of(accepted))?;
+        Some((place, accepted.key(&sender.tenant, &line.artifact, &line.transition)))
+    });
+    let (places, keys): (Vec<usize>, Vec<FactKey>) = untold.unzip();
     if keys.is_empty() {
         return BTreeMap::new();
     }

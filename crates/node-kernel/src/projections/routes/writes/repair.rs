@@ -1,0 +1,245 @@
+//! `POST /writes/undo`, `/writes/redo` and `/writes/erase`. Each request takes one bounded step, and the node keeps nothing between steps.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use plimsoll_cluster::projection::catching_up::CaughtUp;
+use plimsoll_domain::id::{Author, TenantId};
+use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::error::WriteError;
+use plimsoll_store::projection::{Position, RepairJob, RepairMode, RepairOrder};
+use plimsoll_wire::http::v1::{EraseRequest, RepairStep, UndoRequest};
+use plimsoll_wire::peer::HAS_AMENDMENTS;
+use serde::de::DeserializeOwned;
+
+use super::place::{position_of, sequence_at};
+use super::{repair_report, selection};
+use crate::http::access::{Caller, Scope};
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::{NoQuery, from_json, read_whole};
+use crate::http::page::{self, List};
+use crate::http::response::json;
+use crate::http::scopes::Need;
+use crate::problems;
+use crate::projections::plane::ProjectionPlane;
+use crate::projections::routes::accepted_write;
+
+const STEPS_LIST: List = List::with_letter(b's');
+
+const FIELDS_MAX: usize = 256;
+
+/// No value of a field is longer.
+const CONTAINING_BYTES_MAX: usize = 4_096;
+
+const EMPTY_SELECTION: &str =
+    "must have at least one of author, since, until, prefix, artifact_id, transition_id and deletions";
+
+problems! {
+    OfRepair with JSON_BODY: PositionGone, MigrationPending, ClockFenced, UpgradeNeeded, DiskFull;
+}
+
+/// Undo writes
+///
+/// Takes the selected transitions and deletions out of the merge. Each artifact gets the state that its remaining writes give. The writes stay
+/// stored, and a retry of one stays undone. It needs the scope `write`.
+///
+/// A request takes one step of up to 1,000 writes. Repeat it at the same node with `after` until `next` is `null`. The first step fetches the
+/// writes of all other members, for up to ten seconds. It is safe to stop anywhere, and to start again at any node.
+#[utoipa::path(
+    post,
+    path = "/writes/undo",
+    tag = "writes",
+    request_body(content = UndoRequest, content_type = "application/json"),
+    responses((status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep), OfRepair),
+)]
+pub(super) async fn undo_writes(
+    State(plane): State<Arc<ProjectionPlane>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (sender, body) = read(&plane, request, Scope::Write).await?;
+    take_step(&plane, sender, Intent::of_undo(Repair::Undo, body)?).await
+}
+
+/// Redo writes
+///
+/// Brings back the selected writes that are undone. The latest of undo and redo wins. It takes steps as an undo does, and needs the scope `write`.
+#[utoipa::path(
+    post,
+    path = "/writes/redo",
+    tag = "writes",
+    request_body(content = UndoRequest, content_type = "application/json"),
+    responses((status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep), OfRepair),
+)]
+pub(super) async fn redo_writes(
+    State(plane): State<Arc<ProjectionPlane>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (sender, body) = read(&plane, request, Scope::Write).await?;
+    take_step(&plane, sender, Intent::of_undo(Repair::Redo, body)?).await
+}
+
+/// Erase values
+///
+/// Removes titles, URLs or attributes from the selected transitions for good, even from hidden and undone ones. A transition then behaves as
+/// if it had never named those fields. Earlier backups keep the values. It takes steps as an undo does, and needs the scope `admin`.
+#[utoipa::path(
+    post,
+    path = "/writes/erase",
+    tag = "writes",
+    request_body(content = EraseRequest, content_type = "application/json"),
+    responses((status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep), OfRepair),
+)]
+pub(super) async fn erase_writes(
+    State(plane): State<Arc<ProjectionPlane>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (sender, body) = read(&plane, request, Scope::Admin).await?;
+    take_step(&plane, sender, Intent::of_erasure(body)?).await
+}
+
+struct Sender {
+    tenant: TenantId,
+    author: Author,
+    /// Examples show the values of artifacts, so a token that can only write gets none.
+    may_read: bool,
+}
+
+async fn read<Body: DeserializeOwned>(
+    plane: &ProjectionPlane,
+    request: Request,
+    scope: Scope,
+) -> Result<(Sender, Body), ApiError> {
+    let (head, body) = request.into_parts();
+    let (tenant, author) = plane.authorize_write(&head.headers, scope.into())?;
+    NoQuery::of(&head.uri)?;
+    let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
+    let may_read = plane.app.access.identify(&head.headers, Need::READ_PROJECTIONS).is_ok();
+    Ok((Sender { tenant, author, may_read }, from_json(&text)?))
+}
+
+/// A valid request.
+struct Intent {
+    repair: Repair,
+    selection: Selection,
+    is_dry_run: bool,
+    after: Option<String>,
+}
+
+impl Intent {
+    fn of_undo(repair: Repair, body: UndoRequest) -> Result<Self, ApiError> {
+        let selection = selection::from_body(&body.selection)?;
+        if selection.is_everything() {
+            return Err(invalid("selection", EMPTY_SELECTION));
+        }
+        Ok(Self { repair, selection, is_dry_run: body.dry_run, after: body.after })
+    }
+
+    fn of_erasure(body: EraseRequest) -> Result<Self, ApiError> {
+        let selection = selection::from_body(&body.selection)?;
+        match &body.containing {
+            None if selection.is_everything() => return Err(invalid("selection", EMPTY_SELECTION)),
+            None if body.fields.is_empty() => return Err(invalid("fields", "must not be empty without containing")),
+            Some(text) if text.is_empty() || text.len() > CONTAINING_BYTES_MAX => {
+                return Err(invalid("containing", format!("must have 1 to {CONTAINING_BYTES_MAX} bytes")));
+            }
+            _ => {}
+        }
+        if body.fields.len() > FIELDS_MAX {
+            return Err(invalid("fields", format!("must have at most {FIELDS_MAX} items")));
+        }
+        let mut fields = BTreeSet::new();
+        for (index, text) in body.fields.iter().enumerate() {
+            fields.insert(Field::parse(text).map_err(|rule| invalid(&format!("fields[{index}]"), rule))?);
+        }
+        let repair = Repair::Erase(Erasure { fields, containing: body.containing });
+        Ok(Self { repair, selection, is_dry_run: body.dry_run, after: body.after })
+    }
+}
+
+/// What one step of a repair passes to the next.
+#[derive(Clone, Copy)]
+struct Progress {
+    position: Position,
+    started_at: UnixNanos,
+    is_current: bool,
+    has_examples: bool,
+}
+
+impl Progress {
+    fn to_text(self) -> String {
+        let Self { position, started_at, is_current, has_examples } = self;
+        page::encode(STEPS_LIST, &format!("{position} {} {is_current} {has_examples}", started_at.get()))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let text = page::decode(STEPS_LIST, text)?;
+        let [position, started_at, is_current, has_examples] = Vec::from_iter(text.split(' '))[..] else { return None };
+        Some(Self {
+            position: position.parse().ok()?,
+            started_at: UnixNanos::new(started_at.parse().ok()?),
+            is_current: is_current.parse().ok()?,
+            has_examples: has_examples.parse().ok()?,
+        })
+    }
+}
+
+async fn take_step(plane: &ProjectionPlane, sender: Sender, intent: Intent) -> Result<Response, ApiError> {
+    let Sender { tenant, author, may_read } = sender;
+    let Intent { repair, selection, is_dry_run, after } = intent;
+    let projections = &plane.app.projections;
+    let _permit = plane.app.requests.limits.batches.acquire_as(&Caller::with_token(&tenant))?;
+    if !plane.all_members_speak(HAS_AMENDMENTS) {
+        let error = WriteError::UpgradeNeeded { feature: "undoing or erasing writes", protocol: HAS_AMENDMENTS };
+        return Err(accepted_write::problem(plane, error));
+    }
+    let (progress, regions_missing) = match after {
+        None => begin(plane).await,
+        Some(text) => {
+            let progress = Progress::parse(&text);
+            (progress.ok_or_else(|| invalid("after", "must be the `next` of the previous response"))?, Vec::new())
+        }
+    };
+    let Progress { position, started_at, is_current, has_examples } = progress;
+    let mode = match (is_dry_run, may_read && !has_examples) {
+        (false, _) => RepairMode::Apply,
+        (true, false) => RepairMode::Count,
+        (true, true) => RepairMode::CountWithExamples,
+    };
+    let order = RepairOrder { repair, author, started_at, is_current };
+    let job = RepairJob { order, selection, purge_cutoff: plane.purge_cutoff(), mode };
+    plane.clock_checked().await;
+    let step = projections.repair(&tenant, &job, sequence_at(projections, position)?).await?;
+    if mode == RepairMode::Apply && step.changed > 0 {
+        let RepairOrder { repair, author, .. } = &job.order;
+        plane.writes.repaired(repair, step.changed);
+        tracing::info!(%tenant, %author, ?repair, writes = step.changed, "repaired writes");
+    }
+    let has_examples = has_examples || !step.examples.is_empty();
+    let next =
+        step.next.map(|sequence| Progress { position: position_of(projections, sequence), has_examples, ..progress });
+    Ok(json(&RepairStep {
+        changed: step.changed,
+        unchanged: step.unchanged,
+        examples: step.examples.into_iter().map(repair_report::example).collect(),
+        remainders: step.remainders.into_iter().map(repair_report::remainder).collect(),
+        started_at: started_at.to_text(),
+        current: is_current,
+        regions_missing,
+        next: next.map(Progress::to_text),
+    }))
+}
+
+/// Fetches the writes of the other members. Returns the start of the repair, and the regions whose writes may be missing.
+async fn begin(plane: &ProjectionPlane) -> (Progress, Vec<String>) {
+    let CaughtUp { is_current, regions_missing } = match &plane.app.cluster {
+        Some(cluster) => cluster.catch_up_with_all().await,
+        None => CaughtUp { is_current: !plane.app.lacks_peer_port, ..CaughtUp::ALONE },
+    };
+    let projections = &plane.app.projections;
+    let started_at = projections.progress().latest;
+    let progress = Progress { position: position_of(projections, 0), started_at, is_current, has_examples: false };
+    (progress, regions_missing.iter().map(ToString::to_string).collect())
+}

@@ -1,0 +1,98 @@
+//! Describes the examples of a repair, and what an undo cannot take back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::projection::{Field, Projection};
+use plimsoll_store::projection::{Example, Remainder};
+use plimsoll_wire::http::v1::{self, FieldChange, RemainderReason, RepairExample};
+use serde_json::Value;
+
+/// The fields of an example, in the order in which they are shown.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Shown {
+    Status,
+    Since,
+    Metadata(Field),
+    Refs,
+}
+
+impl Shown {
+    fn name(&self) -> String {
+        match self {
+            Self::Status => "status".to_owned(),
+            Self::Since => "since".to_owned(),
+            Self::Metadata(field) => field.to_string(),
+            Self::Refs => "refs".to_owned(),
+        }
+    }
+}
+
+pub(super) fn example((artifact, example): (ArtifactId, Example)) -> RepairExample {
+    let without_values = |field: &Field| FieldChange { field: field.to_string(), before: None, after: None };
+    let changes = match example {
+        Example::Merged { before, after } => differences(&values(&before), &values(&after)),
+        Example::Erased(fields) => fields.iter().map(without_values).collect(),
+    };
+    RepairExample { artifact_id: artifact.into(), changes }
+}
+
+/// What readers see of an artifact.
+fn values(projection: &Projection) -> BTreeMap<Shown, Value> {
+    let Some(winner) = &projection.winner else { return BTreeMap::new() };
+    let metadata = projection.metadata();
+    let mut values = BTreeMap::new();
+    values.insert(Shown::Status, winner.status.as_str().into());
+    values.insert(Shown::Since, winner.since().to_text().into());
+    values.extend(metadata.title.map(|title| (Shown::Metadata(Field::Title), title.as_str().into())));
+    values.extend(metadata.url.map(|url| (Shown::Metadata(Field::Url), url.as_str().into())));
+    for (name, value) in projection.registers.values() {
+        values.insert(Shown::Metadata(Field::Attribute(name.clone())), value.to_json());
+    }
+    if projection.refs.count > 0 {
+        values.insert(Shown::Refs, projection.refs.count.into());
+    }
+    values
+}
+
+fn differences(before: &BTreeMap<Shown, Value>, after: &BTreeMap<Shown, Value>) -> Vec<FieldChange> {
+    let fields = BTreeSet::from_iter(before.keys().chain(after.keys()));
+    let changed = fields.into_iter().filter(|field| before.get(field) != after.get(field));
+    let change = |field: &Shown| FieldChange {
+        field: field.name(),
+        before: before.get(field).cloned(),
+        after: after.get(field).cloned(),
+    };
+    changed.map(change).collect()
+}
+
+pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::Remainder {
+    let (reason, transition, detail) = match remainder {
+        Remainder::Purged => (
+            RemainderReason::Purged,
+            None,
+            "the deletion stays, because the artifact is purged: post it again, or take it from a backup",
+        ),
+        Remainder::RepeatedStatus(id) => (
+            RemainderReason::RepeatedStatus,
+            Some(id),
+            "the status stays, because a later transition has repeated it: undo that one too, or set the right status",
+        ),
+        Remainder::ResolvedRef(id) => (
+            RemainderReason::ResolvedRef,
+            Some(id),
+            "a ref stays resolved, because that was posted under the id of this transition: undo it too, or remove the ref",
+        ),
+        Remainder::EarlierTime(id) => (
+            RemainderReason::EarlierTime,
+            Some(id),
+            "this transition keeps the earlier time that a repeat gave it: post its values again under a new id",
+        ),
+    };
+    v1::Remainder {
+        artifact_id: artifact.into(),
+        transition_id: transition.map(String::from),
+        reason: reason.to_string(),
+        detail: detail.to_owned(),
+    }
+}
