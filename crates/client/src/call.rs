@@ -281,6 +281,19 @@ impl Client {
         }
     }
 
+    /// Continues a series of requests at the node of the previous one, and updates `route`. Only a failure lets the request go to another
+    /// node, so that neither a load balancer nor a node that has become nearer makes the series start again.
+    pub(crate) async fn call_continuing(&self, route: &mut Option<Route>, call: &Call) -> Result<Answer, Error> {
+        if let Some(route) = route
+            && let Ok(answer) = self.staying_on(route).call_once(route.at, call).await
+        {
+            return Ok(answer);
+        }
+        let (next, result) = self.call_somewhere(call).await;
+        *route = Some(next);
+        result
+    }
+
     fn may_skip_hung_node(&self, call: &Call) -> bool {
         let is_repeatable = matches!(call.repeat, Repeat::Read | Repeat::Idempotent);
         let is_pinned = call.only.is_some() || matches!(self.affinity, Affinity::Only(_));

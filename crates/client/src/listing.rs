@@ -26,6 +26,8 @@ pub struct ListQuery {
     pub attributes: Vec<(String, String)>,
     /// The order.
     pub order: ListOrder,
+    /// The state at this time, in RFC 3339, instead of the present one. The response names the artifacts whose state is `unknown`.
+    pub as_of: Option<String>,
 }
 
 impl ListQuery {
@@ -102,6 +104,7 @@ impl Client {
             ("except_group", query.except_group.as_deref()),
             ("text", query.text.as_deref()),
             ("order", order),
+            ("as_of", query.as_of.as_deref()),
         ];
         let mut path = with_parameters("/projections", &parameters);
         query.push_attributes_to(&mut path)?;
@@ -120,12 +123,13 @@ impl Client {
         self.status_groups_matching(&query).await
     }
 
-    /// Like [`Client::status_groups`], for the prefix, the text and the attributes of a query. All statuses are counted, whichever it selects.
+    /// Like [`Client::status_groups`], for the prefix, the text, the attributes and the time of a query. It counts all statuses.
     ///
     /// # Errors
     /// The request was rejected, as attributes are by earlier releases, or the retries are exhausted.
     pub async fn status_groups_matching(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
-        let parameters = [("prefix", query.prefix.as_deref()), ("text", query.text.as_deref())];
+        let parameters =
+            [("prefix", query.prefix.as_deref()), ("text", query.text.as_deref()), ("as_of", query.as_of.as_deref())];
         let mut path = with_parameters("/status-groups", &parameters);
         query.push_attributes_to(&mut path)?;
         self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await

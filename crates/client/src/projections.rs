@@ -129,7 +129,12 @@ impl Client {
         self.history_with("hidden", artifact_id, query).await
     }
 
-    async fn history_with(&self, switch: &str, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
+    pub(crate) async fn history_with(
+        &self,
+        switch: &str,
+        artifact_id: &str,
+        query: &PageQuery,
+    ) -> Result<HistoryPage, Error> {
         let mut path = projection_path(artifact_id).map_err(Error::unsent)?;
         path.push_str("/transitions");
         push_query(&mut path, switch, "true");
@@ -176,7 +181,7 @@ impl Client {
         self.call_json(&self.about(artifact_id, "/conflicts")?).await
     }
 
-    fn about(&self, artifact_id: &str, what: &str) -> Result<Call, Error> {
+    pub(crate) fn about(&self, artifact_id: &str, what: &str) -> Result<Call, Error> {
         let mut path = projection_path(artifact_id).map_err(Error::unsent)?;
         path.push_str(what);
         let demand = self.demand(artifact_id)?.map(Box::new);

@@ -15,6 +15,7 @@ mod session;
 mod tokens;
 mod validation;
 mod world;
+mod writes;
 
 use std::num::NonZeroU32;
 use std::time::Duration;

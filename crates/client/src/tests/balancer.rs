@@ -14,13 +14,13 @@ use super::{TOKEN, accepted, cursor, transition};
 use crate::recent_writes::DRIFT_MAX;
 use crate::{Client, CursorQuery, Digest, Outcome, PageQuery, PostOptions, Precondition, RetryPolicy};
 
-fn of(node: &'static str, mut reply: Reply) -> Reply {
+pub(super) fn of(node: &'static str, mut reply: Reply) -> Reply {
     let Reply::Answer(answer) = &mut reply else { panic!("only an answer names its node") };
     answer.headers_mut().insert("plimsoll-node", node.parse().unwrap());
     reply
 }
 
-fn refused_by(node: &'static str) -> Reply {
+pub(super) fn refused_by(node: &'static str) -> Reply {
     of(node, Reply::problem(Kind::OtherNode))
 }
 
@@ -29,12 +29,12 @@ fn cursor_of(node: &'static str) -> Reply {
 }
 
 /// Enough refusals for the client to give up its node.
-fn only(node: &'static str) -> impl Iterator<Item = Reply> {
+pub(super) fn only(node: &'static str) -> impl Iterator<Item = Reply> {
     (0..16).map(move |_| refused_by(node))
 }
 
 /// The node that each request was for, or `any`.
-fn wanted(balancer: &Node) -> Vec<String> {
+pub(super) fn wanted(balancer: &Node) -> Vec<String> {
     balancer.finished().iter().map(|request| request.header("plimsoll-node").unwrap_or("any").to_owned()).collect()
 }
 
