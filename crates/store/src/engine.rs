@@ -7,6 +7,7 @@
 //! An engine knows nothing of transitions, tenants or versions: keys and values are bytes, grouped in [`Table`]s whose
 //! meaning is the layout module's. Every engine passes the same conformance suite, in `engine/conformance.rs`.
 
+pub mod compact;
 pub mod fjall;
 pub mod memory;
 pub mod redb;
@@ -27,6 +28,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 use thiserror::Error;
+
+use self::compact::Compact;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EngineOptions {
@@ -328,6 +331,11 @@ pub trait Engine: Send + Sync + 'static {
     /// Free bytes that background work may need at once, in addition to commits.
     fn room_needed(&self) -> u64 {
         0
+    }
+
+    /// Its full compaction. Without one, removed rows may stay in the files.
+    fn compaction(&self) -> Option<&dyn Compact> {
+        None
     }
 
     /// What the operator has to do, if damage was found in either plane of the engine's data directory.

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::engine::compact::Compact;
 use crate::engine::{BadRow, Batch, Direction, Engine, EngineError, KeyRange, Plane, Rows, Table};
 
 const DAMAGED: &str = "DAMAGED";
@@ -150,6 +151,10 @@ impl Engine for WatchedEngine {
 
     fn room_needed(&self) -> u64 {
         self.engine.room_needed()
+    }
+
+    fn compaction(&self) -> Option<&dyn Compact> {
+        self.engine.compaction()
     }
 
     fn damage(&self) -> Option<&'static str> {

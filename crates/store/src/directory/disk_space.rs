@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::durable_mark::DurableMark;
+use crate::engine::compact::Compact;
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Rows, Table};
 use crate::projection::commit::engine_recovery::sequence_of;
 
@@ -157,6 +158,10 @@ impl Engine for SpaceAwareEngine {
 
     fn room_needed(&self) -> u64 {
         self.engine.room_needed()
+    }
+
+    fn compaction(&self) -> Option<&dyn Compact> {
+        self.engine.compaction()
     }
 }
 

@@ -37,11 +37,14 @@
 //!   `engine/fjall/memtables.rs`.
 //! - A table is synced all at once, and an obsolete file is deleted by the thread that releases it last. Both would stall writes: see
 //!   `engine/fjall/writeback.rs` and `engine/fjall/reclaimer.rs`.
+//! - A removed row stays in journals and tables until later writes happen to push it out: see `engine/fjall/full_compaction.rs`.
 //!
 //! It owns one thread, which flushes and compacts. Those of this module merge tables, sync them early, and free memory and disk space.
 
 mod compaction;
 mod errors;
+mod full_compaction;
+mod interruptible;
 mod journal_cleanup;
 mod journal_sync;
 mod memtables;
@@ -70,12 +73,13 @@ use ::fjall::{
     AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable, Snapshot,
 };
 
-use self::compaction::{Compactor, TABLE_BYTES, merges_from};
+use self::compaction::{Compactor, largest_merge};
 use self::errors::translate;
 use self::journal_sync::Journal;
 use self::memtables::{Memtable, Memtables};
 use self::reclaimer::Reclaimer;
 use self::worker::{Work, Worker};
+use super::compact::Compact;
 use super::reopening::Reopenable;
 use super::{
     Batch, Direction, Engine, EngineError, EngineOptions, KeyRange, Plane, Rows, Table, catch_panic, create_directory,
@@ -247,7 +251,9 @@ impl Files {
         self.check_syncs()?;
         let write_out = || self.database.persist(PersistMode::Buffer).map_err(translate);
         write_out()?;
-        let synced = self.journal.lock().unwrap_or_else(PoisonError::into_inner).sync(&self.reclaimer);
+        // A full compaction syncs too, and only one thread gets an error. So the lock is held until the failure is noted.
+        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        let synced = journal.sync(&self.reclaimer);
         // The worker or another thread may have met a failure meanwhile.
         synced.and_then(|()| write_out()).inspect_err(|_| self.failed.store(true, Ordering::Release))?;
         self.check_syncs()
@@ -391,34 +397,15 @@ impl Engine for Fjall {
         let Ok(files) = self.files.files() else { return 0 };
         JOURNAL_BYTES + files.keyspaces.iter().map(largest_merge).max().unwrap_or_default()
     }
+
+    fn compaction(&self) -> Option<&dyn Compact> {
+        Some(self)
+    }
 }
 
 /// Whether commits have to wait for a keyspace.
 fn is_behind(keyspace: &Keyspace) -> bool {
     keyspace.sealed_memtable_count() >= SEALED_MEMTABLES_MAX || keyspace.l0_table_count() >= LEVEL_ZERO_TABLES_MAX
-}
-
-/// About how many bytes the next merge of a keyspace may write. Level zero is merged with all of the next one, which is not given more
-/// once it has as many tables as level zero may have; of others one table is, with those that it overlaps.
-fn largest_merge(keyspace: &Keyspace) -> u64 {
-    let version = keyspace.tree.current_version();
-    let levels: Vec<(u64, u64)> = version
-        .iter_levels()
-        .enumerate()
-        .filter(|(at, level)| *at == 0 || !level.is_empty())
-        .map(|(_, level)| (level.size(), level.table_count() as u64))
-        .collect();
-    let first_level_tables = u64::from(merges_from(keyspace));
-    let pairs = levels.iter().zip(levels.iter().skip(1)).enumerate();
-    let merges = pairs.map(|(at, ((upper, tables), (lower, overlapped)))| {
-        let table = TABLE_BYTES.max(lower / overlapped);
-        if at == 0 {
-            upper + lower.min(&((first_level_tables + 1) * table))
-        } else {
-            (upper + lower) / tables + 2 * table
-        }
-    });
-    merges.max().unwrap_or_default()
 }
 
 /// Makes a whole database under its final name, or none.
@@ -442,6 +429,7 @@ fn open_database(path: &Path, options: EngineOptions, plane: Plane) -> Result<(D
         .worker_threads(1)
         .max_journaling_size(JOURNAL_BYTES_MAX)
         .max_cached_files(Some(open_files::cached_max()))
+        .with_compaction_filter_factories(Arc::new(interruptible::filters))
         .open()
         .map_err(translate)?;
     let keyspace = |table: &Table| database.keyspace(table.name(), keyspace_options).map_err(translate);

@@ -7,6 +7,7 @@ use std::time::Instant;
 use plimsoll_test_size::{small_or_full, small_or_long};
 use tempfile::TempDir;
 
+use super::compaction::{TABLE_BYTES, merges_from};
 use super::*;
 
 /// Some seconds of work, on the slowest machine.

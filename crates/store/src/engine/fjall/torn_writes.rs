@@ -26,6 +26,9 @@ const TRAILER: &[u8] = b"FJL\x03";
 const ROW: u8 = 2;
 const CLEAR: u8 = 4;
 
+/// How the extension of a file with the truncated part of a journal begins.
+const CUT_END: &str = "cut-";
+
 /// Cuts the newest journal of a folder before the first batch that a power cut has torn. Returns whether there was one.
 pub(super) fn cut(folder: &Path) -> Result<bool, EngineError> {
     let (path, _) = newest(folder)?;
@@ -45,7 +48,7 @@ pub(super) fn cut(folder: &Path) -> Result<bool, EngineError> {
     if begin == journal.len() || broken == Broken::Wrong && !has_hole(&journal, begin, looked_at) {
         return Ok(false);
     }
-    let kept = path.with_extension(format!("cut-{begin}"));
+    let kept = path.with_extension(format!("{CUT_END}{begin}"));
     fs::write(&kept, &journal[begin..])?;
     tracing::warn!(
         journal = %path.display(),
@@ -56,6 +59,17 @@ pub(super) fn cut(folder: &Path) -> Result<bool, EngineError> {
     file.set_len(begin as u64)?;
     file.sync_all()?;
     Ok(true)
+}
+
+/// Removes the truncated parts that were kept. They may have values that were erased since.
+pub(super) fn remove_cut_ends(folder: &Path) -> Result<(), EngineError> {
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|extension| extension.to_string_lossy().starts_with(CUT_END)) {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
 }
 
 /// The length of the intact batches at the start of a journal.
