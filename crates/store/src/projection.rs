@@ -13,12 +13,14 @@
 //! | how a reader goes on at another node | `bookmark`, `closed_time` |
 //! | where replicas differ | `anti_entropy` |
 //! | how retired artifacts are purged | `purging` |
+//! | when erased and purged bytes leave the disk | `compaction` |
 //! | which rows there are on the disk | `layout`, `packed_facts` |
 
 pub(crate) mod anti_entropy;
 mod bookmark;
 mod closed_time;
 pub(crate) mod commit;
+mod compaction;
 pub(crate) mod conflicts;
 mod cursor_cache;
 pub(crate) mod feed;
@@ -50,6 +52,7 @@ pub use commit::losing_contents::REUSES_MAX;
 pub use commit::repairs::RepairOrder;
 pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
+pub use compaction::{CompactionCounts, CompactionState};
 pub use cursor_cache::{Cursor, CursorEntry, Presence};
 pub use feed::{ArtifactState, Change, Changes, FactPage, Stamps};
 pub use history::{Past, Retirement, Undone};

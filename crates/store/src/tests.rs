@@ -23,6 +23,7 @@ use crate::{Accepted, StoredIdentity};
 
 mod anti_entropy;
 mod attributes;
+mod compaction;
 mod conflicts;
 mod durability;
 mod engine_recovery;

@@ -10,6 +10,7 @@
 //! | Meta | `gone/` sequence | a fact of the checkpoint that was taken out after it |
 //! | Meta | `closed` | the latest closed time that was stored, and the tags of its members |
 //! | Meta | `mark/` time | a sequence up to which no fact has a later stamp |
+//! | Meta | `compaction/needed`, `compaction/done` | a count of erasures and purges, and how many of them a compaction has covered |
 //! | Meta | `restored` | nothing: facts that this node had stamped may be missing |
 //! | Meta | `horizon` | what members of earlier versions have agreed to purge |
 //! | Meta | `binding`, `forget/` key of a head | a promise of theirs: removed |
@@ -64,6 +65,10 @@ pub(crate) const GONE_PREFIX: &[u8] = b"gone/";
 pub(crate) const CLOSED: &[u8] = b"closed";
 /// Meta: the prefix of marks.
 pub(crate) const MARK_PREFIX: &[u8] = b"mark/";
+/// Meta: how many changes have left bytes in the files that must go.
+pub(crate) const COMPACTION_NEEDED: &[u8] = b"compaction/needed";
+/// Meta: that count when the last successful compaction began.
+pub(crate) const COMPACTION_DONE: &[u8] = b"compaction/done";
 /// Meta: there from a restore until the node has its own facts back.
 pub(crate) const RESTORED: &[u8] = b"restored";
 

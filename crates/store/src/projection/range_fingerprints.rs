@@ -73,6 +73,8 @@ struct State {
     changed: BTreeSet<u8>,
     /// The keys of the rows that record removals since the checkpoint.
     gone: Vec<Vec<u8>>,
+    /// Whether a compaction waits for the next checkpoint.
+    is_demanded: bool,
 }
 
 impl RangeFingerprints {
@@ -159,7 +161,18 @@ impl RangeFingerprints {
             CheckpointWhen::Closing => 1,
         };
         let state = self.lock();
-        state.is_complete && (sequence.saturating_sub(state.checkpoint) >= enough || state.gone.len() >= GONE_MAX)
+        let has_changed = sequence.saturating_sub(state.checkpoint) >= enough || state.gone.len() >= GONE_MAX;
+        state.is_complete && (has_changed || state.is_demanded)
+    }
+
+    /// Makes a checkpoint due, if the stored one has the hash of a fact that was removed. Any thread may call this.
+    pub(crate) fn demand_checkpoint(&self) {
+        let mut state = self.lock();
+        state.is_demanded = !state.gone.is_empty();
+    }
+
+    pub(crate) fn is_checkpoint_demanded(&self) -> bool {
+        self.lock().is_demanded
     }
 
     /// The rows of a checkpoint, to be committed at once.
@@ -172,6 +185,7 @@ impl RangeFingerprints {
         }
         state.gone.drain(..).for_each(|row| batch.remove(Table::Meta, row));
         state.checkpoint = sequence;
+        state.is_demanded = false;
         batch
     }
 

@@ -10,6 +10,7 @@ use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::{Notify, watch};
 
 use crate::error::{Fence, StoreFailure};
+use crate::projection::compaction::Compactions;
 use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
 use crate::projection::layout;
 use crate::projection::range_fingerprints::RangeFingerprints;
@@ -93,6 +94,7 @@ pub(crate) struct Shared {
     pub(crate) has_late_tombstone: AtomicBool,
     /// Asks the cluster, if the node is in one.
     pub(crate) all_read_amendments: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
+    pub(crate) compactions: Compactions,
     /// The time that the writer spends on groups.
     pub(crate) writing: Stopwatch,
     /// The time that the syncer spends on groups.
@@ -115,6 +117,7 @@ impl Shared {
         cache_bytes: u64,
         identity: StoredIdentity,
         fingerprints: RangeFingerprints,
+        compactions: Compactions,
     ) -> Self {
         let hasher = hasher(identity);
         Self {
@@ -132,6 +135,7 @@ impl Shared {
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
             all_read_amendments: OnceLock::new(),
+            compactions,
             writing: Stopwatch::default(),
             syncing: Stopwatch::default(),
             hangs: watch::Sender::new(false),

@@ -30,6 +30,7 @@ use crate::projection::commit::head_cache::{self, Heads};
 use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::commit::request::Accepted;
 use crate::projection::commit::staging::{LocatedFact, Removal, Staging, retired_with_history};
+use crate::projection::compaction::Compactions;
 use crate::projection::cursor_cache::CursorEntry;
 use crate::projection::layout;
 use crate::projection::range_fingerprints::{FactChange, RangeFingerprints};
@@ -74,6 +75,8 @@ pub(crate) struct State {
     /// When `mentions` was last empty.
     mentions_since: UnixNanos,
     pub(crate) fingerprint: Fingerprint,
+    /// The row [`layout::COMPACTION_NEEDED`].
+    pub(super) compactions_needed: u64,
     pub(crate) shared: Arc<Shared>,
     /// The oldest tombstone that has retired an artifact with history in the current group.
     oldest_retirement: Option<UnixNanos>,
@@ -93,7 +96,8 @@ impl Committer {
         let sequence = layout::read_meta(&*engine, layout::SEQUENCE, v1::decode_number)?;
         let fingerprint = layout::read_meta(&*engine, layout::FINGERPRINT, v1::decode_fingerprint)?;
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
-        let shared = Arc::new(Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges));
+        let compactions = Compactions::open(&*engine, &options)?;
+        let shared = Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges, compactions);
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         let state = State {
             node: identity.node,
@@ -109,7 +113,8 @@ impl Committer {
             usages: BTreeMap::new(),
             other_facts: fingerprint.count,
             fingerprint,
-            shared,
+            compactions_needed: shared.compactions.needed(),
+            shared: Arc::new(shared),
             oldest_retirement: None,
         };
         Ok(Self {
@@ -146,6 +151,7 @@ impl Committer {
             committed = committed.and(self.disk.commit(batch));
         }
         self.state.shared.fingerprints.apply(fact_changes);
+        self.state.shared.compactions.set_needed(self.state.compactions_needed);
         // After the commit: a purge that begins later than this sees the heads itself.
         let until = self.state.shared.purged_until();
         if self.state.oldest_retirement.take().is_some_and(|at| at <= until) {
@@ -232,7 +238,7 @@ impl Group<'_> {
                 self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes().to_vec());
             }
             if merged.erases_from(replaced) {
-                // REWRITE-HOOK
+                self.need_compaction();
                 tracing::debug!(%tenant, artifact = artifact.as_str(), "erased a value");
             }
         }

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Fact, FactKey};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::record::v1;
 use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::Table;
@@ -75,7 +76,15 @@ impl Group<'_> {
         self.set_usage(tenant, usage);
         self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes().to_vec());
         self.remove_local_rows(tenant, fact);
+        self.need_compaction();
         self.state.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Notes that this group removes bytes which have to leave the engine's files: see [`crate::projection::compaction`].
+    pub(super) fn need_compaction(&mut self) {
+        self.state.compactions_needed += 1;
+        let count = v1::encode_number(self.state.compactions_needed);
+        self.staging.put(Table::Meta, layout::COMPACTION_NEEDED.to_vec(), count);
     }
 }

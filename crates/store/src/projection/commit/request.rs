@@ -135,6 +135,8 @@ pub(crate) enum Work {
     Meta(Vec<(Vec<u8>, Option<Vec<u8>>)>),
     /// Artifacts to purge that were retired by a moment, by key of their heads.
     Purge(UnixNanos, Vec<Vec<u8>>),
+    /// Notes that the engine's files are to be compacted.
+    NeedCompaction,
 }
 
 impl Work {
@@ -145,7 +147,7 @@ impl Work {
             }
             Self::Receive(delivery) => Owner::Peer(delivery.peer),
             Self::Absorb(_) => Owner::AntiEntropy,
-            Self::Meta(_) | Self::Purge(..) => Owner::Node,
+            Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction => Owner::Node,
         }
     }
 
@@ -156,7 +158,7 @@ impl Work {
             Self::Repair(_, _, targets) => targets.len(),
             Self::Receive(delivery) => delivery.facts.len(),
             Self::Absorb(facts) => facts.len(),
-            Self::Meta(_) | Self::Purge(..) => 0,
+            Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction => 0,
         }
     }
 
@@ -172,7 +174,7 @@ impl Work {
 
     /// Whether it writes rows without advancing the sequence.
     pub(super) const fn changes_no_sequence(&self) -> bool {
-        matches!(self, Self::Meta(_) | Self::Purge(..))
+        matches!(self, Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction)
     }
 
     /// The facts of other nodes.
@@ -189,7 +191,7 @@ impl Work {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Submit(_, posts, _) => posts.iter().map(|post| bytes_of(&post.submission.transition)).sum(),
-            Self::Retire(..) => REQUEST_BYTES,
+            Self::Retire(..) | Self::NeedCompaction => REQUEST_BYTES,
             Self::Repair(_, _, targets) => REQUEST_BYTES * targets.len(),
             Self::Receive(_) | Self::Absorb(_) => {
                 let facts = self.facts().map(|stored| stored.fact.transition());

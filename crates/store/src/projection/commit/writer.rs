@@ -146,7 +146,7 @@ impl Writer {
     }
 
     /// Continues the rebuild of the range fingerprints, and commits a checkpoint if one is due. Returns whether it did. On a full disk
-    /// it writes none: the next start replays more of the log.
+    /// it writes one only for a compaction: the next start replays more of the log.
     fn update_fingerprints(&mut self, when: CheckpointWhen) -> bool {
         let disk = Arc::clone(&self.committer.disk);
         let _write_lock = disk.write_lock();
@@ -155,7 +155,10 @@ impl Writer {
         }
         let State { sequence, fingerprint, .. } = self.committer.state;
         self.shared.fingerprints.catch_up(disk.engine(), sequence, fingerprint);
-        if !self.shared.fingerprints.is_due(sequence, when) || matches!(self.room(), Room::Short { .. }) {
+        if !self.shared.fingerprints.is_due(sequence, when) {
+            return false;
+        }
+        if !self.shared.fingerprints.is_checkpoint_demanded() && matches!(self.room(), Room::Short { .. }) {
             return false;
         }
         disk.commit(self.shared.fingerprints.checkpoint(sequence)).map_err(|error| fail(&self.shared, &error)).is_ok()
@@ -287,6 +290,10 @@ fn decide(group: &mut Group<'_>, request: &mut Request, budget: &mut Budget) -> 
         Work::Purge(until, artifacts) => {
             *outcomes = group.purge(*until, artifacts);
             budget.spend(usize::MAX);
+        }
+        Work::NeedCompaction => {
+            group.need_compaction();
+            budget.spend(1);
         }
     }
     if work.writes() == 0 { Completion::Fully } else { Completion::Partly }
