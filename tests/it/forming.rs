@@ -2,6 +2,7 @@
 
 mod backups;
 mod churn;
+mod compaction;
 mod init;
 mod key;
 mod machine;

@@ -4,6 +4,7 @@
 //! changed. A new file is a new version; a changed one breaks compatibility.
 
 mod attributes;
+mod compaction;
 mod descriptions;
 mod environments;
 mod grpc;

@@ -1,4 +1,4 @@
-//! Reads the status of a cluster, and removes members.
+//! Reads the status of a cluster, removes members, and compacts their files.
 //!
 //! Each of these requests is about one node: with several URLs it goes to the one that the client uses at the moment,
 //! and is retried only there. Otherwise the result could be about the wrong node, or the wrong node could leave.
@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use http::header::CONNECTION;
 use http::{HeaderValue, Method};
-use plimsoll_wire::http::v1::{ClusterFormed, ClusterStatus, Health};
+use plimsoll_wire::http::v1::{ClusterCompaction, ClusterFormed, ClusterStatus, Health};
 use plimsoll_wire::problem::Kind;
 
 use crate::attempts::Repeat;
@@ -25,6 +25,10 @@ const LEAVING_TIME_MAX: Duration = Duration::from_secs(95);
 
 /// A node waits a minute for its cluster to accept writes, and then finishes its last round of requests.
 const INIT_TIME_MAX: Duration = Duration::from_secs(90);
+
+/// A node fetches the members' writes for up to 10 s, and then waits up to 15 s for each to begin, or 5 s for its state.
+const COMPACTION_START_TIME_MAX: Duration = Duration::from_secs(25);
+const COMPACTION_REPORT_TIME_MAX: Duration = Duration::from_secs(5);
 
 const PROBING_TIME_MAX: Duration = Duration::from_secs(3);
 
@@ -110,6 +114,25 @@ impl Client {
             return Err(Error::unsent(Cause::InvalidArgument { argument: "the node id", rule: "it is 16 hex digits" }));
         }
         self.command(command(Method::DELETE, format!("/cluster/members/{node_id}"))).await
+    }
+
+    /// Has all members rewrite the files of their statuses, without erased values and purged artifacts. It returns once they have begun.
+    /// Call [`Client::compaction`] until none is running. A member that is not running in this response has not got the request.
+    ///
+    /// # Errors
+    /// `forbidden`, or the retries are exhausted.
+    pub async fn start_compaction(&self) -> Result<ClusterCompaction, Error> {
+        let call = Call { takes: COMPACTION_START_TIME_MAX, ..command(Method::POST, "/cluster/compaction".to_owned()) };
+        decode(&self.call_here(call).await?, Repeat::Idempotent)
+    }
+
+    /// Reads where each member stands with compacting its files.
+    ///
+    /// # Errors
+    /// `forbidden`, or the retries are exhausted.
+    pub async fn compaction(&self) -> Result<ClusterCompaction, Error> {
+        let call = Call { takes: COMPACTION_REPORT_TIME_MAX, ..Call::get("/cluster/compaction".to_owned()) };
+        decode(&self.call_here(call).await?, Repeat::Read)
     }
 
     /// Disconnects the node that the client uses from the other nodes, or reconnects it, for tests. Only nodes of

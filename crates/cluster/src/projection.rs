@@ -8,6 +8,7 @@ pub mod acknowledging;
 pub(crate) mod anti_entropy;
 pub mod bookmarks;
 pub mod catching_up;
+pub mod compaction;
 pub(crate) mod data_of_departed;
 pub(crate) mod earlier_releases;
 pub(crate) mod feed_choice;

@@ -193,6 +193,7 @@ async fn route(
         Endpoint::Token => facts::token(context, body).await,
         Endpoint::Held => facts::held(context, body).await,
         Endpoint::Covered => facts::covered(context, body).await,
+        Endpoint::Compaction => facts::compact(context, peer, body).await,
         Endpoint::Horizon => Ok(whole(horizon::answer(context, peer).await?)),
         Endpoint::Promise => Ok(whole(encode_no_promise())),
 

@@ -1,5 +1,6 @@
 //! The commands of operators: forming a cluster, members, the ledger, and certificates.
 
+pub(crate) mod compacting;
 pub(crate) mod forgetting;
 pub(crate) mod forming;
 pub(crate) mod ledger;

@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::arguments::{
     Arguments, Command, DataCommand, EnvironmentsCommand, PackagesCommand, RepositoriesCommand, command,
 };
-use crate::cluster::{forgetting, forming, ledger, members, tls};
+use crate::cluster::{compacting, forgetting, forming, ledger, members, tls};
 use crate::comparison::CompareArguments;
 use crate::failure::Failure;
 use crate::options::Global;
@@ -90,6 +90,7 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
         | DataCommand::Members
         | DataCommand::Leave
         | DataCommand::Forget(_)
+        | DataCommand::Compact
         | DataCommand::Ledger(_) => global.as_operator()?.client(PATIENCE, notices),
         _ => global.client(PATIENCE, notices),
     }
@@ -168,6 +169,7 @@ pub(crate) async fn ask(
         DataCommand::Members => members::members(client, printer).await,
         DataCommand::Leave => members::leave(client, printer).await,
         DataCommand::Forget(arguments) => forgetting::run(client, arguments, printer).await,
+        DataCommand::Compact => compacting::run(client, printer).await,
     }
 }
 

@@ -26,9 +26,10 @@
 //! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
 //! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
 //! | 22 | facts of [version 5](crate::record::v5) |
-//! | 23 | facts of [version 6](crate::record::v6) |
+//! | 23 | facts of [version 6](crate::record::v6), and the request [`compaction`] |
 
 pub mod blobs;
+pub mod compaction;
 pub mod ledger;
 pub mod management;
 pub mod v1;

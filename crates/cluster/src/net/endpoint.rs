@@ -51,6 +51,8 @@ pub(crate) enum Endpoint {
     Held,
     /// Asks which of some facts are stored with their times and resolved refs.
     Covered,
+    /// Starts a compaction of the node's files, or asks for its state.
+    Compaction,
     /// Compares the purge horizons of protocol 7 and older.
     Horizon,
     /// Asks for consent to a purge. Only protocol 7 and older send it, and it is always declined.
@@ -96,6 +98,7 @@ const NAMES: &[(Endpoint, &str)] = &[
     (Endpoint::Token, "token"),
     (Endpoint::Held, "held"),
     (Endpoint::Covered, "covered"),
+    (Endpoint::Compaction, "compaction"),
     (Endpoint::Horizon, "horizon"),
     (Endpoint::Promise, "promise"),
     (Endpoint::Ledger, "ledger"),

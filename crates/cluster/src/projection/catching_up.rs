@@ -57,7 +57,7 @@ impl Cluster {
     }
 }
 
-async fn catch_up_with(context: &Context, node: NodeId) -> Result<(), RunError> {
+pub(super) async fn catch_up_with(context: &Context, node: NodeId) -> Result<(), RunError> {
     let link = context.roster.link(node).ok_or(LinkError::Ended)?;
     let tip = timeout(ANSWER_TIME_MAX, ask_tip(&link)).await.map_err(|_| LinkError::Ended)??;
     tokio::select! {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
+use plimsoll_wire::peer::compaction::Question;
 use plimsoll_wire::peer::v1::{
     decode_ask_covered, decode_ask_held, decode_ask_refs, decode_ask_token, decode_fingerprint, decode_follow,
     decode_question, encode_held, encode_token,
@@ -16,7 +17,7 @@ use crate::context::{Context, is_set};
 use crate::managed_tokens::replication;
 use crate::net::link::{Body, FrameReader, LinkError, streamed, whole};
 use crate::projection::earlier_releases::FactForm;
-use crate::projection::{anti_entropy, feed_out, read_repair};
+use crate::projection::{anti_entropy, compaction, feed_out, read_repair};
 
 /// Starts an outgoing feed.
 pub(super) async fn follow(context: Arc<Context>, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
@@ -70,6 +71,11 @@ pub(super) async fn differ(context: &Context, peer: NodeId, body: Incoming) -> R
     let question = decode_question(&frame_of(body).await?)?;
     let answer = anti_entropy::answer(context, question, FactForm::for_peer(context, peer)).await?;
     answer.map(whole).ok_or(Refused::Status(StatusCode::SERVICE_UNAVAILABLE))
+}
+
+pub(super) async fn compact(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
+    let question = Question::decode(&frame_of(body).await?)?;
+    Ok(whole(compaction::answer(context, peer, question).await.encode()))
 }
 
 /// Fetches all that the caller has: it is about to leave.

@@ -413,4 +413,12 @@ Examples:
   $ plimsoll cluster forget --down-for 1h"
     )]
     Forget(ForgetArguments),
+    /// Remove erased and purged values from the files of all members now
+    ///
+    /// Each member rewrites the files of its statuses, and keeps serving. The command waits for all of them. It exits with 3 if a member
+    /// cannot be reached or fails, and with 5 if a member uses redb or sled. Requires the cluster key or an API token with the admin scope.
+    #[command(after_help = "\
+Example:
+  $ plimsoll cluster compact")]
+    Compact,
 }

@@ -45,7 +45,10 @@ pub(super) const NOUNS: [Noun; 3] = [
     Noun {
         name: "cluster",
         about: Some("Form a cluster, manage its members and ledger, or migrate or benchmark a node"),
-        verbs: &["key", "init", "status", "members", "leave", "forget", "ledger", "events", "tls", "migrate", "bench"],
+        verbs: &[
+            "key", "init", "status", "members", "leave", "forget", "ledger", "events", "tls", "compact", "migrate",
+            "bench",
+        ],
     },
     Noun { name: "packages", about: None, verbs: &["push", "pull", "manifest"] },
 ];

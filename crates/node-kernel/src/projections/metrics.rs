@@ -98,6 +98,13 @@ fn render_store(projections: &Projections, text: &mut String) {
     counter(text, "plimsoll_forgotten_facts_total", help).value(projections.purged_transitions());
     let help = "Artifacts that were deleted before this time are purged. 0 before the first purge since the start.";
     gauge(text, "plimsoll_horizon_timestamp_seconds", help).value(projections.purged_until().get() / 1_000_000_000);
+
+    let compactions = projections.compaction_counts();
+    let help = "Compactions of the files of statuses, which remove erased and purged values.";
+    counter(text, "plimsoll_compactions_total", help)
+        .by("outcome", [("completed", compactions.completed), ("failed", compactions.failed)]);
+    let help = "1 while the files of statuses may have values that were erased or purged.";
+    gauge(text, "plimsoll_compaction_needed", help).value(u8::from(compactions.is_needed));
 }
 
 #[cfg(test)]

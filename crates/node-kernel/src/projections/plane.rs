@@ -7,6 +7,7 @@ use http::HeaderMap;
 use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::purge_until;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::{CompactionState, Projections};
 use plimsoll_wire::peer::{HAS_AMENDMENTS, HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES, OLDEST};
 
 use super::artifact_index::ArtifactIndex;
@@ -63,6 +64,9 @@ impl ProjectionPlane {
         });
         supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.feed).run());
         supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane.scans), SharedScans::expire);
+        if app.projections.compaction_state() != CompactionState::Unsupported {
+            supervisor.spawn(HOUSEKEEPING, app.projections.clone(), Projections::compact_when_due);
+        }
         // A member without its peer port is cut off: it cannot confirm a purge.
         if !app.lacks_peer_port {
             let retention = plane.settings.retention;

@@ -2,6 +2,7 @@
 
 mod activity;
 mod client_program;
+mod compaction;
 mod event_origin;
 mod events;
 mod init;
@@ -22,6 +23,7 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Overview>> {
         .routes(routes!(client_program::get_client))
         .routes(routes!(members::get_cluster))
         .routes(routes!(init::init_cluster))
+        .routes(routes!(compaction::start_compaction, compaction::get_compaction))
         .routes(routes!(members::post_leave))
         .routes(routes!(members::delete_member))
         .routes(routes!(members::put_cut, members::delete_cut))

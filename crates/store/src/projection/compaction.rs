@@ -193,11 +193,12 @@ impl Projections {
         self.compaction_state()
     }
 
-    /// Runs the compactions that become due. It ends only if the engine has none. Dropping it stops the one that runs.
+    /// Runs the compactions that become due. It never ends, and dropping it stops the one that runs.
+    ///
+    /// # Panics
+    /// If the state is `Unsupported`.
     pub async fn compact_when_due(self) {
-        if self.engine.compaction().is_none() {
-            return;
-        }
+        assert!(self.engine.compaction().is_some(), "the engine can compact");
         let compactions = &self.shared.compactions;
         let mut earliest = Instant::now();
         loop {
@@ -234,7 +235,7 @@ impl Projections {
         let limits = self.limits(reserve, Arc::clone(&cancel.0));
         // The thread holds a handle, so the store is not closed before the thread has ended.
         let store = self.clone();
-        let compact = move || store.engine.compaction().map_or(Ok(()), |engine| engine.compact(&limits));
+        let compact = move || store.engine.compaction().expect("the task has checked it").compact(&limits);
         let compacted = spawn_blocking(compact).await.map_err(|_| Failure::Panicked)?;
         if let Err(CompactionError::Engine(EngineError::Damaged { detail })) = &compacted {
             self.note_damage(&BadRow { plane: Plane::Projection, detail: detail.clone() });

@@ -6,6 +6,7 @@
 mod attributes;
 mod backup;
 mod cluster;
+mod compaction;
 mod comparison;
 mod directives;
 mod environments;
@@ -38,6 +39,7 @@ pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, Backu
 pub use cluster::{
     ClusterFormed, ClusterMember, ClusterStatus, IssuerStatus, MemberName, RefusedTokens, UnreachableSeed,
 };
+pub use compaction::{ClusterCompaction, MemberCompaction};
 pub use comparison::{ComparedChange, Comparison, ComparisonSide};
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
@@ -67,10 +69,10 @@ pub use rollout::{
 };
 use states::typed_fields;
 pub use states::{
-    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,
-    FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState,
-    RefKind, RefReason, RemainderReason, RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind,
-    StepState, Strategy, TokenSource, TokenState, WaitKind,
+    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, CompactionState, DeploymentSource, Direction,
+    EvidenceKind, FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason,
+    PullRequestState, RefKind, RefReason, RemainderReason, RepositoryState, RequestState, RunnerKind, SideKind,
+    SourceKind, StepKind, StepState, Strategy, TokenSource, TokenState, WaitKind,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, TokenPage};
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};

@@ -182,6 +182,11 @@ open_enums! {
     MemberState {
         Alive = "alive", Suspect = "suspect", Down = "down", Gone = "gone",
     }
+    /// Where a member stands with compacting its files.
+    CompactionState {
+        Done = "done", Scheduled = "scheduled", Running = "running", Failed = "failed", Unsupported = "unsupported",
+        UpgradeNeeded = "upgrade_needed", Unreachable = "unreachable",
+    }
     /// Where an API token is kept.
     TokenSource {
         Managed = "managed", Settings = "settings", Local = "local",
