@@ -3,6 +3,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::mpsc;
 use std::sync::{Mutex, Once};
 
+use plimsoll_test_size::small_or_full;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::*;
@@ -237,4 +238,35 @@ fn a_cancelled_compaction_loses_nothing_at_any_stage() {
             Err(error) => assert!(matches!(error, CompactionError::Cancelled), "{error}"),
         }
     }
+}
+
+/// Small flushes keep the other merges busy, so that they meet the compaction in each level.
+#[test]
+fn rows_that_change_during_compactions_keep_their_latest_values() {
+    let (_folder, engine) = open();
+    let head = keyspace(&engine, Table::Head);
+    let mut expected = BTreeMap::new();
+    thread::scope(|scope| {
+        let compactions = scope.spawn(|| (0..small_or_full(1, 4)).try_for_each(|_| engine.compact(&unlimited())));
+        for step in (0_u64..).take_while(|_| !compactions.is_finished()) {
+            let key = xxh3_64(&step.to_le_bytes()) % 2_000;
+            assert_eq!(engine.get(Table::Head, &key.to_be_bytes()).unwrap().as_ref(), expected.get(&key));
+            if step % 3 == 0 {
+                remove(&engine, Table::Head, key);
+                expected.remove(&key);
+            } else {
+                put(&engine, Table::Head, key, noise(step, 256));
+                expected.insert(key, noise(step, 256));
+            }
+            if step % 50 == 0 {
+                flush(&head);
+                engine.files.files().unwrap().compactor.wake();
+            }
+        }
+        compactions.join().unwrap().unwrap();
+    });
+    engine.sync().unwrap();
+    drop(head);
+    engine.reopen().unwrap();
+    assert_eq!(rows(&engine, Table::Head), expected);
 }
