@@ -64,9 +64,14 @@ impl Context {
     pub(crate) fn when(&self, time: Option<&str>, region: Option<&str>) -> Markup {
         html! {
             @if let Some(time) = time {
-                span.when { (self.ago(time)) } " "
-                @if let Some(region) = region.filter(|_| !self.nodes.members.is_empty()) { span.where title="The region that accepted it" { (region) } " " }
+                span.when { (self.ago(time)) } " " (self.region_column(region))
             }
+        }
+    }
+
+    pub(crate) fn region_column(&self, region: Option<&str>) -> Markup {
+        html! {
+            @if let Some(region) = region.filter(|_| !self.nodes.members.is_empty()) { span.where title="The region that accepted it" { (region) } " " }
         }
     }
 

@@ -24,6 +24,7 @@ mod pages;
 mod parts;
 mod regions;
 mod session;
+mod shell;
 mod state;
 mod status;
 mod tabs;

@@ -1,5 +1,7 @@
 //! The templates of the pages. Each reads what it shows from the API, and then writes its HTML.
 
+pub(crate) mod activity;
+mod amendments;
 pub(crate) mod artifact;
 pub(crate) mod artifacts;
 mod attributes;

@@ -5,11 +5,11 @@ use maud::html;
 
 use crate::api::Read;
 use crate::context::Context;
-use crate::links;
+use crate::links::{self, Url};
 use crate::page::Page;
 use crate::pages::{
-    artifact, artifacts, build, cluster, comparison, directive, environment, environments, home, package, packages,
-    replicas, tree, trunk, whereabouts,
+    activity, artifact, artifacts, build, cluster, comparison, directive, environment, environments, home, package,
+    packages, replicas, tree, trunk, whereabouts,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,6 +21,7 @@ pub(crate) enum View {
     Compare,
     Artifacts,
     Artifact,
+    Activity,
     Replicas,
     Directives,
     Directive,
@@ -37,7 +38,7 @@ pub(crate) enum View {
 }
 
 impl View {
-    pub(crate) const ALL: [(&str, Self); 20] = [
+    pub(crate) const ALL: [(&str, Self); 21] = [
         (links::HOME, Self::Home),
         (links::WHERE, Self::Where),
         (links::ENVIRONMENTS, Self::Environments),
@@ -45,6 +46,7 @@ impl View {
         (links::COMPARE, Self::Compare),
         (links::ARTIFACTS, Self::Artifacts),
         (links::ARTIFACT, Self::Artifact),
+        (links::ACTIVITY, Self::Activity),
         (links::REPLICAS, Self::Replicas),
         (links::DIRECTIVES, Self::Directives),
         (links::DIRECTIVE, Self::Directive),
@@ -64,7 +66,7 @@ impl View {
     pub(crate) const fn section(self) -> &'static str {
         match self {
             Self::Home | Self::Where => "Where is my change?",
-            Self::Artifacts | Self::Artifact | Self::Replicas => "Artifacts",
+            Self::Artifacts | Self::Artifact | Self::Activity | Self::Replicas => "Artifacts",
             Self::Directives | Self::Directive | Self::Folder | Self::Revisions | Self::Revision => "Directives",
             Self::Packages | Self::Package => "Packages",
             Self::Environments | Self::Environment | Self::Compare => "Environments",
@@ -76,13 +78,19 @@ impl View {
     }
 
     pub(crate) const fn shows_artifacts(self) -> bool {
-        matches!(self, Self::Home | Self::Where | Self::Artifacts | Self::Artifact)
+        matches!(self, Self::Home | Self::Where | Self::Artifacts | Self::Artifact | Self::Activity)
     }
 
     pub(crate) const fn shows_ledger(self) -> bool {
         !matches!(
             self,
-            Self::Artifacts | Self::Artifact | Self::Replicas | Self::Cluster | Self::SignIn | Self::Unknown
+            Self::Artifacts
+                | Self::Artifact
+                | Self::Activity
+                | Self::Replicas
+                | Self::Cluster
+                | Self::SignIn
+                | Self::Unknown
         )
     }
 
@@ -95,6 +103,11 @@ impl View {
         self.compares() || matches!(self, Self::Where)
     }
 
+    /// Another address for the same page, if the meaning of this one changes with time.
+    pub(crate) fn lasting_address(self, context: &Context) -> Option<Url> {
+        if self == Self::Activity { activity::lasting_address(context) } else { None }
+    }
+
     pub(crate) async fn page(self, context: &Context) -> Read<Page> {
         match self {
             Self::Where if context.query.trimmed("q").is_some() => whereabouts::page(context).await,
@@ -104,6 +117,7 @@ impl View {
             Self::Compare => comparison::page(context).await,
             Self::Artifacts => artifacts::page(context).await,
             Self::Artifact => artifact::page(context, context.query.get("id").unwrap_or_default()).await,
+            Self::Activity => activity::page(context).await,
             Self::Replicas => replicas::page(context).await,
             Self::Directives => directive::first(context).await,
             Self::Directive => directive::current(context).await,

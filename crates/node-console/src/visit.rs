@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::response::{Html, IntoResponse as _, Response};
+use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use futures_util::{StreamExt as _, stream};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, header};
@@ -82,6 +82,9 @@ impl Visit {
             Ok(context) => (Arc::new(self), Arc::new(context)),
             Err(problem) => return self.refuse(&problem),
         };
+        if let Some(address) = visit.view.lasting_address(&context) {
+            return Redirect::to(&address.to_string()).into_response();
+        }
         let mut page = Box::pin({
             let (visit, context) = (Arc::clone(&visit), Arc::clone(&context));
             async move { visit.page(&context).await }

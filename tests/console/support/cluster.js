@@ -66,7 +66,7 @@ class Node {
   /** Calls the API, and retries while the node is not ready. */
   async call(method, path, body, headers = {}) {
     const all = { authorization: `Bearer ${ADMIN}`, "content-type": "application/json", ...headers };
-    if (method !== "GET" && !path.startsWith("/projections")) all["idempotency-key"] = crypto.randomUUID();
+    if (method !== "GET" && !/^\/(projections|writes)/.test(path)) all["idempotency-key"] = crypto.randomUUID();
     let response;
     await until(`${method} ${path} is answered`, async () => {
       const text = typeof body === "string" ? body : JSON.stringify(body);
@@ -98,6 +98,13 @@ class Node {
         "content-type": "application/x-ndjson",
       });
     }
+  }
+
+  /** Takes all steps of an `undo`, `redo` or `erase`. */
+  async repair(verb, selection, fields = {}) {
+    let after;
+    do after = (await this.call("POST", `/writes/${verb}`, { selection, ...fields, after })).next;
+    while (after);
   }
 
   /** Writes a directive. With a pull request, that freezes a revision, whose `state` is then reported. */

@@ -54,6 +54,15 @@ async function outOfOrder(node) {
   await node.call("DELETE", `/projections/${encodeURIComponent(RETIRED)}`);
 }
 
+/** An artifact whose only status is undone, and whose title is erased. */
+async function mistake(node) {
+  const selection = { artifact_id: "specs/mistake" };
+  const transition = { ...selection, transition_id: "mistake", status: "draft", title: "hunter2", produced_refs: [] };
+  await node.call("POST", "/projections/transitions", transition);
+  await node.repair("erase", selection, { fields: ["title"] });
+  await node.repair("undo", selection);
+}
+
 async function directives([eu, us, ap]) {
   const id = "queues/build-budget";
   const title = "Each queue has its own build budget";
@@ -80,6 +89,7 @@ export async function tell() {
   await track(eu, "specs/watch", 2);
   await track(eu, "specs/watch", 3);
   await outOfOrder(us);
+  await mistake(us);
 
   const first = await cluster.merge("Give queues a build budget (#1)", "green");
   const files = { "index.html": "<h1>Log in</h1>", [`docs/${SCRIPT}.txt`]: "as it is" };
@@ -144,6 +154,12 @@ export function views({ site, red }) {
       `plimsoll artifacts undelete -- 'specs/it'\\''s retired'`,
       "approved, with acme/web#31 by ops",
     ],
+    "artifact-undone": [
+      "/console/artifact?id=specs/mistake",
+      "plimsoll artifacts redo --artifact specs/mistake",
+      /draft by ops erased the title, .* by ops undone .* by ops/,
+    ],
+    activity: ["/console/activity?author=ops", "plimsoll artifacts undo --author ops", "Deleted by ops", SCRIPT],
     "artifact-none": ["/console/artifact?id=nothing", "There is no such artifact"],
     replicas: ["/console/replicas?id=specs/watch", "the same"],
     directives: ["/console/directives", "queues/", "requests/"],

@@ -1,4 +1,5 @@
-//! One artifact: its time in each status, its conflicts, its attributes, its pull requests, and its history. Of a retired one, its retirement and its history.
+//! One artifact: its time in each status, its conflicts, its attributes, its pull requests, and its history. Of one that is deleted or
+//! undone, its history and the command that brings it back.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -7,7 +8,9 @@ use maud::{Markup, html};
 use plimsoll_domain::changelog::ChangedRef;
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryPage, ProducedRef, Projection, Retirement};
+use plimsoll_wire::http::v1::{
+    Conflict, Conflicts, HistoryPage, LoggedWrite, ProducedRef, Projection, Retirement, WritePage,
+};
 
 use super::history::{self, produced_ref};
 use super::{attributes, stays};
@@ -15,6 +18,7 @@ use crate::api::Read;
 use crate::context::{Context, date};
 use crate::links::{self, Url};
 use crate::page::Page;
+use crate::shell::Command;
 use crate::{parts, status, words};
 
 const HISTORY_ROWS: usize = 30;
@@ -30,7 +34,11 @@ pub(super) fn api_url(id: &str) -> Url {
 pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     let api = &context.api;
     let Some(artifact) = api.find::<Projection>(api_url(id)).await? else { return absent(context, id).await };
-    let history: HistoryPage = api.get(history_url(context, id)).await?;
+    let history: HistoryPage = match api.get(history_url(context, id).with("undone", true)).await {
+        // Not every visitor may see undone writes.
+        Err(problem) if problem.status == 401 => api.get(history_url(context, id)).await?,
+        history => history?,
+    };
     let conflicts: Conflicts = api.get(api_url(id).path("/conflicts")).await?;
     // The picture ends at the present, also beside an older page of the history.
     let latest = history::latest_statuses(context, api_url(id).path("/transitions"), HISTORY_ROWS).await?;
@@ -100,16 +108,20 @@ fn region(context: &Context, stamp: &str) -> Markup {
     html! { @if let Some(region) = context.region_of(stamp).filter(|_| !context.nodes.members.is_empty()) { " in " (region) } }
 }
 
-/// The page of an artifact that is not projected. Only visitors with an API token learn that it is retired.
+/// The page of an artifact that is not projected. Only visitors with an API token learn that it is deleted or undone.
 async fn absent(context: &Context, id: &str) -> Read<Page> {
-    let (history, causes) = match context.api.find::<HistoryPage>(history_url(context, id).with("retired", true)).await
-    {
-        Err(problem) if problem.status == 401 => (None, "It was never posted, was deleted, or has not arrived"),
-        history => (history?, "It was never posted, or has not arrived"),
+    let url = history_url(context, id).with("retired", true).with("undone", true);
+    let causes = match context.api.find::<HistoryPage>(url).await {
+        Ok(Some(history)) => {
+            return match &history.retirement {
+                Some(retirement) => retired(context, retirement, &history).await,
+                None => undone(context, id, &history).await,
+            };
+        }
+        Ok(None) => "It was never posted, or has not arrived",
+        Err(problem) if problem.status == 401 => "It was never posted, was deleted, or has not arrived",
+        Err(problem) => return Err(problem),
     };
-    if let Some(history @ HistoryPage { retirement: Some(retirement), .. }) = &history {
-        return retired(context, retirement, history).await;
-    }
     let help =
         html! { (causes) " from another region yet. " a href=(links::ARTIFACTS) { "Look through the artifacts" } };
     Ok(Page::not_found(id, "There is no such artifact at this node.", &help))
@@ -117,16 +129,25 @@ async fn absent(context: &Context, id: &str) -> Read<Page> {
 
 async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Read<Page> {
     let Retirement { artifact_id: id, retired_at, stamp, author, .. } = retirement;
+    let mut remaining = history.items.iter().filter(|entry| entry.amendments.undone.is_none());
+    let url = api_url(id).path("/transitions");
+    let later = context.api.find::<HistoryPage>(url.clone().with("undone", true).with("limit", HISTORY_ROWS)).await?;
     let main = html! {
-        (head(id, history.items.iter().find_map(|entry| entry.title.as_deref()), None, &html! {
+        (head(id, remaining.find_map(|entry| entry.title.as_deref()), None, &html! {
             "Deleted " (context.ago(retired_at)) (region(context, stamp))
             @if let Some(author) = author { " by " bdi { (author) } }
         }))
         ol.rows {
+            @if !history.items.is_empty() {
+                @let undelete = Command::new("artifacts undelete").argument(id);
+                li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(undelete.text(), "the command")) } }
+            }
+            @if let Some(later) = &later {
+                li #later { h2.what { "Written since" } ol.lines { (history::rows(context, url, later, None).await?) } }
+            }
             @if history.items.is_empty() {
                 li #history { h2.what { "History" } p.fact { "Its transitions are purged. A new transition brings it back." } }
             } @else {
-                li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(&undelete(id), "the command")) } }
                 (history_rows(context, id, history).await?)
             }
         }
@@ -134,12 +155,16 @@ async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPa
     Ok(Page::new(id, main))
 }
 
-/// The command is pasted into a shell, so the id is one word whatever it contains, and never an option.
-fn undelete(id: &str) -> String {
-    if id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) && !id.starts_with('-') {
-        return format!("plimsoll artifacts undelete {id}");
-    }
-    format!("plimsoll artifacts undelete -- '{}'", id.replace('\'', r"'\''"))
+async fn undone(context: &Context, id: &str, history: &HistoryPage) -> Read<Page> {
+    let redo = Command::new("artifacts redo").option("artifact", Some(id));
+    let main = html! {
+        (head(id, None, None, &html! { "Each write that gave it a status was undone, so it looks deleted." }))
+        ol.rows {
+            li #redo { h2.what { "Bring it back" } p.fact.command { (parts::command(redo.text(), "the command")) } }
+            (history_rows(context, id, history).await?)
+        }
+    };
+    Ok(Page::new(id, main))
 }
 
 /// Pending ones first, then the newest, and removed ones last.
@@ -178,7 +203,9 @@ fn disputed(produced: &ProducedRef) -> Markup {
 
 async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<Markup> {
     let url = api_url(id).path("/transitions").with("retired", page.retirement.is_some());
-    let rows = history::rows(context, url, page).await?;
+    let is_first_page = context.query.get("page").is_none();
+    let deletion = if is_first_page { undone_deletion(context, id).await? } else { None };
+    let rows = history::rows(context, url, page, deletion.as_ref()).await?;
     Ok(html! {
         li #history {
             h2.what { "History" }
@@ -188,8 +215,18 @@ async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<M
                     li { span.fact { a href=(links::artifact(id).with("page", next)) rel="next" { "Older transitions" } } }
                 }
             }
+            span.fact { a.soft href=(Url::new(links::ACTIVITY).with("artifact", id)) { "All its writes" } }
         }
     })
+}
+
+/// A history has only transitions, so this comes from the log.
+async fn undone_deletion(context: &Context, id: &str) -> Read<Option<LoggedWrite>> {
+    let url = Url::new("/writes").with("artifact_id", id).with("deletions", true).with("order", "newest");
+    match context.api.get::<WritePage>(url).await {
+        Err(problem) if problem.status == 401 => Ok(None),
+        page => Ok(page?.items.into_iter().find(|write| write.amendments.undone.is_some())),
+    }
 }
 
 fn conflict_row(context: &Context, conflict: &Conflict) -> Markup {

@@ -1,10 +1,15 @@
 //! The rows of an artifact's history. They say what happened, which is not always what a transition contains.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 use plimsoll_domain::changelog::{self, Change, ChangedRef};
-use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::{Amendments, HistoryEntry, HistoryPage, LoggedWrite};
 use serde_json::Value;
 
+use super::amendments;
 use super::attributes::{self, Extent};
 use crate::api::Read;
 use crate::context::Context;
@@ -17,15 +22,58 @@ const ATTRIBUTES_IN_ROW_MAX: usize = 6;
 /// The maximum number of older transitions to search for a previous value, or for statuses.
 const OLDER_MAX: usize = 1_000;
 
-/// The changes of one page. `url` is the address of the history in the API.
-pub(super) async fn rows(context: &Context, url: Url, page: &HistoryPage) -> Read<Markup> {
+/// The changes of one page, and an undone deletion among them. `url` is the address of the history in the API, without undone writes.
+pub(super) async fn rows(
+    context: &Context,
+    url: Url,
+    page: &HistoryPage,
+    deletion: Option<&LoggedWrite>,
+) -> Read<Markup> {
     let mut older = Vec::new();
     if let Some(next) = &page.next
         && page.items.iter().any(|entry| entry.since.is_some() || Change::from(entry).has_metadata())
     {
-        older = context.api.get::<HistoryPage>(url.with("limit", OLDER_MAX).with("page", next)).await?.items;
+        let found = context.api.find::<HistoryPage>(url.with("limit", OLDER_MAX).with("page", next)).await?;
+        older = found.map(|page| page.items).unwrap_or_default();
     }
-    Ok(html! { @for change in changelog::changes(&page.items, &older) { (row(context, &change)) } })
+    let remaining = page.items.iter().filter(|entry| entry.amendments.undone.is_none());
+    let changes = changelog::changes(remaining, &older);
+    let mut changes: BTreeMap<&str, Change<'_>> = changes.into_iter().map(|change| (change.stamp, change)).collect();
+    let mut rows = Vec::new();
+    for entry in &page.items {
+        // An amended write has a row even if it changes nothing.
+        let is_amended = entry.amendments != Amendments::default();
+        if let Some(change) = changes.remove(entry.stamp.as_str()).or_else(|| is_amended.then(|| entry.into())) {
+            rows.push((change.happened_at, row(context, &change, &description(&change), &entry.amendments)));
+        }
+    }
+    if let Some(deletion) = deletion {
+        let change = change_of(deletion);
+        rows.push((change.happened_at, row(context, &change, &html! { "Deleted" }, &deletion.amendments)));
+    }
+    rows.sort_by_key(|(happened_at, _)| Reverse(*happened_at));
+    Ok(html! { @for (_, row) in rows { (row) } })
+}
+
+/// All that a write of the log contains.
+pub(super) fn change_of(write: &LoggedWrite) -> Change<'_> {
+    let posted_at = UnixNanos::from_rfc3339(&write.accepted_at).unwrap_or_default();
+    let happened_at = write.occurred_at.as_deref().and_then(UnixNanos::from_rfc3339).unwrap_or(posted_at);
+    Change {
+        id: write.transition_id.as_deref().unwrap_or_default(),
+        stamp: &write.stamp,
+        author: write.author.as_deref(),
+        happened_at,
+        posted_at,
+        status: write.status.as_deref(),
+        since: write.since.as_deref().and_then(UnixNanos::from_rfc3339).filter(|since| *since < happened_at),
+        title: write.title.as_deref(),
+        url: write.url.as_deref(),
+        attributes: write.attributes.iter().map(|(name, value)| (name.as_str(), value)).collect(),
+        refs: write.produced_refs.iter().map(ChangedRef::from).collect(),
+        removed_refs: write.removed_refs.iter().map(ChangedRef::from).collect(),
+        restored_refs: write.restored_refs.iter().map(ChangedRef::from).collect(),
+    }
 }
 
 /// The latest `count` transitions with a status or a ref, even if changes of attributes fill the first page.
@@ -64,14 +112,15 @@ pub(super) fn when(context: &Context, change: &Change<'_>) -> Markup {
     context.when(Some(&change.happened_at.to_text()), context.region_of(change.stamp))
 }
 
-fn row(context: &Context, change: &Change<'_>) -> Markup {
+fn row(context: &Context, change: &Change<'_>, content: &Markup, amended: &Amendments) -> Markup {
     html! {
         li data-key=(change.stamp) {
             (when(context, change))
             span.fact {
-                (description(change))
+                (amendments::struck_if_undone(content, amended))
                 @if change.happened_at < change.posted_at { span.soft { " posted " (context.ago(&change.posted_at.to_text())) } }
                 (parts::author(change.author))
+                (amendments::notes(context, amended))
             }
         }
     }
@@ -90,6 +139,9 @@ pub(super) fn description(change: &Change<'_>) -> Markup {
     }
     for (verb, marked) in [("Removed ", &change.removed_refs), ("Restored ", &change.restored_refs)] {
         clauses.extend((!marked.is_empty()).then(|| html! { (verb) (refs(marked)) }));
+    }
+    if clauses.is_empty() {
+        return html! { i.soft { "No values left" } };
     }
     html! { @for (place, clause) in clauses.iter().enumerate() { @if place > 0 { ". " } (clause) } }
 }

@@ -68,7 +68,11 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
             section #lately {
                 @match activity {
                     Ok(activity) if activity.items.is_empty() && matches!(counts, Ok(None)) => (first_commands(context)),
-                    Ok(activity) => { h2 { "Lately" } ol.rows.close { @for item in &activity.items { (lately::row(context, item)) } } },
+                    Ok(activity) => {
+                        h2 { "Lately" }
+                        ol.rows.close { @for item in &activity.items { (lately::row(context, item)) } }
+                        p.more { a href=(links::ACTIVITY) { "All writes" } " to artifacts, by author and time" }
+                    },
                     Err(problem) => { h2 { "Lately" } p.nothing { (parts::detail(&problem.detail)) } },
                 }
             }

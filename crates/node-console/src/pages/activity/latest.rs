@@ -1,0 +1,79 @@
+//! Finds the latest selected writes, by their stamps.
+//!
+//! The API lists writes in the order of one node's log, and its pages are valid only at that node. Behind a load balancer, the next page
+//! and even the stream of the same page come from other nodes. So the console sorts by stamps, which all nodes have in common, and a page
+//! begins before a stamp.
+//!
+//! A write that arrived late or was amended is near the end of the log, whatever its stamp. So the search goes on when it has enough
+//! writes, but only for later ones than those. The node knows where the log has none of them any more.
+
+use std::collections::BTreeMap;
+
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_wire::http::v1::{LoggedWrite, WritePage};
+
+use super::selection::Selection;
+use crate::api::{Api, Read};
+
+const ROWS: usize = 50;
+
+/// One write more tells that there is a next page.
+const WANTED: usize = ROWS + 1;
+
+/// A page of the API covers 50,000 writes of the node at most, so the search covers two million.
+const READS_MAX: usize = 40;
+const READ_WRITES_MAX: usize = 1_000;
+
+pub(super) struct Latest {
+    /// The latest first.
+    pub(super) writes: Vec<LoggedWrite>,
+    /// The next page begins before this stamp.
+    pub(super) next: Option<Timestamp>,
+    /// `false` if the search has stopped at its limit.
+    pub(super) is_complete: bool,
+}
+
+pub(super) async fn read(api: &Api, selection: &Selection<'_>, before: Option<Timestamp>) -> Read<Latest> {
+    let until = selection.until.into_iter().chain(before.map(|stamp| stamp.time)).min();
+    let mut rest = Selection { until, ..*selection };
+    let mut found = BTreeMap::new();
+    let mut start = None;
+    // The write at which the previous page has ended comes again.
+    let mut limit = WANTED + 1;
+    for _ in 0..READS_MAX {
+        let url = rest.api_url().with("order", "newest").with("limit", limit).with_some("page", start);
+        let page: WritePage = api.get(url).await?;
+        let stamped = page.items.into_iter().filter_map(|write| Some((selected_at(&write, selection)?, write)));
+        found.extend(stamped.filter(|(stamp, _)| before.is_none_or(|before| *stamp < before)));
+        while found.len() > WANTED {
+            found.pop_first();
+        }
+        if found.len() == WANTED {
+            rest.since = rest.since.max(found.first_key_value().map(|(stamp, _)| stamp.time));
+        }
+        limit = READ_WRITES_MAX;
+        start = page.next;
+        if start.is_none() {
+            break;
+        }
+    }
+    let mut next = None;
+    if found.len() == WANTED {
+        found.pop_first();
+        next = found.first_key_value().map(|(stamp, _)| *stamp);
+    }
+    Ok(Latest { writes: found.into_values().rev().collect(), next, is_complete: start.is_none() })
+}
+
+/// The stamp of a write. If it is listed only because a selected repeat has changed it, the stamp has the time of that repeat.
+fn selected_at(write: &LoggedWrite, selection: &Selection<'_>) -> Option<Timestamp> {
+    let stamp = Timestamp::parse(&write.stamp).ok()?;
+    if selection.includes(write.author.as_deref(), stamp.time) {
+        return Some(stamp);
+    }
+    let mut repeats = write.amendments.backdated.iter().chain(&write.amendments.resolved);
+    repeats.find_map(|repeat| {
+        let time = UnixNanos::from_rfc3339(&repeat.at)?;
+        selection.includes(repeat.author.as_deref(), time).then_some(Timestamp { time, ..stamp })
+    })
+}

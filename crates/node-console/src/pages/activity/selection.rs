@@ -1,0 +1,65 @@
+//! The writes that the activity page shows, as its address, as a request to the API, and as a command.
+
+use plimsoll_domain::timestamp::UnixNanos;
+
+use super::times::{self, Edge};
+use crate::context::Context;
+use crate::links::{self, Url};
+use crate::shell::Command;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Selection<'a> {
+    pub(super) author: Option<&'a str>,
+    pub(super) since: Option<UnixNanos>,
+    pub(super) until: Option<UnixNanos>,
+    pub(super) prefix: Option<&'a str>,
+    pub(super) artifact: Option<&'a str>,
+}
+
+impl<'a> Selection<'a> {
+    /// The error is a text that is not a time.
+    pub(super) fn of(Context { query, now, .. }: &'a Context) -> Result<Self, &'a str> {
+        let time = |name, edge| query.trimmed(name).map(|text| times::parse(text, edge, *now).ok_or(text)).transpose();
+        Ok(Self {
+            author: query.get("author"),
+            since: time("since", Edge::Start)?,
+            until: time("until", Edge::End)?,
+            prefix: query.get("prefix"),
+            artifact: query.get("artifact"),
+        })
+    }
+
+    pub(super) fn is_everything(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(super) fn includes(&self, author: Option<&str>, time: UnixNanos) -> bool {
+        (self.author.is_none() || self.author == author)
+            && self.since.is_none_or(|since| since <= time)
+            && self.until.is_none_or(|until| time <= until)
+    }
+
+    pub(super) fn address(&self) -> Url {
+        self.added_to(Url::new(links::ACTIVITY)).with_some("artifact", self.artifact)
+    }
+
+    pub(super) fn api_url(&self) -> Url {
+        self.added_to(Url::new("/writes")).with_some("artifact_id", self.artifact)
+    }
+
+    pub(super) fn command(&self, verb: &str) -> Command {
+        Command::new(&format!("artifacts {verb}"))
+            .option("author", self.author)
+            .option("since", self.since.map(times::text).as_deref())
+            .option("until", self.until.map(times::text).as_deref())
+            .option("prefix", self.prefix)
+            .option("artifact", self.artifact)
+    }
+
+    fn added_to(&self, url: Url) -> Url {
+        url.with_some("author", self.author)
+            .with_some("since", self.since.map(times::text))
+            .with_some("until", self.until.map(times::text))
+            .with_some("prefix", self.prefix)
+    }
+}
