@@ -74,7 +74,9 @@ export class Posts {
     const sending = async (): Promise<Accepted> => {
       await Promise.all(earlier.map(({ settled }) => settled));
       const accepted = await plimsoll.post("/projections/transitions", { body, signal: await user });
-      if (accepted.superseded && body.status) {
+      if (accepted.undone) {
+        this.#remove(artifact, (other) => other === post);
+      } else if (accepted.superseded && body.status) {
         // Only the status has lost. The other fields are merged by themselves, and may still take effect.
         post.fields = metadataOf(body);
         if (Object.keys(post.fields).length === 0) this.#remove(artifact, (other) => other === post);

@@ -114,7 +114,8 @@ export class LiveQueries {
 
   /**
    * Posts a transition, and shows its status, title, URL and attributes in the queries at once. They stay until the node's
-   * version has arrived. They are taken back if the call fails, and so is a status that is superseded.
+   * version has arrived. They are taken back if the call fails or repeats an undone transition, and so is a
+   * status that is superseded.
    */
   readonly post = async (transition: LivePost): Promise<Accepted> => {
     this.#startTracking();

@@ -117,18 +117,19 @@ class ModelNode {
     return response;
   }
 
-  /** The statuses `refused` and `superseded` are what they say. */
+  /** The statuses `refused`, `superseded` and `undone` are what they say. */
   #write(tenant, body) {
     const { artifact_id, status, transition_id, attributes } = JSON.parse(body ?? "{}");
     if (status === "refused") return problem(422, "invalid-field");
     if (status === undefined && attributes === undefined) return Response.json({});
     const isRepeat = this.world.transitions.has(transition_id) && this.#factOf(tenant, artifact_id) !== undefined;
     this.world.transitions.add(transition_id);
-    const superseded = status === undefined || status === "superseded";
-    const hasEffect = !isRepeat && (!superseded || attributes !== undefined);
+    const undone = status === "undone";
+    const superseded = status === undefined || status === "superseded" || undone;
+    const hasEffect = !isRepeat && !undone && (!superseded || attributes !== undefined);
     if (hasEffect) this.world.post(artifact_id, superseded ? undefined : status, { at: this, tenant, attributes });
     const committed_version = this.#factOf(tenant, artifact_id)?.version;
-    return Response.json({ committed_version, ...(superseded && { superseded }) });
+    return Response.json({ committed_version, ...(superseded && { superseded }), ...(undone && { undone }) });
   }
 
   #read(tenant, path, { artifact_id, prefix = "", page = "", attribute }, body) {

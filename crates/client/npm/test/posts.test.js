@@ -50,6 +50,16 @@ test("a refused or superseded post is taken back, to the newest state of the nod
   }
 });
 
+test("a repeat of an undone transition is taken back whole, even before the node's version arrives", async (t) => {
+  const { world, live, detail, list } = await openPage(t);
+  for (const feed of world.near.feeds) feed.isSilent = true;
+  world.post("a", "theirs");
+  await world.settle(live.post({ artifact_id: "a", status: "undone", title: "Wrong", attributes: { owner: "bot" } }));
+  for (const { status, title, attributes, optimistic } of [detail.data(), list.data()[0]]) {
+    assert.deepEqual([status, title, attributes, optimistic], ["draft", undefined, undefined, undefined]);
+  }
+});
+
 test("quick posts are sent in their order, and a refused one takes only its own change back", async (t) => {
   const page = await openPage(t);
   const { world, live, detail } = page;

@@ -230,3 +230,38 @@ test("a node that lags takes nothing back", async (t) => {
   await until("the page goes on", () => young().data?.status === "merged");
   assert.equal(old().data.status, "merged");
 });
+
+test("an undo takes values and artifacts out of the queries, and a redo brings them back", async () => {
+  const page = new Page(node.url);
+  await page.post("undo/old", "draft");
+  const queries = [page.live.listQuery("undo/"), page.live.listQuery({ prefix: "undo/", attribute: ["owner=bot"] })];
+  queries.push(...["undo/old", "undo/new"].map((artifact) => page.live.projectionQuery(artifact)));
+  const shown = queries.map((query) => page.show(query));
+  const text = (row) =>
+    [row.artifact_id, row.status, row.title, row.attributes?.owner, row.optimistic].join(" ").trim();
+  const shows = (...expected) =>
+    until(`the page shows ${JSON.stringify(expected)}`, () => {
+      const texts = shown.map((result) => result().isSuccess && [result().data ?? []].flat().map(text));
+      return JSON.stringify(texts) === JSON.stringify(expected);
+    });
+  const good = "undo/old draft";
+  await shows([good], [], [good], []);
+
+  const [added, changed] = ["undo/new", "undo/old"].map((artifact) => `${artifact} wrong Title bot`);
+  const fields = { status: "wrong", title: "Title", attributes: { owner: "bot" } };
+  const posts = ["undo/new", "undo/old"].map((artifact) => ({ ...transition(artifact).body, ...fields }));
+  const repair = async (verb) => {
+    for (const { transition_id } of posts) {
+      const { changed } = await page.plimsoll.post(`/writes/${verb}`, { body: { selection: { transition_id } } });
+      assert.equal(changed, 1);
+    }
+  };
+  for (const post of posts) await page.live.post(post);
+  await shows([added, changed], [added, changed], [changed], [added]);
+  await repair("undo");
+  await shows([good], [], [good], []);
+  for (const post of posts) assert.equal((await page.live.post(post)).undone, true);
+  await shows([good], [], [good], []);
+  await repair("redo");
+  await shows([added, changed], [added, changed], [changed], [added]);
+});

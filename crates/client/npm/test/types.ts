@@ -36,7 +36,8 @@ export async function transitions(released: components["schemas"]["PostTransitio
   const callback: NewTransition = { artifact_id: "a", transition_id: "t", produced_refs: [] };
   for (const body of [released, late, callback]) {
     const superseded: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).superseded;
-    console.log(status, superseded);
+    const undone: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).undone;
+    console.log(status, superseded, undone);
   }
   const page = await plimsoll.history("a", { retired: true });
   console.log(page?.retirement?.author, page?.items[0]?.callback, (await plimsoll.retirements())[0]?.retired_at);
