@@ -17,7 +17,9 @@ use crate::comparison::CompareArguments;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
-use crate::projections::{explain, export, history, import, list, mirror, post, read, set, track, undelete, watch};
+use crate::projections::{
+    explain, export, history, import, list, mirror, post, read, set, track, undelete, watch, writes,
+};
 use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
 use crate::whereabouts::WhereArguments;
@@ -130,7 +132,7 @@ pub(crate) async fn ask(
         DataCommand::Post(post) => post::post(client, post, printer).await,
         DataCommand::Import(import) => import::import(client, import, &global.token(), printer).await,
         DataCommand::Track(arguments) => track::track(client, arguments, printer).await,
-        DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,
+        DataCommand::Get { artifact_id, as_of } => read::get(client, artifact_id, *as_of, printer).await,
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
         DataCommand::History(arguments) => history::history(client, arguments, printer).await,
         DataCommand::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
@@ -144,6 +146,7 @@ pub(crate) async fn ask(
             post::delete(&client.with_ack(replication.ack), artifact_ids, if_match.as_deref(), printer).await
         }
         DataCommand::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
+        DataCommand::Writes(command) => writes::run(client, command, printer).await,
         DataCommand::Directives(command) => directives::run(client, command, printer).await,
         DataCommand::Validation(command) => validation::run(client, command, printer).await,
         DataCommand::Push(arguments) => packages::push(client, arguments, printer).await,

@@ -188,6 +188,15 @@ impl FakeNode {
                 (200, json!({"items": items, "next": null}).to_string())
             }
             (Method::GET, "/projections?page=p2") => (200, json!({"items": [], "next": null}).to_string()),
+            // It has a release without the log and the past.
+            (_, path) if path.starts_with("/writes") => {
+                (404, json!(Problem::new(Kind::NoSuchRoute, "no route")).to_string())
+            }
+            (_, path) if let Some(name) = ["as_of", "undone"].into_iter().find(|name| path.contains(name)) => {
+                let problem =
+                    Problem { field: Some(name.to_owned()), ..Problem::new(Kind::BadRequest, "unknown parameter") };
+                (400, json!(problem).to_string())
+            }
             _ => (404, json!(Problem::new(Kind::NotProjected, "nothing here\u{1b}[2J")).to_string()),
         };
         Ok(answer(status, text))

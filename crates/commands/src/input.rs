@@ -1,12 +1,14 @@
-//! Files of text that users name on the command line.
+//! Files of text that users name on the command line, and their answers to questions.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
 
+use anyhow::Context as _;
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 use crate::failure::Failure;
+use crate::printer::{Format, Printer};
 
 /// Whether a file's name stands for standard input.
 pub(crate) fn is_standard_input(file: &Path) -> bool {
@@ -27,4 +29,17 @@ pub(crate) fn open(file: &Path) -> Result<Box<dyn Read + Send>, Failure> {
         Ok(opened) => Ok(decode(Box::new(opened))),
         Err(error) => Err(Failure::Config { detail: format!("cannot open {}: {error}", file.display()) }),
     }
+}
+
+/// Whether a person is there to answer a question.
+pub(crate) fn can_ask(printer: &Printer) -> bool {
+    io::stdin().is_terminal() && printer.format() == Format::Text
+}
+
+/// Asks a question. Any answer but yes means no.
+pub(crate) fn is_confirmed(question: &str, printer: &mut Printer) -> Result<bool, Failure> {
+    printer.remark(format!("{question} [y/N]"));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }

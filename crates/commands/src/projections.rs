@@ -7,6 +7,7 @@ pub(crate) mod history;
 pub(crate) mod import;
 pub(crate) mod list;
 pub(crate) mod mirror;
+mod past;
 pub(crate) mod post;
 pub(crate) mod read;
 mod retired;
@@ -14,6 +15,8 @@ pub(crate) mod set;
 mod staleness;
 #[cfg(test)]
 mod tests;
+pub(crate) mod times;
 pub(crate) mod track;
 pub(crate) mod undelete;
 pub(crate) mod watch;
+pub(crate) mod writes;

@@ -80,8 +80,10 @@ pub fn place_of(fact: &Fact) -> Option<Place> {
             let created = fact.refs().iter().filter_map(|produced| Some(&*produced.resolution.as_ref()?.created_at));
             Some(Place::new(Some(linked_at(created, fact.first.time)), fact.first))
         }
-        // A repeated status is no news, so it stands where the status began.
-        Some(Transition { since: Some(since), .. }) if fact.refs().is_empty() => {
+        // A repeated status is no news, so it stands where the status began. A restored artifact is news.
+        Some(Transition { id, since: Some(since), .. })
+            if fact.refs().is_empty() && !ids::is_of_undelete(id.as_str()) =>
+        {
             Some(Place::new(Some(*since), fact.first).min(fact.place()))
         }
         _ => Some(fact.place()),

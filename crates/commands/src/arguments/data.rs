@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use plimsoll_client::UnixNanos;
 
 use super::nouns::{EnvironmentsCommand, PackagesCommand, RepositoriesCommand};
 use crate::cluster::forgetting::ForgetArguments;
@@ -18,7 +19,9 @@ use crate::projections::arguments::{
 use crate::projections::list::ListArguments;
 use crate::projections::mirror::MirrorArguments;
 use crate::projections::set::SetArguments;
+use crate::projections::times::past_time;
 use crate::projections::track::TrackArguments;
+use crate::projections::writes::WritesCommand;
 use crate::tokens::TokensCommand;
 use crate::validation::ValidationCommand;
 use crate::whereabouts::WhereArguments;
@@ -158,6 +161,9 @@ Examples:
         /// The artifact.
         #[arg(value_name = "ARTIFACT_ID")]
         artifact_id: String,
+        /// Show its state at this time: RFC 3339, a day (its start in UTC), or a duration ago, such as 7d.
+        #[arg(long, value_name = "TIME", value_parser = past_time)]
+        as_of: Option<UnixNanos>,
     },
     /// Show the version of an artifact, or wait for a change
     ///
@@ -248,7 +254,7 @@ Examples:
         #[command(flatten)]
         replication: AckArguments,
     },
-    /// Restore deleted artifacts with their last status and refs
+    /// Restore deleted artifacts with their last status, its age and their refs
     ///
     /// This works until their transitions are purged, 14 days after the delete (twice the setting `retention_s`). Artifacts that are not
     /// deleted are skipped, so the command is safe to repeat. A transition that happened after the delete still wins, even if it is posted
@@ -260,6 +266,8 @@ Examples:
   $ plimsoll artifacts undelete spec-login-flow
   $ plimsoll artifacts undelete --since 2026-12-24T18:00:00Z --author ci --dry-run")]
     Undelete(UndeleteArguments),
+    #[command(flatten)]
+    Writes(WritesCommand),
     /// Write and read directives, which describe the goal of a piece of work
     ///
     /// When a pull request is opened for a directive, the directive's current text is saved as a revision.

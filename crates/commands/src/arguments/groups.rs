@@ -36,10 +36,10 @@ pub(super) struct Noun {
 pub(super) const NOUNS: [Noun; 3] = [
     Noun {
         name: "artifacts",
-        about: Some("Post, watch, explain, delete, import, export or mirror artifacts"),
+        about: Some("Post, watch, explain, delete, repair, import, export or mirror artifacts"),
         verbs: &[
-            "list", "get", "set", "history", "post", "cursor", "watch", "explain", "delete", "undelete", "import",
-            "export", "mirror",
+            "list", "get", "set", "history", "post", "cursor", "watch", "explain", "delete", "undelete", "log", "undo",
+            "redo", "erase", "import", "export", "mirror",
         ],
     },
     Noun {

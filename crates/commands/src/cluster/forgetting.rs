@@ -1,9 +1,7 @@
 //! `plimsoll cluster forget`: removes one dead member, or all that have been down for some time.
 
-use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
-use anyhow::Context as _;
 use clap::Args;
 use plimsoll_client::wire::http::v1::{ClusterMember, MemberState};
 use plimsoll_client::{Client, Error};
@@ -11,8 +9,9 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::failure::Failure;
+use crate::input::{can_ask, is_confirmed};
 use crate::printer::age::age;
-use crate::printer::{Format, Printer, counted};
+use crate::printer::{Printer, counted};
 use crate::tokens::lifetime_in_seconds;
 
 const ID_DIGITS: usize = 16;
@@ -118,14 +117,12 @@ fn confirm(dead: &[ClusterMember], printer: &mut Printer) -> Result<(), Failure>
         printer.remark(format!("{} at {} has been down for {downtime}", member.name(), member.peer));
     }
     let members = counted(dead.len() as u64, "member");
-    if !io::stdin().is_terminal() || printer.format() != Format::Text {
+    if !can_ask(printer) {
         let names = Vec::from_iter(dead.iter().map(|member| member.name().to_string())).join(", ");
         return Err(Failure::Refused { detail: format!("this would remove {members}: {names}. Add --yes to confirm") });
     }
-    printer.remark(format!("Writes that no other member has received will be lost. Remove {members} for good? [y/N]"));
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("cannot read the answer")?;
-    if matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+    let question = format!("Writes that no other member has received will be lost. Remove {members} for good?");
+    if is_confirmed(&question, printer)? {
         return Ok(());
     }
     Err(Failure::Refused { detail: "no member was removed".to_owned() })

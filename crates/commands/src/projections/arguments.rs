@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use plimsoll_client::UnixNanos;
 
+use super::times::past_time;
 use crate::options::{AckArguments, PageArguments};
 
 /// The arguments of `post`.
@@ -69,6 +70,9 @@ pub(crate) struct HistoryArguments {
     /// For a deleted artifact, show who deleted it and its earlier transitions.
     #[arg(long)]
     pub(crate) retired: bool,
+    /// Include the transitions that were undone.
+    #[arg(long, conflicts_with = "retired")]
+    pub(crate) undone: bool,
     #[command(flatten)]
     pub(crate) pages: PageArguments,
 }
@@ -79,8 +83,8 @@ pub(crate) struct UndeleteArguments {
     /// The artifacts.
     #[arg(value_name = "ARTIFACT_ID", required_unless_present = "since", conflicts_with_all = ["since", "author"])]
     pub(crate) artifact_ids: Vec<String>,
-    /// Restore all artifacts deleted at or after this time, such as 2026-12-24T18:00:00Z.
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    /// Restore all artifacts deleted at or after this time, such as 2026-12-24T18:00:00Z or 2h.
+    #[arg(long, value_name = "TIME", value_parser = past_time)]
     pub(crate) since: Option<UnixNanos>,
     /// With --since, restore only artifacts deleted by the API token with this name.
     #[arg(long, value_name = "NAME", requires = "since")]
@@ -88,10 +92,6 @@ pub(crate) struct UndeleteArguments {
     /// Show what would be restored, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,
-}
-
-fn time(text: &str) -> Result<UnixNanos, String> {
-    UnixNanos::from_rfc3339(text).ok_or_else(|| "must be an RFC 3339 time, such as 2026-12-24T18:00:00Z".to_owned())
 }
 
 fn wait(text: &str) -> Result<Duration, String> {

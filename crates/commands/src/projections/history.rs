@@ -1,6 +1,10 @@
 //! `plimsoll history`. Its text says what happened, and its JSON has the transitions as they are stored.
 
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
 use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
+use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, UnixNanos};
 use plimsoll_domain::changelog::{Change, ChangedRef, changes};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
@@ -8,9 +12,11 @@ use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
 use plimsoll_domain::whereabouts::PullRequestName;
 
 use super::arguments::HistoryArguments;
+use super::post::EARLIER_RELEASE;
 use super::read::attribute_text;
 use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
+use super::writes::amendment_notes;
 use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, name_next_page, print_pages};
@@ -37,13 +43,24 @@ async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &
     let HistoryArguments { artifact_id, pages, .. } = arguments;
     let notices = printer.notices();
     let fetch = async |query: &PageQuery| {
-        let page = match arguments.retired {
-            true => client.history_even_if_retired(artifact_id, query).await,
-            false => client.history(artifact_id, query).await,
+        let page = if arguments.retired {
+            client.history_even_if_retired(artifact_id, query).await
+        } else if arguments.undone {
+            client.history_with_undone(artifact_id, query).await
+        } else {
+            client.history(artifact_id, query).await
         };
         let tried = format!("read the history of {artifact_id:?}");
         let page = match page {
             Ok(page) => page,
+            Err(error)
+                if arguments.undone
+                    && error.problem().is_some_and(|problem| {
+                        problem.known_kind() == Some(Kind::BadRequest) && problem.field.as_deref() == Some("undone")
+                    }) =>
+            {
+                return Err(Failure::Request { tried, error: Box::new(error), hint: Some(EARLIER_RELEASE.into()) });
+            }
             Err(error) => return Err(retired::failure(client, artifact_id, tried, error).await),
         };
         if let Some(retirement) = page.retirement.as_ref().filter(|_| query.page == pages.page) {
@@ -83,16 +100,33 @@ async fn print_changes(
             query.limit = u32::try_from(links).ok();
             continue;
         }
-        let found = changes(&entries, &older);
+        let found = lines(&entries, &older);
         let missing = pages.limit.unwrap_or(1).saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
         if missing == 0 || query.page.is_none() {
-            for change in &found {
-                printer.answer(&(), || line(change))?;
+            for line in found {
+                printer.answer(&(), || line)?;
             }
             return name_next_page(query.page.as_deref(), printer);
         }
         query.limit = pages.limit.map(|_| missing);
     }
+}
+
+/// An undone transition takes no part in what the others have changed. An amended one has a line even if it changes nothing.
+fn lines(entries: &[HistoryEntry], older: &[HistoryEntry]) -> Vec<String> {
+    let is_live = |entry: &&HistoryEntry| entry.amendments.undone.is_none();
+    let mut found = changes(entries.iter().filter(is_live), older.iter().filter(is_live));
+    let shown = BTreeSet::from_iter(found.iter().map(|change| change.id));
+    let mut notes = BTreeMap::new();
+    for entry in entries {
+        let is_amended = entry.amendments.undone.is_some() || !entry.amendments.erased.is_empty();
+        if is_amended && !shown.contains(entry.transition_id.as_str()) {
+            found.push(Change::from(entry));
+        }
+        notes.insert(entry.transition_id.as_str(), amendment_notes(&entry.amendments));
+    }
+    found.sort_by_key(|change| Reverse(change.happened_at));
+    found.iter().map(|change| line(change) + &notes[change.id]).collect()
 }
 
 /// The time by which the history is sorted.

@@ -1,14 +1,17 @@
 //! `plimsoll list`.
 
+use std::cell::RefCell;
+
 use clap::{Args, ValueEnum};
-use plimsoll_client::wire::http::v1::{ProjectionSummary, StatusGroup};
+use plimsoll_client::wire::http::v1::{ProjectionSummary, StatusGroup, UnknownPast};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, ListOrder, ListQuery};
+use plimsoll_client::{Client, Error, ListOrder, ListQuery, UnixNanos};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, status_group};
 
 use super::post::EARLIER_RELEASE;
 use super::read::value_text;
-use super::staleness;
+use super::times::past_time;
+use super::{past, staleness};
 use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::print_pages_with_columns;
@@ -38,6 +41,9 @@ pub(crate) struct ListArguments {
     /// Add a column for each of these attributes, such as owner,priority.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = |text: &str| AttributeName::parse(text.trim()))]
     show: Vec<AttributeName>,
+    /// Show the state at this time: RFC 3339, a day (its start in UTC), or a duration ago, such as 7d.
+    #[arg(long, value_name = "TIME", value_parser = past_time)]
+    as_of: Option<UnixNanos>,
     /// The sort order.
     #[arg(long, value_name = "ORDER", default_value = "id", allow_hyphen_values = true)]
     sort: Sort,
@@ -72,6 +78,7 @@ impl ListArguments {
         query.text.clone_from(&self.search);
         query.attributes =
             self.attribute.iter().map(|filter| (filter.name.to_string(), filter.value.clone())).collect();
+        query.as_of = self.as_of.map(UnixNanos::to_text);
         query.order = match self.sort {
             Sort::Id => ListOrder::Id,
             Sort::Since => ListOrder::OldestFirst,
@@ -91,13 +98,18 @@ pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &m
 async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     let query = arguments.query();
     let reader = arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
-    let fetch =
-        async |page: &_| reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error));
+    let unknown = RefCell::new(UnknownPast::default());
+    let fetch = async |page: &_| {
+        let page = reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error))?;
+        past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
+        Ok(page)
+    };
     // In a pipe, each line is an artifact.
     let header = printer.is_terminal().then(|| header(&arguments.show));
     let columns_max = if printer.is_terminal() { VALUE_COLUMNS_MAX } else { usize::MAX };
     let cells = |summary: &ProjectionSummary| row(summary, &arguments.show, columns_max);
     print_pages_with_columns(&arguments.pages, fetch, |page| (page.items, page.next), header, cells, printer).await?;
+    past::warn_if_unknown(&unknown.take(), printer)?;
     if let (Some(status), Format::Text) = (&arguments.status, printer.format()) {
         printer.flush()?;
         name_other_spellings(client, arguments, status, printer).await;
@@ -145,6 +157,7 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
     let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
     printer.answer(&groups, || Lines::of(&table(rows)))?;
+    past::warn_if_unknown(&groups.unknown.unwrap_or_default(), printer)?;
     if !groups.complete {
         printer.flush()?;
         printer.remark("Only the first 250,000 artifacts are counted: narrow the --prefix.");
@@ -155,7 +168,9 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
 
 fn failure(tried: &str, error: Error) -> Failure {
     let field = error.problem().and_then(|problem| problem.field.as_deref());
-    let is_old = error.kind() == Some(Kind::NoSuchRoute) || matches!(field, Some("group" | "text" | "attribute"));
+    let is_old = error.kind() == Some(Kind::NoSuchRoute)
+        || matches!(field, Some("group" | "text" | "attribute"))
+        || (field == Some("as_of") && error.kind() == Some(Kind::BadRequest));
     let hint = is_old.then(|| EARLIER_RELEASE.into());
     Failure::Request { tried: tried.to_owned(), error: Box::new(error), hint }
 }

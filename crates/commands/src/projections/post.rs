@@ -3,13 +3,14 @@
 use std::io::Read as _;
 
 use anyhow::Context as _;
-use plimsoll_client::wire::http::v1::NewTransition;
+use plimsoll_client::wire::http::v1::{Accepted, NewTransition};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Error, Outcome, PostOptions, Posted, Precondition};
 use serde_json::json;
 
 use super::arguments::PostArguments;
 use super::retired::command_for;
+use super::writes::option;
 use crate::failure::Failure;
 use crate::input::open;
 use crate::printer::Printer;
@@ -45,6 +46,9 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         Posted::Accepted(body) => format!("accepted {}", body.committed_version),
         Posted::Repeated(body) => format!("repeated {}", body.committed_version),
     })?;
+    if posted.body().undone {
+        return remark_undone(posted.body(), printer);
+    }
     // A callback never gives the status.
     if posted.body().superseded && transition.status.is_some() {
         printer.flush()?;
@@ -54,6 +58,20 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         ));
     }
     Ok(())
+}
+
+/// Says that a post has repeated an undone transition.
+pub(super) fn remark_undone(accepted: &Accepted, printer: &mut Printer) -> Result<(), Failure> {
+    printer.flush()?;
+    let command = redo_command(&accepted.artifact_id, &accepted.transition_id);
+    printer.remark(format!(
+        "This transition was undone, and a repeat does not change that. To bring it back, run: {command}"
+    ));
+    Ok(())
+}
+
+pub(super) fn redo_command(artifact_id: &str, transition_id: &str) -> String {
+    format!("plimsoll artifacts redo {} {}", option("artifact", artifact_id), option("transition", transition_id))
 }
 
 /// A failed post. The program sends only fields that its own release knows.

@@ -2,21 +2,45 @@
 
 use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::{ProducedRef, Projection, RefName};
-use plimsoll_client::{Client, CursorQuery, CursorState, PageQuery};
+use plimsoll_client::wire::http::v1::{ProducedRef, Projection, RefName, WriteSelection};
+use plimsoll_client::{Client, CursorQuery, CursorState, PageQuery, UnixNanos, WriteOrder};
 use serde_json::{Value, json};
 
 use super::arguments::CursorArguments;
-use super::{retired, staleness};
+use super::times::exact_text;
+use super::{past, retired, staleness};
 use crate::failure::Failure;
 use crate::printer::{Format, Lines, Printer};
 
 /// How far `get` looks for the author of the status: only callbacks precede that transition in the history.
 const AUTHOR_ROWS: u32 = 16;
 
-pub(crate) async fn get(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {
-    staleness::with_warning(client, printer, async |client, printer| print_artifact(client, artifact_id, printer).await)
-        .await
+pub(crate) async fn get(
+    client: &Client,
+    artifact_id: &str,
+    as_of: Option<UnixNanos>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let print = async |client: &Client, printer: &mut Printer| match as_of {
+        Some(time) => print_past(client, artifact_id, &exact_text(time), printer).await,
+        None => print_artifact(client, artifact_id, printer).await,
+    };
+    staleness::with_warning(client, printer, print).await
+}
+
+async fn print_past(client: &Client, artifact_id: &str, time: &str, printer: &mut Printer) -> Result<(), Failure> {
+    let projection = client.projection_as_of(artifact_id, time).await;
+    let projection = projection.map_err(|error| past::failure(artifact_id, time, error))?;
+    let author = if printer.format() == Format::Text { author_in_log(client, &projection).await } else { None };
+    printer.answer(&projection, || projection_text(&projection, author.as_ref(), Some(&time.to_owned())))
+}
+
+/// The author of a past status, which may be far down in the history, or hidden by a deletion.
+async fn author_in_log(client: &Client, projection: &Projection) -> Option<String> {
+    let mut selection = WriteSelection::default();
+    selection.artifact_id = Some(projection.artifact_id.clone());
+    selection.transition_id = Some(projection.transition_id.clone());
+    client.writes(&selection, WriteOrder::OldestFirst).next_page().await.ok()??.pop()?.author
 }
 
 async fn print_artifact(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {
@@ -25,7 +49,7 @@ async fn print_artifact(client: &Client, artifact_id: &str, printer: &mut Printe
         Err(error) => return Err(retired::failure(client, artifact_id, format!("read {artifact_id:?}"), error).await),
     };
     let author = if printer.format() == Format::Text { author(client, &projection).await } else { None };
-    printer.answer(&projection, || projection_text(&projection, author.as_ref()))
+    printer.answer(&projection, || projection_text(&projection, author.as_ref(), None))
 }
 
 /// The author of the status, if it can be read.
@@ -55,17 +79,19 @@ pub(crate) async fn cursor(client: &Client, arguments: &CursorArguments, printer
     }
 }
 
-fn projection_text(projection: &Projection, author: Option<&String>) -> Lines {
+/// The version is always the present one, so the past is shown without it.
+fn projection_text(projection: &Projection, author: Option<&String>, as_of: Option<&String>) -> Lines {
     let fields = [
         ("artifact", Some(&projection.artifact_id)),
+        ("as of", as_of),
         ("title", projection.title.as_ref()),
         ("link", projection.url.as_ref()),
         ("status", Some(&projection.status)),
         ("transition", Some(&projection.transition_id)),
         ("author", author),
         ("since", projection.since.as_ref().or(projection.occurred_at.as_ref())),
-        ("version", Some(&projection.committed_version)),
-        ("updated", Some(&projection.updated_at)),
+        ("version", as_of.is_none().then_some(&projection.committed_version)),
+        ("updated", as_of.is_none().then_some(&projection.updated_at)),
     ];
     let fields = fields.into_iter().filter_map(|(name, value)| Some(format!("{name:<10}  {}", value?)));
     let attributes =

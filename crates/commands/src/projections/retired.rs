@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use plimsoll_client::wire::http::v1::{Attributes, HistoryEntry, ProducedRef, RefName, Retirement, Said};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, PageQuery};
+use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
 use plimsoll_domain::projection::RefMark;
 
+use super::history::happened_at;
+use super::writes::option;
 use crate::failure::Failure;
 use crate::printer::shell_word;
 use crate::printer::table::to_the_second;
@@ -29,6 +31,8 @@ pub(super) struct Life {
     pub(super) retirement: Retirement,
     pub(super) status: String,
     pub(super) status_by: Said,
+    /// Since when it had that status.
+    pub(super) since: Option<UnixNanos>,
     pub(super) title: Option<String>,
     pub(super) url: Option<String>,
     /// Removals are included, or `track` would post such an attribute again.
@@ -68,6 +72,7 @@ impl State {
 struct Fold {
     retirement: Retirement,
     winner: Option<(String, Said)>,
+    since: Option<UnixNanos>,
     title: Option<String>,
     url: Option<String>,
     attributes: Attributes,
@@ -83,6 +88,7 @@ impl Fold {
         Self {
             retirement,
             winner: None,
+            since: None,
             title: None,
             url: None,
             attributes: Attributes::new(),
@@ -94,6 +100,8 @@ impl Fold {
 
     /// Entries come in the order of the history.
     fn add(&mut self, entry: HistoryEntry) {
+        let times = [Some(happened_at(&entry)), entry.since.as_deref()];
+        let since = times.into_iter().flatten().filter_map(UnixNanos::from_rfc3339).min();
         let HistoryEntry { transition_id, status, produced_refs, stamp, occurred_at, author, callback, .. } = entry;
         self.title = self.title.take().or(entry.title);
         self.url = self.url.take().or(entry.url);
@@ -117,16 +125,17 @@ impl Fold {
         }
         if self.winner.is_none() && !callback {
             self.winner = Some((status, Said { transition_id, stamp, occurred_at, author }));
+            self.since = since;
         }
     }
 
     fn finish(self) -> State {
-        let Self { retirement, winner, title, url, attributes, marks, refs, is_whole } = self;
+        let Self { retirement, winner, since, title, url, attributes, marks, refs, is_whole } = self;
         let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
         let refs = refs.into_values().map(|(produced, _)| produced).collect();
         let removed_refs =
             marks.into_iter().filter(|(_, mark)| *mark == RefMark::Removed).map(|(name, _)| name).collect();
-        let life = Life { retirement, status, status_by, title, url, attributes, refs, removed_refs };
+        let life = Life { retirement, status, status_by, since, title, url, attributes, refs, removed_refs };
         State::Retired(Box::new(life))
     }
 }
@@ -146,17 +155,28 @@ pub(super) fn unreadable(tried: String, error: Error) -> Failure {
     Failure::Request { tried, error: Box::new(error), hint }
 }
 
-/// The failure of a read. If the artifact was not found because it is retired, its hint says so.
+/// The failure of a read. If the artifact was not found because it is retired or undone, its hint says so.
 pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, error: Error) -> Failure {
-    let mut hint = None;
-    if error.kind() == Some(Kind::NotProjected)
-        && let Ok(page) = client.history_even_if_retired(artifact_id, &PageQuery { limit: Some(1), page: None }).await
-        && let Some(retirement) = page.retirement
-    {
-        let explain = command_for("explain", artifact_id);
-        hint = Some(format!("It was deleted {}. See: {explain}", when_and_who(&retirement)).into());
+    let hint = if error.kind() == Some(Kind::NotProjected) { why_absent(client, artifact_id).await } else { None };
+    Failure::Request { tried, error: Box::new(error), hint: hint.map(Into::into) }
+}
+
+async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
+    if is_undone(client, artifact_id).await {
+        return Some(format!("Its statuses were undone. {}", redo_advice(artifact_id)));
     }
-    Failure::Request { tried, error: Box::new(error), hint }
+    let page = client.history_even_if_retired(artifact_id, &PageQuery { limit: Some(1), page: None }).await.ok()?;
+    Some(format!("It was deleted {}. See: {}", when_and_who(&page.retirement?), command_for("explain", artifact_id)))
+}
+
+/// Whether an artifact that looks deleted has undone transitions. An earlier release refuses the request, and has none.
+pub(super) async fn is_undone(client: &Client, artifact_id: &str) -> bool {
+    let page = client.history_with_undone(artifact_id, &PageQuery::default()).await;
+    page.is_ok_and(|page| page.items.iter().any(|entry| entry.amendments.undone.is_some()))
+}
+
+pub(super) fn redo_advice(artifact_id: &str) -> String {
+    format!("To bring them back, run: plimsoll artifacts redo {}", option("artifact", artifact_id))
 }
 
 /// `at 2026-12-24T18:30:00Z by ci`.
@@ -177,6 +197,8 @@ pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use plimsoll_client::wire::http::v1::Amendments;
+
     use super::*;
 
     fn resolved(number: u64) -> ProducedRef {
@@ -205,6 +227,7 @@ mod tests {
                 occurred_at,
                 author,
                 callback: false,
+                amendments: Amendments::default(),
             });
         }
         fold.finish()

@@ -9,7 +9,7 @@ mod pull_request;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{NewTransition, Projection};
+use plimsoll_client::wire::http::v1::{Accepted, NewTransition, Projection};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, FreshnessTracker, PageQuery, PostOptions, UnixNanos};
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
@@ -21,6 +21,7 @@ use self::plan::Values;
 use self::pull_request::PullRequest;
 use super::history::happened_at;
 use super::retired::{self, command_for};
+use super::times::day_or_time;
 use super::{post, staleness};
 use crate::failure::Failure;
 use crate::options::AckArguments;
@@ -69,12 +70,6 @@ pub(crate) struct SetArguments {
     replication: AckArguments,
 }
 
-/// A day begins at midnight in UTC.
-fn day_or_time(text: &str) -> Result<UnixNanos, &'static str> {
-    let time = UnixNanos::from_rfc3339(text).or_else(|| UnixNanos::from_rfc3339(&format!("{text}T00:00:00Z")));
-    time.ok_or("must be a day or an RFC 3339 time, such as 2026-12-24 or 2026-12-24T18:00:00Z")
-}
-
 pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
     arguments.check_no_contradiction()?;
     let (client, id) = (&client.with_ack(arguments.replication.ack), &arguments.artifact_id);
@@ -113,7 +108,10 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
         transitions = plan::transitions(arguments, stored, winner_at, values)?;
         posted = post_all(client, &transitions).await;
     }
-    posted.map_err(failure)?;
+    // Each run has new ids, so only a retry can meet an undo.
+    for accepted in posted.map_err(failure)?.iter().filter(|accepted| accepted.undone) {
+        post::remark_undone(accepted, printer)?;
+    }
     print_result(client, arguments, transitions.len(), printer).await
 }
 
@@ -175,11 +173,12 @@ async fn time_of_winner(client: &Client, stored: &Projection) -> Result<Option<U
     }
 }
 
-async fn post_all(client: &Client, transitions: &[NewTransition]) -> Result<(), Error> {
+async fn post_all(client: &Client, transitions: &[NewTransition]) -> Result<Vec<Accepted>, Error> {
+    let mut responses = Vec::new();
     for transition in transitions {
-        client.post(transition, &PostOptions::default()).await?;
+        responses.push(client.post(transition, &PostOptions::default()).await?.body().clone());
     }
-    Ok(())
+    Ok(responses)
 }
 
 /// Whether a post may have failed only for the fields that a repeat adds. Earlier releases do not know them, and an artifact has a limit

@@ -109,7 +109,8 @@ impl FeedWarnings {
         step.await
     }
 
-    fn note(&mut self, status: &FeedStatus) {
+    /// Reports the state of a feed, if it has changed.
+    pub(super) fn note(&mut self, status: &FeedStatus) {
         let FeedStatus::Connected(freshness) = status else {
             self.disconnected_since.get_or_insert_with(Instant::now);
             return;
@@ -158,7 +159,8 @@ fn reason(freshness: &Freshness) -> String {
     }
 }
 
-fn regions(names: &[String]) -> Option<String> {
+/// `region eu`, or `regions eu and us`.
+pub(super) fn regions(names: &[String]) -> Option<String> {
     match names {
         [] => None,
         [region] => Some(format!("region {region}")),

@@ -9,6 +9,7 @@ mod store;
 mod task_lists;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 
 use plimsoll_client::Client;
 use plimsoll_domain::tracking::{
@@ -29,7 +30,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     let timelines = &repository.timelines;
     report.files(timelines);
     let client = &client.with_ack(arguments.replication.ack);
-    let store = Store { client, progress: report.progress() };
+    let store = Store { client, progress: report.progress(), undone: BTreeSet::new() };
     let mut run = Run { arguments, repository: &repository, store, stored: BTreeMap::new(), report, new: 0 };
     run.post_history().await?;
     run.read_back().await?;
@@ -40,6 +41,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.post_moved_refs().await?;
     run.name_stale_statuses();
     run.name_leftovers();
+    run.report.undone(&run.store.undone);
     let documents = || timelines.artifacts.iter().filter(|timeline| !timeline.is_former_name);
     let totals = Totals {
         artifacts: documents().count(),
@@ -47,9 +49,10 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
         new: run.new,
         titles,
         attributes: (!arguments.attributes.is_empty()).then_some(attributes),
+        undone: NonZeroUsize::new(run.store.undone.len()),
         without_status: timelines.without_status.len() + timelines.lost_status.len(),
         skipped: timelines.skipped.len(),
-        different: differences.len(),
+        different: differences.len() + run.count_left_undone(),
     };
     run.report.conclude(&differences, &totals)?;
     if timelines.skipped.is_empty() { Ok(()) } else { Err(Failure::Lines(Exit::Other)) }
@@ -119,7 +122,8 @@ impl<'a> Run<'a> {
     /// Corrects the artifacts that this run may correct, and returns the others that differ from their files.
     async fn settle(&mut self) -> Result<Vec<Difference>, Failure> {
         let (mut corrections, mut differences) = (Vec::new(), Vec::new());
-        for timeline in self.timelines() {
+        // A correction has a new id, so it would defeat the undo.
+        for timeline in self.timelines().iter().filter(|timeline| !self.ends_undone(timeline)) {
             let stored = &self.stored[&timeline.artifact];
             let settlement = tracking::settle(timeline, stored, &self.repository.line, self.force());
             corrections.extend(settlement.corrections);
@@ -127,6 +131,20 @@ impl<'a> Run<'a> {
         }
         self.post(&corrections).await?;
         Ok(differences)
+    }
+
+    /// Whether the transition for the last change of a status is undone.
+    fn ends_undone(&self, timeline: &Timeline) -> bool {
+        let last = || tracking::transitions(timeline, None).pop();
+        !self.store.undone.is_empty() && last().is_some_and(|last| self.store.is_undone(&last.artifact, &last.id))
+    }
+
+    /// How many artifacts have another status than their files because of an undo.
+    fn count_left_undone(&self) -> usize {
+        let differs = |timeline: &&Timeline| {
+            self.stored[&timeline.artifact].winner().is_none_or(|winner| winner.status != timeline.status())
+        };
+        self.timelines().iter().filter(|timeline| self.ends_undone(timeline)).filter(differs).count()
     }
 
     /// Returns how many artifacts have got a new title or URL.
@@ -141,11 +159,12 @@ impl<'a> Run<'a> {
                 self.force(),
             )
         };
-        let transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
+        let mut transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
         if matches!(self.post_metadata(&transitions).await?, MetadataPosted::NotBeforeUpgrade) {
             self.report.titles_await_upgrade();
             return Ok(0);
         }
+        transitions.retain(|transition| !self.store.is_undone(&transition.artifact, &transition.id));
         for transition in &transitions {
             self.report.new_title(transition);
         }
@@ -184,8 +203,10 @@ impl<'a> Run<'a> {
                 break refusals;
             }
             for accepted in open.extract_if(.., |transition| !refusals.contains_key(&transition.id)) {
-                changed += accepted.attributes.len();
-                self.report.new_attributes(&accepted);
+                if !self.store.is_undone(&accepted.artifact, &accepted.id) {
+                    changed += accepted.attributes.len();
+                    self.report.new_attributes(&accepted);
+                }
             }
         };
         for refused in &open {
@@ -196,8 +217,9 @@ impl<'a> Run<'a> {
         Ok(changed)
     }
 
-    async fn post_metadata(&self, transitions: &[MetadataTransition]) -> Result<MetadataPosted, Failure> {
+    async fn post_metadata(&mut self, transitions: &[MetadataTransition]) -> Result<MetadataPosted, Failure> {
         if self.arguments.dry_run {
+            self.store.read_undone(transitions.iter().map(|one| (&*one.artifact, &*one.id)).collect()).await?;
             return Ok(MetadataPosted::AllBut(BTreeMap::new()));
         }
         self.store.post_metadata(transitions).await
@@ -253,7 +275,7 @@ impl<'a> Run<'a> {
 
     /// With `--ack`, repeats the transitions of earlier runs, and the node then waits for their replicas. The plan leaves out corrections,
     /// titles, attributes, refs, and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
-    async fn confirm_stored(&self) -> Result<(), Failure> {
+    async fn confirm_stored(&mut self) -> Result<(), Failure> {
         if self.arguments.replication.ack.is_none() {
             return Ok(());
         }
@@ -270,8 +292,14 @@ impl<'a> Run<'a> {
     }
 
     async fn post(&mut self, transitions: &[StatusTransition]) -> Result<(), Failure> {
+        if self.arguments.dry_run {
+            let is_missing = |one: &&StatusTransition| self.stored[&one.artifact].find(&one.id).is_none();
+            let missing = transitions.iter().filter(is_missing).map(|one| (&*one.artifact, &*one.id)).collect();
+            self.store.read_undone(missing).await?;
+        }
         let accept = |transition: &StatusTransition| {
-            self.stored.entry(transition.artifact.clone()).or_default().accept(transition)
+            !self.store.is_undone(&transition.artifact, &transition.id)
+                && self.stored.entry(transition.artifact.clone()).or_default().accept(transition)
         };
         let mut are_new: Vec<bool> = transitions.iter().map(accept).collect();
         if !self.arguments.dry_run {

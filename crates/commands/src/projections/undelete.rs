@@ -1,6 +1,6 @@
 //! `plimsoll artifacts undelete`.
 //!
-//! A retirement is never removed. The artifact comes back by new transitions, which say again what the retirement hides: see [`plan`].
+//! Unlike `undo`, it leaves the retirement in place, so it works while members have earlier releases. The artifact comes back by new transitions, which say again what the retirement hides: see [`plan`].
 //! The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.
 
 mod plan;
@@ -15,13 +15,15 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, CursorQuery, Error, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
 use serde_json::{Value, json};
 
-use self::plan::Plan;
+use self::plan::{Age, Plan};
 use super::arguments::UndeleteArguments;
-use super::retired::{Life, PAGE_ITEMS, State, count_refs, unreadable, when_and_who};
+use super::retired::{Life, PAGE_ITEMS, State, count_refs, is_undone, redo_advice, unreadable, when_and_who};
+use super::times::exact_text;
+use super::writes::option;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::printer::Printer;
 use crate::printer::pagination::all_items;
+use crate::printer::{Printer, counted};
 
 /// The budget is below the 30 s of `Retry-After` that come with `upgrade-needed`: the command then posts without a time, and does not wait.
 pub(crate) const RETRY: RetryPolicy = RetryPolicy {
@@ -51,11 +53,13 @@ pub(crate) async fn undelete(
         .map(async |(artifact_id, listed)| (artifact_id, undelete.one(artifact_id, listed.as_deref()).await));
     let mut outcomes = outcomes.buffered(ARTIFACTS_AT_ONCE);
     let (mut all, mut restored, mut exit) = (0_usize, 0_usize, Exit::Done);
+    let mut come_back = 0;
     while let Some((artifact_id, outcome)) = outcomes.next().await {
         let outcome = outcome.or_else(Outcome::of_failure).inspect_err(|_| {
             printer.remark("plimsoll: stopped; the same command continues.");
         })?;
-        if matches!(outcome, Outcome::NotRetired) && arguments.since.is_some() {
+        if matches!(outcome, Outcome::NotRetired | Outcome::CameBack(_)) && arguments.since.is_some() {
+            come_back += u64::from(matches!(outcome, Outcome::CameBack(_)));
             continue;
         }
         all += 1;
@@ -74,6 +78,17 @@ pub(crate) async fn undelete(
         (1, _) => {}
         (all, true) => printer.remark(format!("{restored} of {all} artifacts would be restored.")),
         (all, false) => printer.remark(format!("{restored} of {all} artifacts were restored.")),
+    }
+    if let Some(since) = arguments.since.filter(|_| come_back > 0) {
+        let author =
+            arguments.author.as_ref().map(|author| format!(" {}", option("author", author))).unwrap_or_default();
+        let command = format!("plimsoll artifacts undo --deletions --since {}{author}", exact_text(since));
+        printer.remark_or(&json!({"came_back": come_back, "command": command}), || {
+            let artifacts = counted(come_back, "artifact");
+            format!(
+                "Left {artifacts} alone that came back by a later post. To get back the earlier values, run: {command}"
+            )
+        });
     }
     if exit == Exit::Done { Ok(()) } else { Err(Failure::Lines(exit)) }
 }
@@ -96,24 +111,27 @@ impl Undelete<'_> {
 
     async fn one(&self, artifact_id: &str, listed: Option<&str>) -> Result<Outcome, Failure> {
         let life = match State::read(self.client, artifact_id).await? {
+            State::Unknown if is_undone(self.client, artifact_id).await => return Ok(Outcome::Undone),
             State::Unknown => return Ok(Outcome::Unknown),
             State::NeverRetired | State::Purged(Retirement { revived: true, .. }) => return Ok(Outcome::NotRetired),
             State::Purged(retirement) => return Ok(Outcome::Purged(retirement)),
             State::Retired(life) => *life,
         };
-        let plan = Plan::of(&life)?;
-        if life.retirement.revived && !self.was_interrupted(&plan).await? {
-            return Ok(Outcome::NotRetired);
+        let mut age = Age::Kept;
+        if life.retirement.revived {
+            match self.earlier_run(&life).await? {
+                EarlierRun::None => return Ok(Outcome::CameBack(life.retirement)),
+                EarlierRun::Finished => return Ok(Outcome::NotRetired),
+                EarlierRun::Interrupted(its_age) => age = its_age,
+            }
         }
         if listed.is_some_and(|stamp| stamp != life.retirement.stamp) {
             return Ok(Outcome::RetiredAgain);
         }
-        if self.arguments.dry_run { Ok(Outcome::WouldRestore(life)) } else { self.restore(&plan, life).await }
+        if self.arguments.dry_run { Ok(Outcome::WouldRestore(life)) } else { self.restore(life, age).await }
     }
 
-    /// Whether the node has the first transition of a plan, and not its last.
-    async fn was_interrupted(&self, plan: &Plan) -> Result<bool, Failure> {
-        let Some(last) = plan.rest.last() else { return Ok(false) };
+    async fn earlier_run(&self, life: &Life) -> Result<EarlierRun, Failure> {
         let has = async |NewTransition { artifact_id, transition_id, .. }: &NewTransition| {
             let query = CursorQuery { contains: Some(transition_id.clone()), ..CursorQuery::default() };
             match self.client.cursor(artifact_id, &query).await {
@@ -122,21 +140,39 @@ impl Undelete<'_> {
                 Err(error) => Err(Failure::request(format!("read {artifact_id:?}"))(error)),
             }
         };
-        Ok(has(&plan.first).await? && !has(last).await?)
+        for age in [Age::Kept, Age::Reset] {
+            let plan = Plan::of(life, age)?;
+            if has(&plan.first).await? {
+                return Ok(match plan.rest.last() {
+                    Some(last) if !has(last).await? => EarlierRun::Interrupted(age),
+                    _ => EarlierRun::Finished,
+                });
+            }
+        }
+        Ok(EarlierRun::None)
     }
 
     /// A node recognises a repeated transition before it checks the precondition. So this also continues an interrupted run.
-    async fn restore(&self, plan: &Plan, life: Life) -> Result<Outcome, Failure> {
-        let artifact_id = &plan.first.artifact_id;
+    async fn restore(&self, life: Life, age: Age) -> Result<Outcome, Failure> {
+        let artifact_id = &life.retirement.artifact_id.clone();
         let failed = || Failure::request(format!("restore {artifact_id:?}"));
+        let mut plan = Plan::of(&life, age)?;
         let mut posted = self.post(&plan.first, Precondition::NotProjected).await;
+        // Another member, or the node itself, may have a release without `since`.
+        if age == Age::Kept && (is_kind(&posted, Kind::UpgradeNeeded) || is_kind(&posted, Kind::InvalidField)) {
+            plan = Plan::of(&life, Age::Reset)?;
+            posted = self.post(&plan.first, Precondition::NotProjected).await;
+        }
         if is_kind(&posted, Kind::UpgradeNeeded) {
             posted = self.post(&without_time(&plan.first), Precondition::NotProjected).await;
         }
         if is_kind(&posted, Kind::ProjectionMoved) {
-            return Ok(Outcome::NotRetired);
+            return Ok(Outcome::CameBack(life.retirement));
         }
         let mut last = posted.map_err(failed())?;
+        if last.body().undone {
+            return Ok(Outcome::Undone);
+        }
         for transition in &plan.rest {
             let mut posted = self.post(transition, Precondition::Always).await;
             if is_kind(&posted, Kind::UpgradeNeeded) {
@@ -164,6 +200,10 @@ impl Undelete<'_> {
     }
 }
 
+fn undo_command(artifact_id: &str) -> String {
+    format!("plimsoll artifacts undo {} --deletions", option("artifact", artifact_id))
+}
+
 fn is_kind(posted: &Result<Posted, Error>, kind: Kind) -> bool {
     posted.as_ref().is_err_and(|error| error.kind() == Some(kind))
 }
@@ -175,12 +215,23 @@ fn without_time(transition: &NewTransition) -> NewTransition {
     transition
 }
 
+/// How far this command has come with an artifact that is back.
+enum EarlierRun {
+    None,
+    Interrupted(Age),
+    Finished,
+}
+
 /// What became of one artifact.
 enum Outcome {
     Restored(Life),
     WouldRestore(Life),
-    /// It never was, or it has come back.
+    /// It never was, or it is restored already, or it has come back and its earlier values are purged.
     NotRetired,
+    /// Another post has brought it back, without the values that this retirement hides.
+    CameBack(Retirement),
+    /// It looks deleted because its statuses are undone. Those of an earlier run of this command may be among them.
+    Undone,
     Unknown,
     Purged(Retirement),
     /// It came back and was retired anew while the command ran.
@@ -203,8 +254,8 @@ impl Outcome {
 
     fn exit(&self) -> Exit {
         match self {
-            Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired => Exit::Done,
-            Self::Unknown | Self::Purged(_) => Exit::Refused,
+            Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired | Self::CameBack(_) => Exit::Done,
+            Self::Unknown | Self::Undone | Self::Purged(_) => Exit::Refused,
             Self::RetiredAgain | Self::AwaitsUpgrade => Exit::Conflict,
             Self::Rejected(failure) => failure.exit(),
         }
@@ -217,6 +268,10 @@ impl Outcome {
             Self::Restored(life) => ("restored", of_life(life)),
             Self::WouldRestore(life) => ("would_restore", of_life(life)),
             Self::NotRetired => ("not_retired", json!({})),
+            Self::CameBack(retirement) => {
+                ("not_retired", json!({"retirement": retirement, "command": undo_command(artifact_id)}))
+            }
+            Self::Undone => ("undone", json!({"detail": self.text(artifact_id)})),
             Self::Unknown => ("unknown", json!({})),
             Self::Purged(retirement) => ("purged", json!({"retirement": retirement})),
             Self::RetiredAgain => ("retired_again", json!({})),
@@ -238,6 +293,12 @@ impl Outcome {
             Self::Restored(life) => format!("restored {}", of_life(life)),
             Self::WouldRestore(life) => format!("would restore {}", of_life(life)),
             Self::NotRetired => format!("left {artifact_id} alone: it is not deleted"),
+            Self::CameBack(retirement) => format!(
+                "left {artifact_id} alone: it was deleted {}, and a later post has brought it back. To get back its earlier values, run: {}",
+                when_and_who(retirement),
+                undo_command(artifact_id)
+            ),
+            Self::Undone => cannot(&format!("its statuses were undone. {}", redo_advice(artifact_id))),
             Self::Unknown => cannot("this node has no such artifact, deleted or not"),
             Self::Purged(retirement) => cannot(&format!(
                 "it was deleted {}, and its transitions are purged, or hidden by an earlier deletion. Post them again with new ids and without times, or use a backup",

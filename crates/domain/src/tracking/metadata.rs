@@ -13,7 +13,7 @@ use super::links::Links;
 use super::plan::{Force, NANOSECOND};
 use super::stored::{History, MetadataTransition, Stored};
 use super::timeline::{Attribute, Edit, Timeline};
-use crate::projection::{AttributeName, AttributeValue};
+use crate::projection::{AttributeName, AttributeValue, Field};
 use crate::timestamp::UnixNanos;
 
 /// One of the values that a node merges by itself.
@@ -39,6 +39,16 @@ impl Register<'_> {
             same.find(|transition| ids::is_of_track(&transition.id) || ids::is_of_undelete(&transition.id))
                 .unwrap_or(latest),
         )
+    }
+
+    /// Whether it was erased from a transition of `track` at this time or later.
+    fn is_erased_since(self, time: UnixNanos, history: &History) -> bool {
+        let is_own = |field: &Field| match (self, field) {
+            (Self::Title, Field::Title) | (Self::Url, Field::Url) => true,
+            (Self::Attribute(name), Field::Attribute(erased)) => name == erased.as_str(),
+            _ => false,
+        };
+        history.erased.iter().any(|(field, id, at)| is_own(field) && ids::is_of_track(id) && *at >= time)
     }
 
     fn value_in(self, transition: &MetadataTransition) -> Option<Value> {
@@ -141,6 +151,10 @@ struct Contest<'a> {
 impl Contest<'_> {
     /// `None` if the store keeps what it has. `changed_by` is the last commit that changed the value itself.
     fn time_to_win(&self, in_git: &Value, register: Register<'_>, changed_by: &Edit) -> Option<UnixNanos> {
+        // The transition could get another id this time, so the node would store the erased value again.
+        if self.force == Force::No && register.is_erased_since(changed_by.time, &self.stored.visible) {
+            return None;
+        }
         let to_beat = match register.latest(&self.stored.visible) {
             None => self.stored.retired.as_ref().map(|retired| retired.at),
             // A value that was changed and changed back is posted again, or a late run for the commit between would win.

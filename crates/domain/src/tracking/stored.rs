@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::ids;
-use crate::projection::{REMOVED, RefKey, RefMark, Resolution};
+use crate::projection::{Field, REMOVED, RefKey, RefMark, Resolution};
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,6 +69,8 @@ pub struct History {
     pub marks: Vec<MarkTransition>,
     /// The ids of the statuses that were posted with a `since`.
     pub with_since: BTreeSet<String>,
+    /// The fields that were erased, each with the id and the time of its transition.
+    pub erased: Vec<(Field, String, UnixNanos)>,
 }
 
 /// The latest retirement of an artifact.
@@ -96,7 +98,8 @@ impl Stored {
     pub fn is_tracked(&self) -> bool {
         let History { statuses, with_since, .. } = &self.visible;
         let mut same = statuses.iter().take_while(|transition| transition.status == statuses[0].status);
-        let is_repeat = |id: &String| with_since.contains(id) || (ids::is_repeat_of_set(id) && *id != statuses[0].id);
+        let keeps_age = |id: &String| with_since.contains(id) && !ids::is_of_undelete(id);
+        let is_repeat = |id: &String| keeps_age(id) || (ids::is_repeat_of_set(id) && *id != statuses[0].id);
         let origin = same.find(|transition| !is_repeat(&transition.id));
         origin.is_some_and(StatusTransition::is_tracked)
     }
@@ -139,7 +142,7 @@ impl Stored {
         known.is_none()
     }
 
-    pub(super) fn find(&self, id: &str) -> Option<&StatusTransition> {
+    pub fn find(&self, id: &str) -> Option<&StatusTransition> {
         let hidden = self.retired.iter().flat_map(|retired| &retired.hidden.statuses);
         self.visible.statuses.iter().chain(hidden).find(|transition| transition.id == id)
     }

@@ -1,5 +1,8 @@
 //! What `track` tells: progress and remarks on the error output, and one line as its answer.
 
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+
 use indicatif::ProgressBar;
 use plimsoll_domain::documents::Field;
 use plimsoll_domain::projection::RefMark;
@@ -12,7 +15,11 @@ use serde_json::{Value, json};
 use super::arguments::TrackArguments;
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
-use crate::printer::{Lines, Printer, counted, shell_word};
+use crate::printer::{Format, Lines, Printer, counted, shell_word};
+use crate::projections::post::redo_command;
+
+/// An undo of a whole run must not bury the result of the next one.
+const NAMED_UNDONE_MAX: usize = 10;
 
 pub(super) struct Report<'a> {
     arguments: &'a TrackArguments,
@@ -37,6 +44,9 @@ pub(super) struct Totals {
     /// The attributes that were set or removed. Only with `--attributes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) attributes: Option<usize>,
+    /// The transitions that were repeated, and stay undone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) undone: Option<NonZeroUsize>,
     pub(super) without_status: usize,
     pub(super) skipped: usize,
     /// The artifacts that are left with another status than their file.
@@ -175,6 +185,25 @@ impl<'a> Report<'a> {
         });
     }
 
+    /// Names repeated transitions that are undone, each given as its artifact and its id.
+    pub(super) fn undone(&mut self, transitions: &BTreeSet<(String, String)>) {
+        let names_all = self.arguments.verbose || self.printer.format() == Format::Json;
+        let named = if names_all { transitions.len() } else { NAMED_UNDONE_MAX };
+        for (artifact, id) in transitions.iter().take(named) {
+            let command = redo_command(artifact, id);
+            let value = json!({"kind": "undone", "artifact_id": artifact, "transition_id": id, "command": command});
+            self.printer.remark_or(&value, || {
+                format!("{artifact}: a transition stays undone. To bring it back, run: {command}")
+            });
+        }
+        if transitions.len() > named {
+            let others = counted((transitions.len() - named) as u64, "more transition");
+            self.printer.remark(format!(
+                "{others} undone; --verbose names each, and redo can select them by --prefix or --author"
+            ));
+        }
+    }
+
     pub(super) fn lost_status(&mut self, path: &str) {
         let value = json!({"kind": "lost_status", "path": path});
         self.printer.remark_or(&value, || format!("{path}: has lost its status, and keeps the last one in the store"));
@@ -267,15 +296,16 @@ impl<'a> Report<'a> {
         }
         let mut value = json!(totals);
         value["dry_run"] = self.arguments.dry_run.into();
-        let Totals { artifacts, transitions, new, titles, attributes, .. } = *totals;
+        let Totals { artifacts, transitions, new, titles, attributes, undone, .. } = *totals;
         let unless_zero =
             |count: usize, noun| if count == 0 { String::new() } else { format!(", {}", counted(count as u64, noun)) };
         let titles = unless_zero(titles, "new title");
         let attributes = unless_zero(attributes.unwrap_or_default(), "changed attribute");
+        let undone = undone.map(|count| format!(", {count} undone")).unwrap_or_default();
         let end = if self.arguments.dry_run { " (dry run: nothing was posted)" } else { "" };
         self.printer.answer(&value, || {
             format!(
-                "{}, {}, {new} new{titles}{attributes}{end}",
+                "{}, {}, {new} new{titles}{attributes}{undone}{end}",
                 counted(artifacts as u64, "artifact"),
                 counted(transitions as u64, "transition")
             )

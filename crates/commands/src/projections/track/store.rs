@@ -1,6 +1,6 @@
 //! The requests of `track`: histories, and batches of transitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use bytes::Bytes;
@@ -10,13 +10,14 @@ use plimsoll_client::wire::http::v1::{
 };
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
-use plimsoll_domain::projection::{RefKey, RefMark, Resolution};
+use plimsoll_domain::projection::{Field, RefKey, RefMark, Resolution};
 use plimsoll_domain::tracking::{
     History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };
 
 use super::report::Progress;
 use crate::failure::Failure;
+use crate::printer::pagination::all_items;
 use crate::projections::history::happened_at;
 use crate::projections::retired::key_of;
 
@@ -34,6 +35,8 @@ const OLD_RELEASE: &str = "track needs transitions with a time (occurred_at): up
 pub(super) struct Store<'a> {
     pub(super) client: &'a Client,
     pub(super) progress: Progress,
+    /// The artifacts and ids of the transitions that this run has repeated, and that are undone.
+    pub(super) undone: BTreeSet<(String, String)>,
 }
 
 pub(super) enum MetadataPosted {
@@ -78,6 +81,37 @@ impl Store<'_> {
         self.read_each(artifacts, read).await
     }
 
+    pub(super) fn is_undone(&self, artifact: &str, id: &str) -> bool {
+        self.undone.contains(&(artifact.to_owned(), id.to_owned()))
+    }
+
+    /// For a dry run, finds out which of these transitions are undone. Each is given as its artifact and its id.
+    pub(super) async fn read_undone(&mut self, transitions: BTreeSet<(&str, &str)>) -> Result<(), Failure> {
+        let read = async |artifact: &str| {
+            let fetch = async |query: &_| {
+                self.client.history_with_undone(artifact, query).await.map(|page| (page.items, page.next))
+            };
+            match all_items(Some(PAGE_ITEMS), fetch).await {
+                // An earlier release refuses the request, and a reader without an API token sees no undone transitions.
+                Err(error)
+                    if matches!(error.kind(), Some(Kind::NotProjected | Kind::BadRequest | Kind::Unauthenticated)) =>
+                {
+                    Ok(Vec::new())
+                }
+                entries => entries,
+            }
+        };
+        let artifacts = BTreeSet::from_iter(transitions.iter().map(|(artifact, _)| *artifact));
+        for (artifact, entries) in self.read_each(Vec::from_iter(artifacts), read).await? {
+            for HistoryEntry { transition_id: id, amendments, .. } in entries {
+                if amendments.undone.is_some() && transitions.contains(&(artifact.as_str(), id.as_str())) {
+                    self.undone.insert((artifact.clone(), id));
+                }
+            }
+        }
+        Ok(())
+    }
+
     async fn read_each<Found>(
         &self,
         artifacts: Vec<&str>,
@@ -117,14 +151,18 @@ impl Store<'_> {
     }
 
     /// Returns for each transition whether it is new, or fails at the first that is refused.
-    pub(super) async fn post(&self, transitions: &[StatusTransition]) -> Result<Vec<bool>, Failure> {
+    pub(super) async fn post(&mut self, transitions: &[StatusTransition]) -> Result<Vec<bool>, Failure> {
         match self.post_batches(&transitions.iter().map(with_status).collect::<Vec<_>>()).await {
             Ok(results) => Ok(results.iter().map(|result| result.status == 201).collect()),
             Err(stop) => Err(self.failure("status", stop).await),
         }
     }
 
-    pub(super) async fn post_refs(&self, marks: &[MarkTransition], copies: &[RefTransition]) -> Result<(), Failure> {
+    pub(super) async fn post_refs(
+        &mut self,
+        marks: &[MarkTransition],
+        copies: &[RefTransition],
+    ) -> Result<(), Failure> {
         let bodies: Vec<_> = marks.iter().map(with_mark).chain(copies.iter().map(with_ref)).collect();
         match self.post_batches(&bodies).await {
             Ok(_) => Ok(()),
@@ -132,7 +170,10 @@ impl Store<'_> {
         }
     }
 
-    pub(super) async fn post_metadata(&self, transitions: &[MetadataTransition]) -> Result<MetadataPosted, Failure> {
+    pub(super) async fn post_metadata(
+        &mut self,
+        transitions: &[MetadataTransition],
+    ) -> Result<MetadataPosted, Failure> {
         // The node itself may be the old member. The values are valid, so it can only refuse them as unknown fields.
         let needs_upgrade = |problem: &Problem| {
             problem.known_kind() == Some(Kind::UpgradeNeeded)
@@ -153,7 +194,7 @@ impl Store<'_> {
     }
 
     /// Stops at the first refusal, unless that only says that an artifact has no room for attributes.
-    async fn post_batches(&self, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Stop> {
+    async fn post_batches(&mut self, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Stop> {
         self.progress.begin("posting", transitions.len());
         let mut all_results = Vec::with_capacity(transitions.len());
         for batch in transitions.chunks(BATCH_LINES) {
@@ -167,6 +208,9 @@ impl Store<'_> {
                         artifact: transition.artifact_id.clone(),
                         problem: Box::new(problem.clone()),
                     });
+                }
+                if matches!(&result.body, BatchBody::Accepted(accepted) if accepted.undone) {
+                    self.undone.insert((transition.artifact_id.clone(), transition.transition_id.clone()));
                 }
                 all_results.push(result);
             }
@@ -275,6 +319,8 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
                 history.marks.push(MarkTransition { artifact: artifact.to_owned(), id: id.clone(), key, mark, time });
             }
         }
+        let erased = entry.amendments.erased.keys().filter_map(|field| Field::parse(field).ok());
+        history.erased.extend(erased.map(|field| (field, id.clone(), time)));
         if entry.since.is_some() {
             history.with_since.insert(id.clone());
         }

@@ -22,6 +22,14 @@ use crate::failure::Failure;
 /// 128 bits of a digest.
 const NAME_DIGITS: usize = 32;
 
+/// Whether the status gets back its `since`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Age {
+    Kept,
+    /// For a cluster that does not know `since`. Earlier releases of this command always do this.
+    Reset,
+}
+
 pub(super) struct Plan {
     /// Each id is this name, and then `-1-of-3`.
     name: String,
@@ -30,10 +38,11 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn of(life: &Life) -> Result<Self, Failure> {
+    pub(super) fn of(life: &Life, age: Age) -> Result<Self, Failure> {
         let Life { retirement, status, title, url, .. } = life;
         let retired_at = UnixNanos::parse(&retirement.retired_at).context("the deletion has no time")?;
-        let name = name_of(life).context("cannot write the artifact as JSON")?;
+        let since = life.since.filter(|_| age == Age::Kept).map(UnixNanos::to_text);
+        let name = name_of(life, since.as_deref()).context("cannot write the artifact as JSON")?;
         let mut refs = ref_parts(&life.refs).into_iter();
         let mut attributes = attribute_parts(&life.attributes).context("an attribute is invalid")?.into_iter();
         let mut removed_refs = life.removed_refs.chunks(REF_MARKS_MAX);
@@ -43,6 +52,7 @@ impl Plan {
                 NewTransition::new(&retirement.artifact_id, format!("{name}-{number}-of-{count}"), status)
                     .with_refs(refs.next().unwrap_or_default())
                     .occurred_at(retired_at.after(Duration::from_nanos(number)).to_text());
+            transition.since.clone_from(&since);
             transition.attributes = attributes.next().unwrap_or_default();
             transition.removed_refs = removed_refs.next().unwrap_or_default().to_vec();
             // Even a few may exceed the limits, together with those that were posted without a status after the retirement.
@@ -62,8 +72,8 @@ impl Plan {
     }
 }
 
-/// Fields that the artifact lacks stay out of the digest, so that its ids are those of earlier releases.
-fn name_of(life: &Life) -> serde_json::Result<String> {
+/// Fields that the plan lacks stay out of the digest, so that its ids are those of earlier releases.
+fn name_of(life: &Life, since: Option<&str>) -> serde_json::Result<String> {
     let Life { retirement, status, title, url, attributes, refs, removed_refs, .. } = life;
     let mut content = serde_json::to_vec(&(&retirement.artifact_id, &retirement.stamp, status, refs))?;
     if title.is_some() || url.is_some() {
@@ -71,6 +81,9 @@ fn name_of(life: &Life) -> serde_json::Result<String> {
     }
     if !attributes.is_empty() || !removed_refs.is_empty() {
         serde_json::to_writer(&mut content, &(attributes, removed_refs))?;
+    }
+    if let Some(since) = since {
+        serde_json::to_writer(&mut content, since)?;
     }
     let digest = blake3::hash(&content).to_hex();
     Ok(format!("{UNDELETE_PREFIX}{}", &digest[..NAME_DIGITS]))

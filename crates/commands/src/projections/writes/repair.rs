@@ -1,0 +1,191 @@
+//! `plimsoll artifacts undo`, `redo` and `erase`: a dry run, the question, and then the change.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use clap::Args;
+use plimsoll_client::wire::http::v1::{EraseRequest, UndoRequest};
+use plimsoll_client::{Client, Error, Outcome, Repair, RepairRequest, UnixNanos};
+use plimsoll_domain::projection::Field;
+
+use super::report::Report;
+use super::selection::{Selection, option};
+use super::{failure, search_text};
+use crate::failure::Failure;
+use crate::input::{can_ask, is_confirmed};
+use crate::printer::{Printer, counted};
+
+#[derive(Debug, Args)]
+pub(crate) struct RepairArguments {
+    #[command(flatten)]
+    selection: Selection,
+    /// Do not ask. This is required without a terminal.
+    #[arg(long)]
+    yes: bool,
+    /// Show the effect, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct EraseArguments {
+    /// The field to erase: title, url or attribute:NAME. You can repeat this option.
+    #[arg(long, value_name = "FIELD", value_parser = Field::parse, required_unless_present = "containing_file")]
+    field: Vec<Field>,
+    /// Erase only values that contain the line of text in this file, or in standard input for -. It needs no other option.
+    #[arg(long, value_name = "FILE")]
+    containing_file: Option<PathBuf>,
+    #[command(flatten)]
+    repair: RepairArguments,
+}
+
+/// It has no `Debug`, because the text of an erasure is usually a secret.
+pub(super) enum Action<'a> {
+    Undo,
+    Redo,
+    Erase { arguments: &'a EraseArguments, containing: Option<String> },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    DryRun,
+    Apply,
+}
+
+pub(super) async fn erase(client: &Client, arguments: &EraseArguments, printer: &mut Printer) -> Result<(), Failure> {
+    if arguments.repair.selection.deletions {
+        return Err(Failure::Config {
+            detail: "--deletions selects nothing to erase: a deletion has no values".to_owned(),
+        });
+    }
+    let containing = arguments.containing_file.as_deref().map(search_text::read).transpose()?;
+    repair(client, &Action::Erase { arguments, containing }, &arguments.repair, printer).await
+}
+
+pub(super) async fn repair(
+    client: &Client,
+    action: &Action<'_>,
+    arguments: &RepairArguments,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let selection = &arguments.selection;
+    selection.check_times()?;
+    if selection.is_empty() && !action.has_text() {
+        let options = "--author, --since, --until, --prefix, --artifact or --transition";
+        return Err(Failure::Config { detail: format!("select the writes to {} with {options}", action.verb()) });
+    }
+    let tried = format!("{} the writes", action.verb());
+    let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(|error| failure(&tried, error))?;
+    let planned = Report { action, selection, repair: &plan, mode: Mode::DryRun };
+    if arguments.dry_run {
+        return planned.conclude(printer);
+    }
+    if !action.has_work(&plan) {
+        return Report { mode: Mode::Apply, ..planned }.conclude(printer);
+    }
+    printer.remark(planned.preview());
+    if !arguments.yes {
+        confirm(action, &plan, printer)?;
+    }
+    // The answer may have taken hours, and nobody has seen the writes of that time.
+    let counted =
+        selection.up_to(UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?);
+    let mut done = action.send(client, &counted, Mode::Apply, printer).await.map_err(|error| {
+        let is_partial = error.outcome() != Outcome::NotApplied;
+        let hint =
+            is_partial.then(|| format!("A part may be done. To finish, run: {}", action.command(&counted)).into());
+        Failure::Request { tried, error: Box::new(error), hint }
+    })?;
+    done.examples = plan.examples;
+    // Writes that the dry run lacked may have arrived since, but be later than the time that it gave.
+    if done.current && !plan.current {
+        done.current = false;
+        done.regions_missing = plan.regions_missing;
+    }
+    let report = Report { action, selection, repair: &done, mode: Mode::Apply };
+    // A redo would also bring back the writes that were undone before.
+    let is_reversible = matches!(action, Action::Undo) && done.changed > 0 && done.unchanged == 0;
+    let result = report.conclude(printer);
+    if is_reversible {
+        printer.remark(format!("To bring them back, run: {}", Action::Redo.command(&counted)));
+    }
+    result
+}
+
+fn confirm(action: &Action<'_>, plan: &Repair, printer: &mut Printer) -> Result<(), Failure> {
+    let writes = counted(plan.changed, "write");
+    let (request, question) = match action {
+        Action::Undo => (format!("undo {writes}"), format!("Undo {writes}?")),
+        Action::Redo => (format!("redo {writes}"), format!("Redo {writes}?")),
+        Action::Erase { .. } => (format!("erase values from {writes}"), "This is permanent. Erase them?".to_owned()),
+    };
+    if !can_ask(printer) {
+        return Err(Failure::Refused { detail: format!("this would {request}. Add --yes to confirm") });
+    }
+    if is_confirmed(&question, printer)? {
+        Ok(())
+    } else {
+        Err(Failure::Refused { detail: "nothing was changed".to_owned() })
+    }
+}
+
+impl Action<'_> {
+    pub(super) const fn verb(&self) -> &'static str {
+        match self {
+            Self::Undo => "undo",
+            Self::Redo => "redo",
+            Self::Erase { .. } => "erase",
+        }
+    }
+
+    pub(super) const fn has_text(&self) -> bool {
+        matches!(self, Self::Erase { containing: Some(_), .. })
+    }
+
+    /// A command to copy into a shell.
+    pub(super) fn command(&self, selection: &Selection) -> String {
+        let mut options = selection.to_options();
+        if let Self::Erase { arguments, .. } = self {
+            options.extend(arguments.field.iter().map(|field| option("field", &field.to_string())));
+            options.extend(
+                arguments.containing_file.iter().map(|file| option("containing-file", &file.to_string_lossy())),
+            );
+        }
+        format!("plimsoll artifacts {} {}", self.verb(), options.join(" "))
+    }
+
+    /// A node that is not current marks even the writes that look right, because another region may have the opposite mark.
+    const fn has_work(&self, plan: &Repair) -> bool {
+        let may_be_outdated = plan.unchanged > 0 && !plan.current && !matches!(self, Self::Erase { .. });
+        plan.changed > 0 || may_be_outdated
+    }
+
+    async fn send(
+        &self,
+        client: &Client,
+        selection: &Selection,
+        mode: Mode,
+        printer: &Printer,
+    ) -> Result<Repair, Error> {
+        let mut undo = UndoRequest::default();
+        undo.selection = selection.to_request();
+        undo.dry_run = mode == Mode::DryRun;
+        let mut erase = EraseRequest::default();
+        let request = match self {
+            Self::Undo => RepairRequest::Undo(&undo),
+            Self::Redo => RepairRequest::Redo(&undo),
+            Self::Erase { arguments, containing } => {
+                erase.selection = undo.selection;
+                erase.dry_run = undo.dry_run;
+                erase.fields = arguments.field.iter().map(ToString::to_string).collect();
+                erase.containing.clone_from(containing);
+                RepairRequest::Erase(&erase)
+            }
+        };
+        let template = if mode == Mode::DryRun { "{pos} writes found" } else { "{pos} writes changed" };
+        let bar = printer.progress_bar(None, template);
+        let result = client.repair(request, |sum| bar.set_position(sum.changed)).await;
+        bar.finish_and_clear();
+        result
+    }
+}

@@ -1,0 +1,152 @@
+//! Tells what `undo`, `redo` or `erase` has done, or would do.
+
+use plimsoll_client::Repair;
+use plimsoll_client::wire::http::v1::{FieldChange, Remainder, RepairExample};
+use serde_json::{Value, json};
+
+use super::repair::{Action, Mode};
+use super::selection::Selection;
+use crate::failure::Failure;
+use crate::printer::table::{shortened, to_the_second};
+use crate::printer::{Lines, Printer, counted};
+use crate::projections::read::value_text;
+use crate::projections::staleness::regions;
+
+/// More would push the count and the examples off the screen before the question.
+const PREVIEWED_REMAINDERS_MAX: usize = 10;
+
+const VALUE_COLUMNS_MAX: usize = 40;
+
+const AFTER_ERASURE: [&str; 2] = [
+    "Earlier backups and exports keep the values.",
+    "The bytes leave each node's files within an hour, or at once with: plimsoll cluster compact",
+];
+
+#[derive(Clone, Copy)]
+pub(super) struct Report<'a> {
+    pub(super) action: &'a Action<'a>,
+    pub(super) selection: &'a Selection,
+    pub(super) repair: &'a Repair,
+    pub(super) mode: Mode,
+}
+
+impl Report<'_> {
+    /// What the user reads before the question.
+    pub(super) fn preview(&self) -> Lines {
+        let mut lines = self.lines(PREVIEWED_REMAINDERS_MAX);
+        lines.extend(self.gap().map(|gap| format!("Warning: {gap}.")));
+        lines
+    }
+
+    /// Prints the result, and fails if the node may lack some of the selected writes.
+    pub(super) fn conclude(&self, printer: &mut Printer) -> Result<(), Failure> {
+        let mut value = json!(self.repair);
+        value["dry_run"] = (self.mode == Mode::DryRun).into();
+        let has_erased = self.mode == Mode::Apply && self.repair.changed + self.unchanged() > 0;
+        let notes = if has_erased && matches!(self.action, Action::Erase { .. }) { &AFTER_ERASURE[..] } else { &[] };
+        if !notes.is_empty() {
+            value["notes"] = json!(notes);
+        }
+        let printed = printer.answer(&value, || {
+            let mut lines = self.lines(usize::MAX);
+            lines.extend(notes.iter().map(|note| (*note).to_owned()));
+            lines
+        });
+        let printed = printed.and_then(|()| printer.flush());
+        // A reader that has left, as `head` does, must not turn exit code 3 into 0.
+        let Some(gap) = self.gap() else { return printed };
+        let command = self.action.command(self.selection);
+        let detail = match self.mode {
+            Mode::DryRun => format!("the count may be incomplete: {gap}"),
+            Mode::Apply => format!("the work may be incomplete: {gap}. Once it has them, run: {command}"),
+        };
+        Err(Failure::Passing { detail })
+    }
+
+    fn gap(&self) -> Option<String> {
+        let members = regions(&self.repair.regions_missing).unwrap_or_else(|| "other members".to_owned());
+        (!self.repair.current).then(|| format!("the node may lack writes from {members}"))
+    }
+
+    fn lines(&self, remainders_max: usize) -> Lines {
+        let Repair { examples, remainders, remainders_omitted, .. } = self.repair;
+        let mut lines = Lines::from(self.summary());
+        if self.mode == Mode::DryRun {
+            lines.extend(examples.iter().map(|example| format!("  {}", self.example(example))));
+        }
+        if !remainders.is_empty() {
+            lines.extend(["These effects cannot be undone:".to_owned()]);
+            lines.extend(remainders.iter().take(remainders_max).map(remainder_line));
+        }
+        let omitted = remainders.len().saturating_sub(remainders_max) as u64 + remainders_omitted;
+        lines.extend((omitted > 0).then(|| format!("  and {omitted} more")));
+        lines
+    }
+
+    /// A node cannot tell which text an earlier erasure has removed. Its count would make a mistyped text look erased.
+    const fn unchanged(&self) -> u64 {
+        if self.action.has_text() { 0 } else { self.repair.unchanged }
+    }
+
+    fn summary(&self) -> String {
+        let (changed, unchanged) = (self.repair.changed, self.unchanged());
+        if changed + unchanged == 0 {
+            return self.no_match().to_owned();
+        }
+        let (planned, done, already) = match self.action {
+            Action::Undo => ("undo", "Undid", "already undone"),
+            Action::Redo => ("redo", "Redid", "not undone"),
+            Action::Erase { .. } => ("erase values from", "Erased values from", "with an earlier erasure"),
+        };
+        let writes = counted(changed, "write");
+        let others = if unchanged == 0 { String::new() } else { format!(" ({unchanged} {already})") };
+        match self.mode {
+            Mode::DryRun if self.repair.examples.is_empty() => format!("This would {planned} {writes}{others}."),
+            Mode::DryRun => format!("This would {planned} {writes}{others}. For example:"),
+            Mode::Apply => format!("{done} {writes}{others}."),
+        }
+    }
+
+    fn no_match(&self) -> &'static str {
+        if self.action.has_text() {
+            "No title, URL or attribute of a selected write still contains the text. Letter case and spaces must match."
+        } else if self.repair.remainders.is_empty() {
+            "No write matches."
+        } else {
+            "No selected write can be undone."
+        }
+    }
+
+    fn example(&self, RepairExample { artifact_id, changes }: &RepairExample) -> String {
+        let status = changes.iter().find(|change| change.field == "status");
+        let effect = if matches!(self.action, Action::Erase { .. }) {
+            Vec::from_iter(changes.iter().map(|change| change.field.as_str())).join(", ")
+        } else if changes.is_empty() {
+            "no visible change".to_owned()
+        } else if status.is_some_and(|status| status.after.is_none()) {
+            "will look deleted".to_owned()
+        } else {
+            // The age follows from the status, unless it is all that changes.
+            let shown = changes.iter().filter(|change| change.field != "since" || status.is_none());
+            Vec::from_iter(shown.map(change_text)).join(", ")
+        };
+        format!("{artifact_id}: {effect}")
+    }
+}
+
+/// `status rejected → approved`, `owner bot → (none)`.
+fn change_text(FieldChange { field, before, after }: &FieldChange) -> String {
+    let text = |value: &Option<Value>| match value {
+        None | Some(Value::Null) => "(none)".to_owned(),
+        Some(Value::String(time)) if field == "since" => to_the_second(time),
+        Some(value) => shortened(&value_text(value), VALUE_COLUMNS_MAX),
+    };
+    format!("{} {} → {}", field.strip_prefix("attribute:").unwrap_or(field), text(before), text(after))
+}
+
+fn remainder_line(Remainder { artifact_id, transition_id, detail, .. }: &Remainder) -> String {
+    match transition_id {
+        Some(id) => format!("  {artifact_id} ({id}): {detail}"),
+        None => format!("  {artifact_id}: {detail}"),
+    }
+}
