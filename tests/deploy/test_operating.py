@@ -225,16 +225,26 @@ def back_up(site, client):
     assert "load-1" in client.ask("tokyo", "--url http://127.0.0.1:7181 list")
 
 
+def restore_blocks(site):
+    """The blocks of the restore, for an operator who chooses the newest backup at this moment."""
+    chosen = site["tokyo"].shell("plimsoll restore /var/backups/plimsoll --list").split()[0]
+    example = r"(--backup |backup=)\d\S+"
+    return chosen, [(language, re.sub(example, rf"\g<1>{chosen}", text)) for language, text in blocks("backup", "Restore")]
+
+
 def save_newer_changes(site, client):
     client.still_writes()
     client.stop()
     on_each(FOUR, client.has_lost_nothing)
-    site.follow(blocks("backup", "Restore")[0], "tokyo")
+    _, (compare, *_) = restore_blocks(site)
+    site.follow(compare, "tokyo")
     site.follow(blocks("backup", "Back up")[0], "tokyo")
 
 
 def restore(site, *, has_systemd):
-    _compare, settings, without_systemd, replace_data, start = (text for _, text in blocks("backup", "Restore"))
+    chosen, steps = restore_blocks(site)
+    _compare, settings, without_systemd, replace_data, start = (text for _, text in steps)
+    site["tokyo"].shell("plimsoll backup /var/backups/plimsoll")
     if not has_systemd:
         settings += without_systemd
 
@@ -242,6 +252,9 @@ def restore(site, *, has_systemd):
         return [name for name in FOUR if ":7172" in site[name].run("ss -Hltn")]
 
     fails(site, replace_data, "unbound variable")
+    fails(site, f"{settings}backup=mistyped\n{replace_data}", "no such backup")
+    fails(site, f"{settings}backup=\n{replace_data}", "a value is required")
+    assert running() == FOUR
     # A node that keeps running keeps its data.
     fails(site, f"{settings}stop=true\n{replace_data.replace('-w 90', '-w 0.1')}", "failed at tokyo")
     fails(site, f"{settings}ls -d $data-old.*\n", "No such file")
@@ -249,7 +262,7 @@ def restore(site, *, has_systemd):
         fails(site, settings + replace_data, "failed at lima")
     assert running() == ["lima", "oslo"]
     assert succeeds(site, f"{settings}ls $data\n") == ""
-    assert "smugglr" in succeeds(site, settings + replace_data)
+    assert "smugglr" in succeeds(site, settings + replace_data).partition(f"restored {chosen}")[2]
     assert running() == []
     succeeds(site, f"{settings}ls -d $data-old.*/ledger\n")
     with site.without_ssh("lima"):

@@ -3,6 +3,8 @@
 mod attributes;
 mod destinations;
 mod outside;
+pub(crate) mod repairs;
+mod retention;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};

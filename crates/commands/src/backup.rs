@@ -2,8 +2,9 @@
 //!
 //! - `storage` keeps named bytes in a `folder`, an `archive` or a `bucket`; `repository` keeps objects and manifests there.
 //! - `saving` reads a node into a repository by `copying`, and `restoring` a repository into a data directory.
-//! - `earlier` has the backups that a new one finds there, `pruning` removes what is no longer kept, and `lease` keeps two runs apart.
-//! - `comparison` tells what a node has that a backup lacks, and `tokens` does so for managed API tokens.
+//! - `earlier` has the backups that a new one finds there, and `lease` keeps two runs apart.
+//! - `retention` decides how many backups are kept, and `pruning` removes the others.
+//! - `comparison` tells what a node has that a backup lacks. `tokens` does so for managed API tokens, and `repairs` for erasures and undo marks.
 
 mod archive;
 mod bucket;
@@ -14,8 +15,10 @@ mod folder;
 mod lease;
 mod listed;
 mod pruning;
+mod repairs;
 mod repository;
 mod restoring;
+mod retention;
 mod saving;
 mod storage;
 mod tokens;
@@ -40,9 +43,9 @@ pub(crate) struct BackupArguments {
     /// A bucket needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL are
     /// optional.
     destination: Location,
-    /// How many backups of this cluster to keep in the folder or bucket.
-    #[arg(long, value_name = "COUNT", default_value = "7")]
-    keep: NonZeroUsize,
+    /// How many backups of this cluster to keep in the folder or bucket. The default is the number that it was last given, or else 7.
+    #[arg(long, value_name = "COUNT")]
+    keep: Option<NonZeroUsize>,
     /// Make a full backup instead of an incremental one. Use this to repair damage found by `restore --check`, or when no earlier backup at
     /// the destination is readable.
     #[arg(long)]
@@ -62,7 +65,7 @@ pub(crate) struct RestoreArguments {
     #[arg(long, env = "PLIMSOLL_ENGINE", value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
     /// The backup, by the name that --list shows. The default is the newest.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = backup_name)]
     backup: Option<String>,
     /// Only list the backups.
     #[arg(long, conflicts_with_all = ["backup", "check", "compare", "if_empty"])]
@@ -70,8 +73,8 @@ pub(crate) struct RestoreArguments {
     /// Verify every hash in the backup without restoring it.
     #[arg(long, conflicts_with = "if_empty")]
     check: bool,
-    /// Report data, tokens and revocations on these nodes that are missing from the backup. Requires the cluster key or an API token with
-    /// the backup scope.
+    /// Report data, erasures, tokens and revocations on these nodes that are missing from the backup. Requires the cluster key or an API
+    /// token with the backup scope.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     compare: Vec<String>,
     /// Leave out the files of packages that are damaged or missing in the backup, instead of failing.
@@ -83,6 +86,14 @@ pub(crate) struct RestoreArguments {
     /// Do nothing and succeed if the directory already contains data. This is useful in an init container.
     #[arg(long)]
     if_empty: bool,
+}
+
+/// An empty name, as from an unset variable, must not choose the newest backup.
+fn backup_name(text: &str) -> Result<String, &'static str> {
+    match text.trim().trim_end_matches(".json") {
+        "" => Err("must be a name that --list shows"),
+        name => Ok(name.to_owned()),
+    }
 }
 
 pub(crate) fn backup(arguments: &BackupArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {

@@ -7,15 +7,21 @@
 //! - a list of [`SavedFile`]s, as JSON;
 //! - a piece of a file.
 
+use std::num::NonZeroUsize;
+
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
 use crate::record::ledger::{Entry, decode_entry};
-use crate::record::{is_v1, schema_of, v5};
+use crate::record::{is_v1, schema_of, v5, v6};
 
-/// The newest format. It has the layout of the third, and says that the backup has facts with attributes, which 0.1.7 does not know.
-pub const FORMAT: u32 = 4;
+/// The newest format. It has the layout of the third, and says that the backup has facts with amendments, or with an id that another
+/// artifact has too.
+pub const FORMAT: u32 = 5;
+
+/// It has the layout of the third format, and says that the backup has facts with attributes, which 0.1.7 does not know.
+pub const FOURTH_FORMAT: u32 = 4;
 
 /// It has managed API tokens.
 pub const THIRD_FORMAT: u32 = 3;
@@ -80,6 +86,17 @@ pub struct Manifest {
     /// The objects with the hashes and revocations of managed API tokens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tokens: Vec<String>,
+    /// How many backups its destination was to keep. Earlier releases neither write nor read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<Retention>,
+}
+
+/// How many backups of a cluster a folder or a bucket keeps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retention {
+    pub keep: NonZeroUsize,
+    /// Counts the runs at the destination. The times of backups cannot tell which was last, as a clock may have been ahead.
+    pub run: u64,
 }
 
 /// One tenant's part of the ledger.
@@ -110,12 +127,11 @@ pub struct Truncated;
 
 /// The lowest format that can have a fact.
 pub fn format_of_fact(record: &[u8]) -> u32 {
-    if is_v1(record) {
-        FIRST_FORMAT
-    } else if schema_of(record) == Some(v5::SCHEMA) {
-        FORMAT
-    } else {
-        SECOND_FORMAT
+    match schema_of(record) {
+        _ if is_v1(record) => FIRST_FORMAT,
+        Some(v5::SCHEMA) => FOURTH_FORMAT,
+        Some(v6::SCHEMA) => FORMAT,
+        _ => SECOND_FORMAT,
     }
 }
 

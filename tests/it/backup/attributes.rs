@@ -40,7 +40,7 @@ fn posts() -> [Value; 5] {
     ]
 }
 
-fn format_of(backups: &Path) -> Value {
+pub(super) fn format_of(backups: &Path) -> Value {
     let manifest = fs::read_dir(backups.join("backups")).unwrap().next().unwrap().unwrap().path();
     serde_json::from_slice::<Value>(&fs::read(manifest).unwrap()).unwrap()["format"].take()
 }

@@ -3,10 +3,12 @@
 use anyhow::Context as _;
 use bytes::Bytes;
 use plimsoll_client::wire::http::v1::BackupPoint;
+use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_client::{Client, RetryPolicy, UnixNanos};
 use plimsoll_domain::tokens::TokenSet;
 use serde_json::json;
 
+use super::repairs::{LostRepairs, amended_facts_of_node};
 use super::restoring::Backup;
 use super::tokens::{self, Undone};
 use crate::balancer::refuse_balancer;
@@ -30,26 +32,32 @@ pub(super) async fn print(
         if let Err(refusal @ Failure::Config { .. }) = refuse_balancer(&client, "restore --compare").await {
             return Err(refusal);
         }
-        match read_node(&client).await {
-            Ok((running, token_pages)) => {
+        match read_node(&client, backup.point()).await {
+            Ok(RunningNode { point: running, token_pages, amended }) => {
                 let mut running_tokens = TokenSet::default();
                 token_pages.iter().try_for_each(|page| tokens::add(&mut running_tokens, page))?;
                 let now = UnixNanos::from_rfc3339(&running.time).context("the node has sent no valid time")?;
                 let undone = Undone::between(&backup.tokens().await?, &running_tokens, now);
                 let mut newer = newer(backup.point(), &running);
+                let repairs = LostRepairs::between(backup, amended).await?;
+                newer.extend(repairs.describe());
                 newer.extend(undone.describe());
-                let value = json!({"url": url, "newer": newer, "revoked_tokens": undone.revoked, "newer_tokens": undone.created});
+                let value = json!({
+                    "url": url, "newer": newer, "revoked_tokens": undone.revoked, "newer_tokens": undone.created,
+                    "erasures": repairs.erasures, "undone_writes": repairs.undone, "redone_writes": repairs.redone,
+                });
                 printer.answer(&value, || match &newer[..] {
                     [] => format!("{url} has nothing that the backup lacks"),
                     newer => format!("{url} has {}", newer.join("; ")),
                 })?;
             }
-            Err(error) => {
+            Err(Failure::Request { error, .. }) => {
                 let cause = error.cause().to_string();
                 printer
                     .answer(&json!({"url": url, "error": cause}), || format!("{url} cannot be compared: {cause}"))?;
-                failures.push(error);
+                failures.push(*error);
             }
+            Err(failure) => return Err(failure),
         }
     }
     match failures.pop() {
@@ -60,11 +68,23 @@ pub(super) async fn print(
     }
 }
 
-/// Returns its point, and the pages of its managed tokens.
-async fn read_node(client: &Client) -> Result<(BackupPoint, Vec<Bytes>), plimsoll_client::Error> {
-    let point = client.backup_point().await?;
-    let token_pages = if point.tokens == 0 { Vec::new() } else { tokens::pages_of_node(client).await? };
-    Ok((point, token_pages))
+struct RunningNode {
+    point: BackupPoint,
+    token_pages: Vec<Bytes>,
+    /// Its facts with erasures or undo marks. Empty if the backup has the same facts.
+    amended: Vec<StoredFact>,
+}
+
+async fn read_node(client: &Client, saved: &BackupPoint) -> Result<RunningNode, Failure> {
+    let point = client.backup_point().await.map_err(Failure::request("read the node"))?;
+    let mut node = RunningNode { point, token_pages: Vec::new(), amended: Vec::new() };
+    if node.point.tokens > 0 {
+        node.token_pages = tokens::pages_of_node(client).await.map_err(Failure::request("read the API tokens"))?;
+    }
+    if node.point.facts_digest != saved.facts_digest {
+        node.amended = amended_facts_of_node(client, &node.point).await?;
+    }
+    Ok(node)
 }
 
 /// Counts and hashes are compared, so the number of transitions is the least that the backup lacks.

@@ -15,6 +15,7 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Digest, Error};
 
 use super::earlier::{Earlier, Reusable};
+use super::repairs::amended_facts;
 use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
 use super::tokens;
 use crate::failure::Failure;
@@ -27,6 +28,24 @@ const MISSING_FILES_MAX: usize = 100;
 
 /// How many files one object lists.
 const LIST_FILES: usize = 10_000;
+
+/// What a copy does if the node erases a value meanwhile, which may be in an object that is already written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnErasure {
+    GiveUp,
+    Continue,
+}
+
+/// The facts that are copied so far.
+#[derive(Default)]
+struct CopiedFacts {
+    objects: Vec<String>,
+    cursor: u64,
+    /// The end of the node's log when the copy began.
+    first_end: u64,
+    /// Whether a page that reaches beyond `first_end` has an erasure.
+    has_late_erasure: bool,
+}
 
 pub(super) struct Saver<'a> {
     client: &'a Client,
@@ -65,12 +84,13 @@ impl<'a> Saver<'a> {
         }
     }
 
-    pub(super) async fn save(&self, first: &BackupPoint) -> Result<Manifest, Failure> {
-        let mut facts = Vec::new();
-        let mut cursor = 0;
+    /// `None` if it has given up.
+    pub(super) async fn save(&self, first: &BackupPoint, on_erasure: OnErasure) -> Result<Option<Manifest>, Failure> {
+        let first_end = first.sequence().context("the node has sent no position")?;
+        let mut facts = CopiedFacts { first_end, ..CopiedFacts::default() };
         let mut pass = 1;
         // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
-        self.save_facts(first, &mut cursor, &mut facts).await?;
+        self.save_facts(first, &mut facts).await?;
         loop {
             let point = self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))?;
             // A node of an earlier release also serves requests that are for another one.
@@ -79,35 +99,49 @@ impl<'a> Saver<'a> {
                     "another node has answered during the backup: give the URL of one node, not of a load balancer";
                 return Err(anyhow!(detail).into());
             }
+            // Before the files, which can take hours: a fact that moves once more in that time would be in no page.
+            self.save_facts(&point, &mut facts).await?;
+            if facts.has_late_erasure && on_erasure == OnErasure::GiveUp {
+                return Ok(None);
+            }
             match self.save_ledger(&point).await {
                 Err(Failure::Request { error, .. }) if is_gone(&error) && pass < PASSES_MAX => pass += 1,
                 tenants => {
                     let tenants = tenants?;
-                    self.save_facts(&point, &mut cursor, &mut facts).await?;
                     let tokens = self.save_tokens(&point).await?;
-                    return Ok(Manifest { format: self.format.get(), point, facts, tenants, tokens });
+                    let format = self.format.get();
+                    return Ok(Some(Manifest {
+                        format,
+                        point,
+                        facts: facts.objects,
+                        tenants,
+                        tokens,
+                        retention: None,
+                    }));
                 }
             }
         }
     }
 
-    async fn save_facts(
-        &self,
-        point: &BackupPoint,
-        cursor: &mut u64,
-        objects: &mut Vec<String>,
-    ) -> Result<(), Failure> {
+    async fn save_facts(&self, point: &BackupPoint, facts: &mut CopiedFacts) -> Result<(), Failure> {
         let end = point.sequence().context("the node has sent no position")?;
         // The node checks with each page that the cursor is its own, so one page is read even at the end.
         loop {
-            let page =
-                self.client.backup_facts(point, *cursor).await.map_err(Failure::request("read the transitions"))?;
+            let page = self
+                .client
+                .backup_facts(point, facts.cursor)
+                .await
+                .map_err(Failure::request("read the transitions"))?;
+            if page.cursor > facts.first_end {
+                let amended = amended_facts(&page.records)?;
+                facts.has_late_erasure |= amended.iter().any(|stored| stored.fact.amendments.has_erasures());
+            }
             if !page.records.is_empty() {
                 self.raise_format(&page.records, format_of_fact)?;
-                objects.push(self.put(page.records).await?);
+                facts.objects.push(self.put(page.records).await?);
             }
-            *cursor = page.cursor;
-            if *cursor >= end {
+            facts.cursor = page.cursor;
+            if facts.cursor >= end {
                 return Ok(());
             }
         }

@@ -66,6 +66,10 @@ impl Earlier {
         }
     }
 
+    pub(super) fn manifests(&self) -> &[Manifest] {
+        &self.manifests
+    }
+
     /// A node that has lost its disk has next to nothing. Its backup would replace a good one, or be the one that a restore takes.
     pub(super) fn refuse_lost_data(&self, destination: &Location, point: &BackupPoint) -> Result<(), Failure> {
         let saved = &self.manifests[0].point;

@@ -5,8 +5,9 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::UnixNanos;
-use plimsoll_client::wire::backup::{Manifest, SavedFile};
+use plimsoll_client::wire::backup::{Manifest, SavedFile, decode_records};
 use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
+use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
 use plimsoll_domain::tokens::TokenSet;
 use plimsoll_node::EngineKind;
 use plimsoll_node::platform::system_time;
@@ -55,7 +56,7 @@ impl Backup {
     /// The backup whose name begins with `wanted`, or else the newest.
     pub(super) async fn open(source: &Location, wanted: Option<&str>) -> Result<Self, Failure> {
         let repository = Repository(Storage::open(source)?);
-        let wanted = wanted.unwrap_or_default().trim().trim_end_matches(".json");
+        let wanted = wanted.unwrap_or_default();
         let name = names(&repository, source).await?.into_iter().rfind(|name| name.starts_with(wanted));
         let name = name.ok_or_else(|| Failure::Missing {
             detail: format!("{source} has no such backup: --list shows those that it has"),
@@ -70,6 +71,17 @@ impl Backup {
 
     pub(super) async fn tokens(&self) -> anyhow::Result<TokenSet> {
         tokens::of_backup(&self.repository, &self.manifest.tokens).await
+    }
+
+    /// Visits the facts in the order in which the node had stored them.
+    pub(super) async fn for_each_fact(&self, mut visit: impl FnMut(StoredFact)) -> anyhow::Result<()> {
+        let mut objects = self.objects(&self.manifest.facts);
+        while let Some(object) = objects.try_next().await? {
+            for record in decode_records(&object)? {
+                visit(decode_fact(record).context("cannot read a transition of the backup")?);
+            }
+        }
+        Ok(())
     }
 
     /// Reads every object, and names the first that is damaged or missing.

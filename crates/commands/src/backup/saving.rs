@@ -13,11 +13,12 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::archive::incomplete_path;
-use super::copying::Saver;
+use super::copying::{OnErasure, Saver};
 use super::earlier::{Earlier, Reusable};
 use super::lease::Lease;
 use super::pruning::{collect_garbage, remove_old_backups};
 use super::repository::{Lost, Repository, is_complete};
+use super::retention;
 use super::storage::{Location, Storage};
 use crate::failure::Failure;
 use crate::options::Global;
@@ -35,9 +36,12 @@ const RETRY: RetryPolicy = RetryPolicy {
 /// How long a run that has failed or was stopped tries to remove its objects. The next run removes the rest.
 const CLEANUP_TIME_MAX: Duration = Duration::from_secs(20);
 
+/// How often a backup starts over because values were erased meanwhile. After that, the erasure is evidently still under way.
+const RESTARTS_MAX: usize = 3;
+
 #[derive(Clone, Copy)]
 pub(super) struct Options {
-    pub(super) keep: NonZeroUsize,
+    pub(super) keep: Option<NonZeroUsize>,
     pub(super) is_full: bool,
 }
 
@@ -58,6 +62,26 @@ pub(super) async fn save(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let (client, point) = one_node(global, printer).await?;
+    let mut restarts = 0;
+    loop {
+        let on_erasure = if restarts < RESTARTS_MAX { OnErasure::GiveUp } else { OnErasure::Continue };
+        if let Some(saved) = attempt(&client, &point, destination, options, on_erasure, printer).await? {
+            return report(&client, saved, printer).await;
+        }
+        printer.remark("values were erased during the backup, so it starts over");
+        restarts += 1;
+    }
+}
+
+/// `None` if it has given up. Each attempt opens the destination anew, because nothing can be removed from an archive.
+async fn attempt(
+    client: &Client,
+    point: &BackupPoint,
+    destination: &Location,
+    options: Options,
+    on_erasure: OnErasure,
+    printer: &mut Printer,
+) -> Result<Option<Saved>, Failure> {
     let repository = Repository(Storage::create(destination)?);
     let in_destination = |error: anyhow::Error| error.context(format!("cannot back up to {destination}"));
     let lease = match destination {
@@ -67,14 +91,16 @@ pub(super) async fn save(
         Location::Folder(_) | Location::Archive(_) => None,
     };
     // The node's data may have changed while this run has waited for its turn, and the other run may have saved that.
-    let point = client.backup_point().await.unwrap_or(point);
-    let run = Run { client: &client, destination, repository: &repository, lease: lease.as_ref(), options };
+    let point = client.backup_point().await.unwrap_or_else(|_| point.clone());
+    let run = Run { client, destination, repository: &repository, lease: lease.as_ref(), options, on_erasure };
     let saved = run.until_stopped(&point, printer).await.map_err(|failure| match failure {
         Failure::Other(error) => Failure::Other(in_destination(error)),
         failure => failure,
     })?;
-    repository.0.close(is_complete(&saved.manifest)).map_err(in_destination)?;
-    report(&client, saved, printer).await
+    if let Some(saved) = &saved {
+        repository.0.close(is_complete(&saved.manifest)).map_err(in_destination)?;
+    }
+    Ok(saved)
 }
 
 /// One run of the command, which has its destination to itself.
@@ -84,11 +110,12 @@ struct Run<'a> {
     repository: &'a Repository,
     lease: Option<&'a Lease<'a>>,
     options: Options,
+    on_erasure: OnErasure,
 }
 
 impl Run<'_> {
     /// After a failure or a signal it removes what it has written.
-    async fn until_stopped(&self, point: &BackupPoint, printer: &mut Printer) -> Result<Saved, Failure> {
+    async fn until_stopped(&self, point: &BackupPoint, printer: &mut Printer) -> Result<Option<Saved>, Failure> {
         let mut signals = Signals::new().context("cannot handle signals")?;
         let heartbeat = OptionFuture::from(self.lease.map(Lease::keep));
         let saved = tokio::select! {
@@ -108,7 +135,7 @@ impl Run<'_> {
         saved
     }
 
-    async fn save(&self, point: &BackupPoint, printer: &mut Printer) -> Result<Saved, Failure> {
+    async fn save(&self, point: &BackupPoint, printer: &mut Printer) -> Result<Option<Saved>, Failure> {
         let mut earlier = Vec::from_iter(self.earlier_backups().await?);
         if let Location::Archive(path) = self.destination {
             // This run may replace that file, too.
@@ -129,15 +156,22 @@ impl Run<'_> {
             }
         }
         let saver = Saver::new(self.client, self.repository, &earlier, reusable);
-        let manifest = saver.save(point).await?;
+        let Some(mut manifest) = saver.save(point, self.on_erasure).await? else { return Ok(None) };
+        let earlier_manifests = earlier.first().map(Earlier::manifests).unwrap_or_default();
+        manifest.retention = retention::choose(self.options.keep, earlier_manifests, point.origin());
+        if manifest.retention.is_none() {
+            printer.remark(
+                "no backup is removed until you give --keep once: an earlier release has not recorded its number",
+            );
+        }
         for file in saver.rescued.borrow().iter() {
             printer.remark(format!("no node can supply the file {file}, so it was taken from an earlier backup"));
         }
         let name = commit(self.repository, &manifest).await?;
         // An incomplete backup must not replace a complete one.
-        let pruned = if is_complete(&manifest) { self.prune(&manifest.point).await } else { Ok(()) };
+        let pruned = if is_complete(&manifest) { self.prune(&manifest).await } else { Ok(()) };
         let files = saver.files.borrow().len();
-        Ok(Saved { name, manifest, files, written_bytes: saver.written_bytes.get(), pruned })
+        Ok(Some(Saved { name, manifest, files, written_bytes: saver.written_bytes.get(), pruned }))
     }
 
     async fn earlier_backups(&self) -> Result<Option<Earlier>, Failure> {
@@ -155,9 +189,11 @@ impl Run<'_> {
         }
     }
 
-    async fn prune(&self, point: &BackupPoint) -> anyhow::Result<()> {
+    async fn prune(&self, newest: &Manifest) -> anyhow::Result<()> {
         self.confirm_lease().await?;
-        remove_old_backups(self.repository, point, self.options.keep).await?;
+        if let Some(retention) = newest.retention {
+            remove_old_backups(self.repository, &newest.point, retention.keep).await?;
+        }
         collect_garbage(self.repository).await
     }
 
@@ -172,7 +208,7 @@ impl Run<'_> {
 }
 
 async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<(), Failure> {
-    let Saved { name, manifest: Manifest { point, tenants, .. }, files, written_bytes, pruned } = saved;
+    let Saved { name, manifest: Manifest { point, tenants, retention, .. }, files, written_bytes, pruned } = saved;
     let missing: Vec<&String> = tenants.iter().flat_map(|tenant| &tenant.missing_files).collect();
     if let Some(first) = missing.first() {
         let count = missing.len();
@@ -188,7 +224,7 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     let events = point.events();
     let value = json!({
         "name": name, "time": point.time, "facts": point.facts, "events": events, "files": files, "written_bytes": written_bytes,
-        "tokens": point.tokens, "warning": point.warning,
+        "tokens": point.tokens, "warning": point.warning, "keep": retention.map(|retention| retention.keep),
     });
     printer.answer(&value, || {
         let contents =

@@ -70,7 +70,7 @@ impl Times {
     /// A posted `since` stays: it is content, which a retry repeats, and readers never see it later than the new place.
     pub(super) fn pass_fact(&mut self, fact: &mut Fact) {
         let previous = fact.provenance.as_mut().and_then(|provenance| provenance.previous_tombstone.as_mut());
-        let stamps = [&mut fact.first, &mut fact.last].into_iter().chain(previous);
+        let stamps = [&mut fact.first, &mut fact.last].into_iter().chain(previous).chain(fact.amendments.stamps_mut());
         for time in stamps.map(|stamp| &mut stamp.time).chain(&mut fact.occurred_at) {
             *time = self.pass(*time);
         }
