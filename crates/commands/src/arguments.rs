@@ -144,8 +144,8 @@ Example:
     /// Export the statuses in a data directory as files for `plimsoll artifacts import`
     ///
     /// Use it to move to another cluster or storage engine. Each tenant gets its own file, which you import with that tenant's API token.
-    /// Transitions keep their ids, order and `occurred_at`. Those without `occurred_at` get the time of the import. Deleted artifacts are
-    /// only listed, in TENANT.retired.
+    /// Each line has the author and the times of its transition. An import keeps ids, order and ages, but its token becomes the author.
+    /// Undone transitions and erased values are left out. Deleted artifacts are only listed, in TENANT.retired and TENANT.deletions.
     #[command(after_help = "\
 Example:
   $ plimsoll artifacts export --data-dir /var/lib/plimsoll exported

@@ -1,6 +1,7 @@
 //! `plimsoll artifacts import`, across refusals and interruptions.
 
 pub(super) mod attributes;
+mod repairs;
 
 use std::fs;
 use std::path::PathBuf;
@@ -33,8 +34,8 @@ fn export_and_import_preserve_projections() {
     let seen = |node: &Node| {
         let whole = |id| {
             let mut projection = run(&node.url, &["get", id]).json();
-            // These come from stamps, which are new.
-            let stamped = ["committed_version", "updated_at", "since"];
+            // The stamps are new, so the old time is now an `occurred_at`.
+            let stamped = ["committed_version", "updated_at", "occurred_at"];
             projection.as_object_mut().unwrap().retain(|field, _| !stamped.contains(&field.as_str()));
             projection
         };

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use plimsoll_node::EngineKind;
-use plimsoll_node::export::{ExportError, Exported, export as export_directory, lists_of_retired};
+use plimsoll_node::export::{Authors, ExportError, Exported, export_with, lists_of_retired};
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -24,13 +24,17 @@ pub(crate) struct ExportArguments {
     /// The directory's expected storage engine: fjall, redb or sled.
     #[arg(long, value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
+    /// Leave out `author` and `accepted_at`, for programs that refuse unknown fields, such as the `import` of earlier releases.
+    #[arg(long)]
+    without_authors: bool,
 }
 
 /// Exports a data directory.
 pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let ExportArguments { folder, data_dir, engine } = arguments;
+    let ExportArguments { folder, data_dir, engine, without_authors } = arguments;
+    let authors = if *without_authors { Authors::Omitted } else { Authors::Included };
     own_files::keep(data_dir);
-    let exporting = async { export_directory(data_dir, *engine, folder).await.map_err(|error| failure(&error)) };
+    let exporting = async { export_with(data_dir, *engine, folder, authors).await.map_err(|error| failure(&error)) };
     let Exported { transitions, files } = block_on(exporting)?;
     let retired =
         lists_of_retired(folder).map_err(|source| failure(&ExportError::Write { path: folder.clone(), source }))?;

@@ -14,6 +14,7 @@
 mod form;
 mod order;
 mod pipe;
+mod provenance;
 mod report;
 mod source;
 mod state;
@@ -96,7 +97,7 @@ pub(crate) async fn import(
     let progress = found.map(|found| found.progress).unwrap_or_default();
     let bar = progress_bar(source.length_bytes(), progress.position.offset_bytes, printer);
     let (began, lines_before) = (Instant::now(), progress.position.lines);
-    let mut import = Import { client, saved, progress, report, bar, printer };
+    let mut import = Import { client, saved, progress, report, bar, printer, has_left_out_authors: false };
     if source.length_bytes().is_some() {
         while let Some(chunk) = source.next_chunk()? {
             import.post_chunk(&chunk).await?;
@@ -133,6 +134,7 @@ struct Import<'a> {
     report: Report,
     bar: ProgressBar,
     printer: &'a mut Printer,
+    has_left_out_authors: bool,
 }
 
 impl Import<'_> {
@@ -144,8 +146,16 @@ impl Import<'_> {
             return Err(Failure::Config { detail: detail.to_owned() });
         }
         let fates = self.progress.held.judge(chunk.lines.iter().map(|line| &line.text));
-        let posted = chunk.lines.iter().zip(&fates).filter(|(_, fate)| matches!(fate, Fate::Post));
-        let posted: Vec<Bytes> = posted.filter_map(|(line, _)| line.text.whole().cloned()).collect();
+        let mut posted: Vec<Bytes> = Vec::new();
+        for (line, fate) in chunk.lines.iter().zip(&fates) {
+            let Fate::Post(post) = fate else { continue };
+            if !self.has_left_out_authors && line.text.whole().is_some_and(|text| text.len() != post.len()) {
+                self.has_left_out_authors = true;
+                self.printer
+                    .remark("The file's `author` and `accepted_at` are not imported: the author is the API token.");
+            }
+            posted.push(post.clone());
+        }
         let answered = if posted.is_empty() { Ok(Vec::new()) } else { self.client.post_batch_in_order(&posted).await };
         match answered {
             Ok(answers) => self.record_answers(chunk, fates, answers.into_iter().map(Some)),
@@ -178,7 +188,7 @@ impl Import<'_> {
                 self.reach(chunk.before(index))?;
             }
             match fate {
-                Fate::Post => match answers.next().flatten() {
+                Fate::Post(_) => match answers.next().flatten() {
                     None => return self.reach(chunk.before(index)),
                     Some(answer) => self.count(line, answer)?,
                 },
@@ -193,6 +203,12 @@ impl Import<'_> {
     }
 
     fn count(&mut self, line: &Line, answer: BatchLine) -> Result<(), Failure> {
+        if let BatchBody::Accepted(accepted) = &answer.body
+            && accepted.undone
+        {
+            self.progress.undone += 1;
+            self.report.note_undone(line, accepted, self.printer);
+        }
         match answer.body {
             BatchBody::Accepted(_) if answer.status == 201 => self.progress.accepted += 1,
             BatchBody::Accepted(_) => self.progress.repeated += 1,

@@ -1,12 +1,14 @@
 //! Exports the transitions of a stopped node as files for `plimsoll artifacts import`, to move them to another cluster, engine or product.
 //!
 //! An import stamps anew, in the order of its lines. So they are in the order of their stamps, whatever the order in which this node got
-//! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired transitions are left out,
-//! and a list for each tenant names the retired artifacts.
+//! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired and undone transitions are left
+//! out, and a list for each tenant names the retired artifacts.
 //!
-//! If a transition of an artifact has an `occurred_at`, all of that artifact get one: a new stamp would put the others after it.
+//! Each line has the time of its place as `occurred_at`, so that a status keeps its age.
 
 mod artifact;
+mod line;
+mod resolutions;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
@@ -23,12 +25,13 @@ use plimsoll_store::error::ReadError;
 use plimsoll_store::format::FormatError;
 use plimsoll_store::options::Options;
 use plimsoll_store::projection::{Position, Projections};
-use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
+use serde::Serialize;
 use thiserror::Error;
 
 use self::artifact::Artifact;
+use self::line::{Acceptance, DeletionLine, TransitionLine};
 use crate::system_clock::system_time;
 
 /// Most reads are sequential.
@@ -44,9 +47,20 @@ const OPEN_MAX: usize = 64;
 /// The folder of an export that is not complete, in that of the export.
 const UNFINISHED: &str = "unfinished";
 
-/// The extensions of a tenant's transitions, and of its list of retired artifacts.
+/// The extensions of a tenant's transitions, of its list of retired artifacts, and of the authors and times of its deletions.
 const TRANSITIONS: &str = "ndjson";
 const RETIRED: &str = "retired";
+const DELETIONS: &str = "deletions";
+
+/// Whether an export says who sent each write, and when a node accepted it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Authors {
+    /// Each line has `author` and `accepted_at`.
+    Included,
+    /// Each line is a valid post, which the batch route and the `import` of earlier releases accept.
+    Omitted,
+}
 
 /// What was exported.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,6 +120,16 @@ pub enum ExportError {
 /// Writes the visible transitions of a data directory to a folder that holds no export yet, a file for each tenant. The directory has
 /// to be of the engine, where one is given.
 pub async fn export(path: &Path, engine: Option<EngineKind>, folder: &Path) -> Result<Exported, ExportError> {
+    export_with(path, engine, folder, Authors::Included).await
+}
+
+/// Like [`export`], with or without the authors.
+pub async fn export_with(
+    path: &Path,
+    engine: Option<EngineKind>,
+    folder: &Path,
+    authors: Authors,
+) -> Result<Exported, ExportError> {
     if Directory::kind_of(path).is_none() {
         return Err(ExportError::NoStore { path: path.to_path_buf() });
     }
@@ -114,14 +138,14 @@ pub async fn export(path: &Path, engine: Option<EngineKind>, folder: &Path) -> R
     let nobody = StoredIdentity { node: NodeId::new(0), incarnation: 0 };
     let (projections, writer) = Projections::open(engine, nobody, &Options::unlimited(Arc::new(system_time)))?;
     let writing = thread::spawn(|| writer.run());
-    let exported = write(&projections, folder).await;
+    let exported = write(&projections, folder, authors).await;
     drop(projections);
     // The writer got no work, and logs its own errors.
     drop(writing.join());
     exported
 }
 
-async fn write(projections: &Projections, folder: &Path) -> Result<Exported, ExportError> {
+async fn write(projections: &Projections, folder: &Path, authors: Authors) -> Result<Exported, ExportError> {
     let failed = |source| ExportError::Write { path: folder.to_path_buf(), source };
     let unfinished = folder.join(UNFINISHED);
     match fs::remove_dir_all(&unfinished) {
@@ -142,14 +166,20 @@ async fn write(projections: &Projections, folder: &Path) -> Result<Exported, Exp
         artifacts.entry((tenant, fact.artifact().clone())).or_default().observe(&fact);
     }
     order.sort_unstable();
+    artifacts.values_mut().for_each(Artifact::settle);
+    let now = system_time();
     let mut files = Files::new(&unfinished);
     let mut transitions = 0;
     for (_, sequence) in order {
         let Some((_, StoredFact { tenant, fact })) = reader.next(sequence - 1).await? else { continue };
         let Some(artifact) = artifacts.get_mut(&(tenant.clone(), fact.artifact().clone())) else { continue };
-        for line in artifact.lines(&fact) {
-            files.write(&tenant, &line).map_err(failed)?;
+        for post in artifact.lines(&tenant, &fact, now) {
+            let acceptance = (authors == Authors::Included).then(|| Acceptance::of(&fact));
+            files.write(&tenant, TRANSITIONS, &TransitionLine { post, acceptance }).map_err(failed)?;
             transitions += 1;
+        }
+        if let Some(deletion) = DeletionLine::of(&fact).filter(|_| authors == Authors::Included) {
+            files.write(&tenant, DELETIONS, &deletion).map_err(failed)?;
         }
     }
     for (tenant, id) in artifacts.iter().filter(|(_, artifact)| artifact.is_retired()).map(|(key, _)| key) {
@@ -225,8 +255,8 @@ impl<'a> Files<'a> {
         Self { folder, all: BTreeSet::new(), open: BTreeMap::new() }
     }
 
-    fn write(&mut self, tenant: &TenantId, line: &NewTransition) -> io::Result<()> {
-        let file = self.file(tenant, TRANSITIONS)?;
+    fn write(&mut self, tenant: &TenantId, extension: &str, line: &impl Serialize) -> io::Result<()> {
+        let file = self.file(tenant, extension)?;
         serde_json::to_writer(&mut *file, line)?;
         writeln!(file)
     }
@@ -263,87 +293,4 @@ impl<'a> Files<'a> {
 }
 
 #[cfg(test)]
-mod tests {
-    use plimsoll_domain::projection::{Body, Fact, RefDraft, Submission, Transition};
-    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-    use plimsoll_store::engine::memory::Memory;
-    use plimsoll_wire::http::v1::ProducedRef;
-
-    use super::*;
-
-    fn stored(body: Body, time: u64) -> StoredFact {
-        let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(7) };
-        StoredFact { tenant: TenantId::parse("acme").unwrap(), fact: Fact::new(body, stamp) }
-    }
-
-    fn transition(artifact: &str, id: &str, time: u64) -> StoredFact {
-        let transition = Transition::parse(artifact.into(), id.into(), "x".into(), Vec::new());
-        stored(Body::Transition(transition.unwrap()), time)
-    }
-
-    #[tokio::test]
-    async fn an_export_is_in_stamp_order_and_omits_retired_transitions() {
-        let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
-        let (projections, writer) =
-            Projections::open(Arc::new(Memory::new()), fresh, &Options::unlimited(Arc::new(system_time))).unwrap();
-        thread::spawn(|| writer.run());
-        let retired = stored(Body::Tombstone(ArtifactId::parse("b").unwrap()), 30);
-        // As they come where nodes were apart for a while.
-        let facts = [
-            transition("a", "third", 40),
-            transition("b", "back", 50),
-            retired,
-            transition("a", "first", 10),
-            transition("b", "gone", 20),
-            transition("c", "second", 25),
-            transition("d", "withdrawn", 26),
-            stored(Body::Tombstone(ArtifactId::parse("d").unwrap()), 27),
-        ];
-        for fact in facts {
-            projections.absorb(vec![fact]).await.unwrap().remove(0).unwrap();
-        }
-        let folder = tempfile::tempdir().unwrap();
-        let exported = write(&projections, folder.path()).await.unwrap();
-        let file = folder.path().join("acme.ndjson");
-        assert_eq!(exported, Exported { transitions: 4, files: vec![file.clone()] });
-        let retired = lists_of_retired(folder.path()).unwrap();
-        assert_eq!(retired, [folder.path().join("acme.retired")]);
-        assert_eq!(fs::read_to_string(&retired[0]).unwrap(), "d\n");
-        let lines = fs::read_to_string(file).unwrap();
-        let posts = lines.lines().map(|line| serde_json::from_str::<NewTransition>(line).unwrap().transition_id);
-        assert_eq!(posts.collect::<Vec<_>>(), ["first", "second", "third", "back"]);
-        assert!(
-            matches!(write(&projections, folder.path()).await, Err(ExportError::Write { .. })),
-            "nothing is overwritten"
-        );
-    }
-
-    /// The callback was accepted in a region that had not heard of the retirement.
-    #[test]
-    fn a_callback_whose_ref_was_opened_before_a_retirement_can_be_imported() {
-        let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
-        let refs = vec![RefDraft { target_repo: "r".into(), idempotency_key: "k".into(), resolution }];
-        let callback = Transition::parse_any("a".into(), "callback".into(), None, refs).unwrap();
-        let facts = [
-            stored(Body::Tombstone(ArtifactId::parse("a").unwrap()), 10),
-            stored(Body::Transition(callback), 20),
-            transition("a", "back", 30),
-        ];
-        let mut artifact = Artifact::default();
-        facts.iter().for_each(|stored| artifact.observe(&stored.fact));
-        let lines: Vec<_> = facts.iter().flat_map(|stored| artifact.lines(&stored.fact)).collect();
-        let [opening, callback, back] = &lines[..] else { panic!("{lines:?}") };
-        assert!(matches!(opening.produced_refs[..], [ProducedRef::Pending { .. }]));
-        assert_eq!(opening.occurred_at, Some(UnixNanos::new(10).to_text()), "it must not win");
-        assert_eq!((&callback.status, back.transition_id.as_str()), (&None, "back"));
-        assert!(lines.into_iter().all(|line| Submission::parse(line.into()).is_ok()));
-    }
-
-    #[tokio::test]
-    async fn exporting_a_missing_store_fails_and_creates_nothing() {
-        let parent = tempfile::tempdir().unwrap();
-        let path = parent.path().join("none");
-        assert!(matches!(export(&path, None, &path).await, Err(ExportError::NoStore { .. })));
-        assert!(!path.exists());
-    }
-}
+mod tests;

@@ -72,10 +72,10 @@ pub(crate) fn unstamped(node: &Node) -> Value {
     projection
 }
 
-fn export(node: Node, data: &Path) -> String {
+fn export(node: Node, data: &Path, options: &[&str]) -> String {
     assert!(node.stop().success());
     let folder = data.join("exported");
-    assert_eq!(run("", &["export", "--data-dir", text(data), text(&folder)]).code, 0);
+    assert_eq!(run("", &[&["export", "--data-dir", text(data), text(&folder)], options].concat()).code, 0);
     fs::read_to_string(folder.join("acme.ndjson")).unwrap()
 }
 
@@ -86,7 +86,7 @@ fn an_import_reproduces_a_state_beyond_the_limits_and_only_the_lines_beyond_them
     fill_beyond_limits(&original);
     accept(&original, &at(SINCE, transition("spec", "plain", "idea", &[])));
     let was = unstamped(&original);
-    let lines = export(original, data.path());
+    let lines = export(original, data.path(), &[]);
     let usual = lines.lines().filter(|line| !line.contains("exceed_limits"));
     let usual: Vec<Value> = usual.map(|line| serde_json::from_str(line).unwrap()).collect();
     let ids: Vec<&str> = usual.iter().map(|line| line["transition_id"].as_str().unwrap()).collect();
@@ -100,11 +100,12 @@ fn an_import_reproduces_a_state_beyond_the_limits_and_only_the_lines_beyond_them
 }
 
 #[test]
-fn an_export_without_attributes_has_the_bytes_of_earlier_releases() {
+fn an_export_without_authors_has_only_the_fields_of_earlier_releases() {
     let (node, data) = node();
-    let line = r#"{"artifact_id":"spec","transition_id":"t","status":"draft","title":"Search","produced_refs":[]}"#;
-    accept(&node, &serde_json::from_str(line).unwrap());
-    assert_eq!(export(node, data.path()), format!("{line}\n"));
+    let fields = r#""artifact_id":"spec","transition_id":"t","status":"draft","title":"Search","produced_refs":[]"#;
+    accept(&node, &serde_json::from_str(&format!("{{{fields}}}")).unwrap());
+    let since = node.get("/projections/spec").json()["since"].take();
+    assert_eq!(export(node, data.path(), &["--without-authors"]), format!("{{{fields},\"occurred_at\":{since}}}\n"));
 }
 
 #[test]

@@ -10,10 +10,12 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_node::check_transition;
 use serde::{Deserialize, Serialize};
 
+use super::provenance;
 use super::source::Text;
 
 /// The artifacts that have a refused line.
@@ -23,7 +25,8 @@ pub(super) struct HeldArtifacts(BTreeSet<String>);
 
 /// What is to be done with a line.
 pub(super) enum Fate {
-    Post,
+    /// With the text to send.
+    Post(Bytes),
     Refuse(Problem),
 }
 
@@ -45,16 +48,19 @@ impl HeldArtifacts {
     pub(super) fn judge<'a>(&self, lines: impl Iterator<Item = &'a Text>) -> Vec<Fate> {
         let mut also = Self::default();
         let judge = |text: &Text| match text {
-            Text::Whole(line) => match check_transition(line) {
-                Ok(artifact) if self.0.contains(&artifact) || also.0.contains(&artifact) => {
-                    Fate::Refuse(Problem::new(Kind::HeldBack, HELD_BACK))
+            Text::Whole(line) => {
+                let post = provenance::removed_from(line).unwrap_or_else(|| line.clone());
+                match check_transition(&post) {
+                    Ok(artifact) if self.0.contains(&artifact) || also.0.contains(&artifact) => {
+                        Fate::Refuse(Problem::new(Kind::HeldBack, HELD_BACK))
+                    }
+                    Ok(_) => Fate::Post(post),
+                    Err(problem) => {
+                        also.add(text);
+                        Fate::Refuse(problem)
+                    }
                 }
-                Ok(_) => Fate::Post,
-                Err(problem) => {
-                    also.add(text);
-                    Fate::Refuse(problem)
-                }
-            },
+            }
             Text::TooLong(_) => {
                 also.add(text);
                 Fate::Refuse(Problem::new(Kind::TooLarge, "the line is larger than 1 MiB"))

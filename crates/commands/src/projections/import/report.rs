@@ -1,4 +1,4 @@
-//! The report of an import: the refused lines, and the totals.
+//! The report of an import: the refused lines, the repeats of undone transitions, and the totals.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Seek as _, SeekFrom, Write as _};
@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use bytes::Bytes;
+use plimsoll_client::wire::http::v1::Accepted;
 use plimsoll_client::wire::problem::Problem;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -20,7 +21,10 @@ use crate::printer::Printer;
 /// More refused lines than this are counted but not shown.
 const SHOWN_MAX: u64 = 20;
 
-/// A pipe may stay open for days, so there [`SHOWN_MAX`] applies to each period of this length.
+/// The same for repeats of undone transitions.
+const UNDONE_SHOWN_MAX: u64 = 5;
+
+/// A pipe may stay open for days, so there these limits apply to each period of this length.
 const SHOWN_PERIOD: Duration = Duration::from_secs(1);
 
 /// A line that was refused.
@@ -83,6 +87,7 @@ pub(super) struct Report {
     is_regular: bool,
     length_bytes: u64,
     noted: u64,
+    noted_undone: u64,
     noted_since: Instant,
 }
 
@@ -92,7 +97,14 @@ impl Report {
     pub(super) fn open(path: Option<&Path>, resumed_at: Option<u64>) -> Result<Self, Failure> {
         let length_bytes = resumed_at.unwrap_or_default();
         let Some(path) = path else {
-            return Ok(Self { file: None, is_regular: false, length_bytes, noted: 0, noted_since: Instant::now() });
+            return Ok(Self {
+                file: None,
+                is_regular: false,
+                length_bytes,
+                noted: 0,
+                noted_undone: 0,
+                noted_since: Instant::now(),
+            });
         };
         let cannot = |error: io::Error| Failure::Config { detail: format!("cannot write {}: {error}", path.display()) };
         let mut file = File::options().create(true).write(true).truncate(false).open(path).map_err(cannot)?;
@@ -110,7 +122,14 @@ impl Report {
             }
             file.set_len(length_bytes).and_then(|()| file.seek(SeekFrom::End(0))).map_err(cannot)?;
         }
-        Ok(Self { file: Some(BufWriter::new(file)), is_regular, length_bytes, noted: 0, noted_since: Instant::now() })
+        Ok(Self {
+            file: Some(BufWriter::new(file)),
+            is_regular,
+            length_bytes,
+            noted: 0,
+            noted_undone: 0,
+            noted_since: Instant::now(),
+        })
     }
 
     /// Takes note of a refusal, and shows it if there are not too many.
@@ -126,11 +145,25 @@ impl Report {
         Ok(())
     }
 
+    /// Shows a line that has repeated an undone transition, if there are not too many.
+    pub(super) fn note_undone(&mut self, line: &Line, accepted: &Accepted, printer: &mut Printer) {
+        self.noted_undone += 1;
+        if self.noted_undone <= UNDONE_SHOWN_MAX {
+            let Accepted { artifact_id, transition_id, .. } = accepted;
+            let detail = "it was undone, and stays so until `plimsoll artifacts redo` brings it back";
+            let value = json!({
+                "line": line.number, "artifact_id": artifact_id, "transition_id": transition_id, "undone": true, "detail": detail,
+            });
+            printer.remark_or(&value, || format!("line {}, {transition_id}: {detail}", line.number));
+        }
+    }
+
     /// Begins to show refusals again, if [`SHOWN_PERIOD`] has passed.
     pub(super) fn renew_limit(&mut self, printer: &mut Printer) {
         if self.noted_since.elapsed() >= SHOWN_PERIOD {
             self.conclude(printer);
             self.noted = 0;
+            self.noted_undone = 0;
             self.noted_since = Instant::now();
         }
     }
@@ -170,14 +203,14 @@ pub(super) fn print_summary(
     elapsed: Duration,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let Progress { accepted, repeated, refused, held_back, conflicts, .. } = progress;
+    let Progress { accepted, repeated, undone, refused, held_back, conflicts, .. } = progress;
     // Blank ones are none.
     let lines = accepted + repeated + refused;
     let rate = per_second(lines_now, elapsed);
     let seconds = elapsed.as_secs_f64();
     let value = json!({
         "lines": lines, "accepted": accepted, "repeated": repeated, "refused": refused, "held_back": held_back,
-        "conflicts": conflicts,
+        "conflicts": conflicts, "undone": undone,
         "seconds": seconds, "lines_per_second": rate,
     });
     printer.answer(&value, || {
@@ -188,7 +221,14 @@ pub(super) fn print_summary(
             "imported {lines} lines in {seconds:.1} s ({rate} a second): \
              {accepted} accepted, {repeated} repeated, {refused} refused{conflicting}"
         )
-    })
+    })?;
+    if *undone > 0 {
+        printer.flush()?;
+        printer.remark(format!(
+            "Repeats of undone transitions, which have no effect: {undone}. To bring those back, run `plimsoll artifacts redo`."
+        ));
+    }
+    Ok(())
 }
 
 /// Lines a second, whole.

@@ -45,6 +45,9 @@ pub(super) struct Progress {
     pub(super) position: Position,
     pub(super) accepted: u64,
     pub(super) repeated: u64,
+    /// The lines that have repeated an undone transition. Without any, earlier releases can still resume from the file.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) undone: u64,
     pub(super) refused: u64,
     /// Those among the refused that were held back.
     #[serde(default)]
@@ -56,6 +59,11 @@ pub(super) struct Progress {
     pub(super) conflicts: u64,
     /// How long the report of refused lines was then.
     pub(super) report_bytes: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// A place between two lines of the file.

@@ -1,14 +1,20 @@
 //! Turns the facts of one artifact into the lines of an export.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::time::Duration;
 
-use plimsoll_domain::id::Status;
+use plimsoll_domain::id::{Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, Fact, Metadata, Place, REMEMBERED_NAMES_MAX, RefMark,
+    ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, Fact, FactKey, IdScope, Metadata, Place, REMEMBERED_NAMES_MAX, RefMark,
+    Transition,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef, RefName};
+
+use super::resolutions::{Resolutions, hash};
+
+/// With the suffix of [`exported_id`], an id then has the 128 bytes that are allowed.
+const ID_PREFIX_MAX: usize = 111;
 
 /// What an export has to know about an artifact.
 #[derive(Default)]
@@ -16,7 +22,9 @@ pub(super) struct Artifact {
     tombstone: Option<Place>,
     /// The greatest place of a transition with a status, and that status.
     latest: Option<(Place, Status)>,
+    /// Whether a writer has given an `occurred_at`.
     has_times: bool,
+    resolutions: Resolutions,
     /// The hashes of the refs in the lines so far. Their texts could take gigabytes for a whole store.
     opened: BTreeSet<u64>,
     /// The same for the refs that were removed or restored.
@@ -26,13 +34,19 @@ pub(super) struct Artifact {
 }
 
 impl Artifact {
-    /// Call it for all facts of the artifact, before the first line.
+    /// Call it for all facts of the artifact, and then [`Self::settle`], before the first line.
     pub(super) fn observe(&mut self, fact: &Fact) {
-        match fact.transition() {
-            None => self.tombstone = self.tombstone.max(Some(fact.place())),
-            Some(transition) => self.latest = self.latest.take().max(Some(fact.place()).zip(transition.status.clone())),
-        }
+        self.tombstone = self.tombstone.max(fact.deleted_at().map(Place::from));
+        let Some(transition) = fact.live_transition() else { return };
+        self.latest = self.latest.take().max(Some(fact.place()).zip(transition.status.clone()));
         self.has_times |= fact.occurred_at.is_some();
+        for (key, resolution) in transition.resolutions() {
+            self.resolutions.add(key, resolution, fact.place());
+        }
+    }
+
+    pub(super) fn settle(&mut self) {
+        self.resolutions.settle(self.tombstone);
     }
 
     /// Whether a retirement hides all its transitions.
@@ -43,10 +57,10 @@ impl Artifact {
     /// The lines for the next fact, in the order of stamps: none if no reader sees it.
     ///
     /// An import refuses a resolved ref that no line has opened. If a callback under the same id has resolved it, the transition becomes two
-    /// lines again: the original, and the callback. If a retirement hides the transition that opened it, a line of its own opens it at the
-    /// time of that retirement.
-    pub(super) fn lines(&mut self, fact: &Fact) -> Vec<NewTransition> {
-        let Some((transition, (latest, status))) = fact.transition().zip(self.latest.clone()) else {
+    /// lines again: the original, and the callback. If the transition that opened it is hidden or undone, a line of its own opens it, at a
+    /// time at which it cannot win.
+    pub(super) fn lines(&mut self, tenant: &TenantId, fact: &Fact, now: UnixNanos) -> Vec<NewTransition> {
+        let Some((transition, (latest, status))) = fact.live_transition().zip(self.latest.clone()) else {
             return Vec::new();
         };
         if Some(fact.place().min(latest)) <= self.tombstone {
@@ -55,8 +69,15 @@ impl Artifact {
         let metadata = &transition.metadata;
         self.count_names(metadata);
         let exceed_limits = self.may_exceed_limits(metadata);
+        let id = exported_id(tenant, fact, &transition.id);
+        // An import refuses a time from a clock that was ahead. Without one it keeps the order of the lines, unless others have times.
+        let time = Some(fact.place().time()).filter(|time| self.has_times || *time <= now);
+        let (original, whole) = self.refs_of(transition);
+        if transition.status.is_none() && metadata.is_empty() && whole.is_empty() {
+            return Vec::new();
+        }
         let line = |refs| {
-            let mut line = NewTransition::callback(transition.artifact.as_str(), transition.id.as_str(), refs);
+            let mut line = NewTransition::callback(transition.artifact.as_str(), id.as_str(), refs);
             line.status = transition.status.as_ref().map(ToString::to_string);
             line.title = metadata.title.as_ref().map(ToString::to_string);
             line.url = metadata.url.as_ref().map(ToString::to_string);
@@ -65,17 +86,9 @@ impl Artifact {
             line.restored_refs = RefName::marked(metadata, RefMark::Restored);
             line.exceed_limits = exceed_limits;
             line.since = transition.since.map(UnixNanos::to_text);
-            line.occurred_at = self.has_times.then(|| fact.place().time().to_text());
+            line.occurred_at = time.map(UnixNanos::to_text);
             line
         };
-        let mut original = Vec::new();
-        let mut whole = Vec::new();
-        for produced in transition.refs() {
-            let is_new = self.opened.insert(hash(&produced.key));
-            let original_resolution = if is_new { None } else { produced.resolution.as_ref() };
-            original.push(ProducedRef::from_parts(&produced.key, original_resolution));
-            whole.push(ProducedRef::from_parts(&produced.key, produced.resolution.as_ref()));
-        }
         if original == whole {
             return vec![line(whole)];
         }
@@ -83,11 +96,31 @@ impl Artifact {
             line(original)
         } else {
             let id = format!("opens-refs-for-{}", fact.first);
+            let before_latest = latest.time().min(now).before(Duration::from_nanos(1));
             NewTransition::new(transition.artifact.as_str(), id, status.to_string())
                 .with_refs(original)
-                .occurred_at(self.tombstone.map(Place::time).unwrap_or_default().to_text())
+                .occurred_at(self.tombstone.map_or(before_latest, Place::time).to_text())
         };
         vec![opening, line(whole)]
+    }
+
+    /// The refs of a transition as an import can open them, and as they are. A resolution that has lost is left out.
+    fn refs_of(&mut self, transition: &Transition) -> (Vec<ProducedRef>, Vec<ProducedRef>) {
+        let mut original = Vec::new();
+        let mut whole = Vec::new();
+        for produced in transition.refs() {
+            let has_lost = self.resolutions.has_lost(produced);
+            let resolution = produced.resolution.as_ref().filter(|_| !has_lost);
+            let exported = ProducedRef::from_parts(&produced.key, resolution);
+            // A callback cannot have a pending ref, and no transition can have it twice.
+            if has_lost && (transition.status.is_none() || whole.last() == Some(&exported)) {
+                continue;
+            }
+            let is_new = self.opened.insert(hash(&produced.key));
+            original.push(ProducedRef::from_parts(&produced.key, resolution.filter(|_| !is_new)));
+            whole.push(exported);
+        }
+        (original, whole)
     }
 
     fn count_names(&mut self, metadata: &Metadata) {
@@ -107,6 +140,13 @@ impl Artifact {
     }
 }
 
-fn hash(name: impl Hash) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one(name)
+/// An import accepts an id for only one artifact. So the transition that has given up its claim to the id gets a suffix.
+fn exported_id(tenant: &TenantId, fact: &Fact, id: &TransitionId) -> String {
+    match fact.id_scope {
+        IdScope::Tenant => id.to_string(),
+        IdScope::Artifact => {
+            let key = u128::from_be_bytes(FactKey::of(tenant, fact).bytes());
+            format!("{:.ID_PREFIX_MAX$}~{:016x}", id.as_str(), key >> 64)
+        }
+    }
 }
