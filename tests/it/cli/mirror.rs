@@ -1,6 +1,7 @@
 //! `plimsoll artifacts mirror`.
 
 mod attributes;
+mod repairs;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};

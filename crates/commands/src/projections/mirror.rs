@@ -5,6 +5,7 @@
 
 mod database;
 mod migrations;
+mod scrubbing;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::database::{Database, Found, State};
+use self::scrubbing::Scrubber;
 use super::staleness::{self, FeedWarnings};
 use crate::failure::Failure;
 use crate::options::Token;
@@ -44,7 +46,7 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// How long it is until the next try, after what may pass by itself.
 const TROUBLE_PAUSE: Duration = Duration::from_secs(1);
 
-/// How often an idle mirror looks at its token file.
+/// How often an idle mirror looks at its token file, and at whether a scrub is due.
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Tells two readers apart, without a word of their tokens.
@@ -78,7 +80,8 @@ pub(crate) async fn mirror(
     let identity = token.identity()?;
     let mut database = Database::open(file)?;
     database.set_reader(&reader(&identity))?;
-    let mut mirror = Mirror { database, token, identity, trouble: None, has_gap: false };
+    let scrubber = Scrubber::new(printer.notices());
+    let mut mirror = Mirror { database, scrubber, token, identity, trouble: None, has_gap: false };
     if arguments.once {
         let catch_up =
             async |client: &Client, printer: &mut Printer| print_changed(mirror.catch_up(client).await?, printer);
@@ -132,6 +135,7 @@ fn has_gap(error: &Error) -> bool {
 
 struct Mirror<'a> {
     database: Database,
+    scrubber: Scrubber,
     token: &'a Token,
     /// The identity of the token that the rows were read with.
     identity: String,
@@ -151,6 +155,7 @@ impl Mirror<'_> {
             changes.begin().await.map_err(Failure::request("list the artifacts"))?;
             let changed = self.compare(client, &changes).await?;
             if !self.adopt_new_identity()? {
+                self.scrubber.scrub_if_due(&mut self.database)?;
                 return Ok(changed);
             }
         }
@@ -196,10 +201,12 @@ impl Mirror<'_> {
             if needs_comparing || (is_now_portable && !was_portable) {
                 let changed = warnings.while_reading(self.compare(client, &changes)).await?;
                 self.database.set_position(position.as_deref())?;
+                self.scrubber.scrub_if_due(&mut self.database)?;
                 print_changed(changed, printer)?;
             } else {
                 let found = warnings.while_reading(Source::of(&changes).read(artifacts)).await?;
                 self.database.write(&found, position.as_deref())?;
+                self.scrubber.scrub_if_due(&mut self.database)?;
             }
             if self.adopt_new_identity()? {
                 return Ok(());
@@ -231,6 +238,7 @@ impl Mirror<'_> {
     ) -> Result<Option<Result<ChangeEvent, Error>>, Failure> {
         let mut next = pin!(warnings.next(changes));
         while !self.adopt_new_identity()? {
+            self.scrubber.scrub_if_due(&mut self.database)?;
             if let Ok(next) = timeout(TOKEN_CHECK_INTERVAL, &mut next).await {
                 return Ok(Some(next));
             }

@@ -13,7 +13,7 @@ use super::{follow, retire};
 use crate::cli::import::attributes::{fill_with_each_kind, with_attributes};
 use crate::cli::{node, post};
 
-fn once(node: &Node, file: &Path) -> Run {
+pub(super) fn once(node: &Node, file: &Path) -> Run {
     run(&node.url, &["mirror", "--once", "--sqlite", text(file)])
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use plimsoll_client::wire::http::v1::{ProducedRef, Projection};
 use plimsoll_client::{UnixNanos, is_older};
 use rusqlite::types::Value as SqlValue;
-use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Transaction, TransactionBehavior, params};
+use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Transaction, TransactionBehavior, ffi, params};
 use serde_json::Value as Json;
 
 use super::migrations;
@@ -19,6 +19,9 @@ use crate::failure::Failure;
 
 /// How long another program may have the file for itself.
 const BUSY_MAX: Duration = Duration::from_secs(30);
+
+/// The same during a scrub, which can be repeated later. While it waits, new readers wait too.
+const SCRUB_BUSY_MAX: Duration = Duration::from_secs(3);
 
 /// How far the file is, and the versions of retired artifacts, whose rows have none. No other tool needs these tables.
 const OWN_TABLES: &str = "CREATE TABLE IF NOT EXISTS plimsoll_mirror (name TEXT NOT NULL PRIMARY KEY, value TEXT);
@@ -36,6 +39,9 @@ const UNFILLED: &str = "unfilled";
 
 /// Has a value once the file has had an attribute or a removed ref.
 const HAS_ATTRIBUTES: &str = "has_attributes";
+
+/// Has a value from a scrub until a title, a URL or an attribute is replaced or removed.
+const SCRUBBED: &str = "scrubbed";
 
 /// Has a value only within a transaction of this program: see [`guard_against_earlier_releases`].
 const WRITER_KNOWS_ATTRIBUTES: &str = "writer_knows_attributes";
@@ -65,6 +71,7 @@ impl Database {
         let cannot = |error| cannot("open", file, &error);
         let connection = Connection::open(file).map_err(cannot)?;
         connection.busy_timeout(BUSY_MAX).map_err(cannot)?;
+        connection.pragma_update(None, "secure_delete", true).map_err(cannot)?;
         let mut database = Self { connection, file: file.to_owned(), opened: None };
         database.change(migrate)?;
         database.opened = inode(file);
@@ -135,7 +142,11 @@ impl Database {
         self.change_rows(|transaction| {
             let mut written = 0;
             for (artifact, state) in found {
+                let before = erasable_values(transaction, artifact)?;
                 written += usize::from(apply(transaction, artifact, state)?);
+                if has_lost_any(transaction, artifact, &before)? {
+                    note(transaction, SCRUBBED, None)?;
+                }
             }
             if position.is_some() {
                 note(transaction, POSITION, position)?;
@@ -143,6 +154,23 @@ impl Database {
             }
             Ok(written)
         })
+    }
+
+    /// Whether the file and its write-ahead log have no bytes of values that are no longer in the rows.
+    pub(super) fn is_scrubbed(&mut self) -> Result<bool, Failure> {
+        self.within(TransactionBehavior::Deferred, |transaction| Ok(read(transaction, SCRUBBED)?.is_some()))
+    }
+
+    /// Writes the file anew from its rows, and empties its write-ahead log if it has one.
+    pub(super) fn scrub(&mut self) -> Result<(), Failure> {
+        let cannot = |error| cannot("vacuum", &self.file, &error);
+        self.connection.busy_timeout(SCRUB_BUSY_MAX).map_err(cannot)?;
+        // While a reader holds on to the log, each attempt would add a copy of the whole file to it. So it is emptied first, too.
+        let scrubbed = empty_log(&self.connection)
+            .and_then(|()| self.connection.execute_batch("VACUUM"))
+            .and_then(|()| empty_log(&self.connection));
+        self.connection.busy_timeout(BUSY_MAX).and(scrubbed).map_err(cannot)?;
+        self.change(|transaction| note(transaction, SCRUBBED, Some("yes")))
     }
 
     fn change_rows<Value>(
@@ -230,6 +258,33 @@ fn guard_against_earlier_releases(transaction: &Transaction<'_>) -> rusqlite::Re
         ))?;
     }
     Ok(())
+}
+
+fn empty_log(connection: &Connection) -> rusqlite::Result<()> {
+    let is_blocked: bool = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
+    if is_blocked {
+        let detail = "another program has a transaction open".to_owned();
+        return Err(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_BUSY), Some(detail)));
+    }
+    Ok(())
+}
+
+/// The title, the URL and the values of the attributes in an artifact's rows.
+fn erasable_values(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<Vec<SqlValue>> {
+    let mut values = transaction.prepare_cached(
+        "SELECT title FROM artifact_projections WHERE artifact_id = ?1 AND title IS NOT NULL
+         UNION ALL SELECT url FROM artifact_projections WHERE artifact_id = ?1 AND url IS NOT NULL
+         UNION ALL SELECT value FROM artifact_attributes WHERE artifact_id = ?1 AND value IS NOT NULL",
+    )?;
+    values.query_map([artifact], |row| row.get(0))?.collect()
+}
+
+fn has_lost_any(transaction: &Transaction<'_>, artifact: &str, before: &[SqlValue]) -> rusqlite::Result<bool> {
+    if before.is_empty() {
+        return Ok(false);
+    }
+    let after = erasable_values(transaction, artifact)?;
+    Ok(before.iter().any(|value| !after.contains(value)))
 }
 
 fn inode(file: &Path) -> Option<(u64, u64)> {
