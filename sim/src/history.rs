@@ -10,6 +10,7 @@ pub(crate) mod listing;
 pub mod packages;
 pub(crate) mod projects;
 pub(crate) mod readiness;
+pub(crate) mod repairs;
 mod store;
 pub(crate) mod tokens;
 pub(crate) mod users;
@@ -31,6 +32,7 @@ use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
 use self::packages::PackagesSeen;
 use self::readiness::Readiness;
+use self::repairs::Repairs;
 pub use self::store::Store;
 use self::tokens::Token;
 use self::users::UserRequests;
@@ -170,6 +172,7 @@ pub struct History {
     seen: Mutex<Observations>,
     git_logs: Mutex<GitLogs>,
     edits: Mutex<Edits>,
+    repairs: Mutex<Repairs>,
     followers: Mutex<Followers>,
     attempts: Mutex<Vec<Attempt>>,
     readiness: Mutex<Readiness>,
@@ -193,6 +196,10 @@ impl History {
 
     pub(crate) fn edits(&self) -> MutexGuard<'_, Edits> {
         self.edits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn repairs(&self) -> MutexGuard<'_, Repairs> {
+        self.repairs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn followers(&self) -> MutexGuard<'_, Followers> {

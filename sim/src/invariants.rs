@@ -20,6 +20,7 @@ mod ordered;
 pub mod private;
 pub(crate) mod ready;
 pub(crate) mod refused;
+pub(crate) mod repaired;
 pub(crate) mod reported;
 pub(crate) mod revoked;
 pub(crate) mod single;
@@ -144,6 +145,10 @@ impl Run {
         one.outcome == Outcome::Stands && self.is_safe(one)
     }
 
+    fn has_lost(&self, store: Store) -> bool {
+        self.losses.iter().any(|loss| loss.store == store)
+    }
+
     fn is_safe(&self, one: &Try) -> bool {
         let since = self.losses.iter().filter(|loss| loss.at >= one.asked);
         match one.disks {
@@ -171,6 +176,7 @@ pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 /// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
 /// *ordered*, which needs git logs, *merged*, *conditional* and *listed*, which need the editors' requests,
 /// *timely*, *available*, *ready* and *spread*, which need the faults, *quiet*, which the judge asks for, *refused*, which needs the contenders' answers,
+/// *repaired*, *undone* and *erased*, which need the repairers' requests,
 /// *single* and *revoked*, which need those of the operators, and *followed*, which is judged during the run.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
@@ -209,7 +215,7 @@ pub(crate) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<Broken> {
 /// The same for the artifacts of the editors.
 pub(crate) fn broken_in_edits(run: &Run, edits: &Edits) -> Vec<Broken> {
     let found = [
-        ("converge", merged::diverged(edits)),
+        ("converge", merged::diverged(&edits.views)),
         ("merged", merged::broken(run, edits)),
         ("conditional", conditional::broken(edits)),
         ("listed", listed::broken(edits)),

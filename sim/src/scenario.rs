@@ -113,8 +113,8 @@ impl Link {
 pub struct Settings {
     /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,
     /// `data_dir`, `engine`, `tls`, `tokens`, `cluster_key_file` and `only`: those are the simulation's. A scenario with validation queues
-    /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens` and `ack` of `[workload]` are here as `workload.tokens` and
-    /// `workload.ack`, and the assertions on `ledger_outage` as the lines of `assert.ledger_outage`. The simulation's own `small_batches` is
+    /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens`, `repairs` and `ack` of `[workload]` are here as
+    /// `workload.tokens` and so on, and the assertions on `ledger_outage` as the lines of `assert.ledger_outage`. The simulation's own `small_batches` is
     /// here too.
     pub product: BTreeMap<String, String>,
     /// What nodes keep their store on.

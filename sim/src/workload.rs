@@ -1,7 +1,8 @@
 //! The clients near each node. The `users` give the figures of a run. All others are probes, which only feed the invariants: an emitter
 //! that posts, retries and retires, a reader and a watcher of cursors, an importer, a follower of the change feed, a tracker of git logs,
 //! an editor that uses the whole API of projections, an author of directives and a contender for them, a producer of packages, an
-//! unauthorized client, and a monitor. Some scenarios also have operators who call `cluster init` and manage API tokens.
+//! unauthorized client, and a monitor. Some scenarios also have operators who call `cluster init` and manage API tokens,
+//! and repairers who undo and erase writes, with followers of the log.
 
 mod author;
 mod contender;
@@ -10,9 +11,11 @@ mod emitter;
 mod follower;
 pub(crate) mod founder;
 mod importer;
+mod inspector;
 mod prober;
 mod producer;
 mod reader;
+mod repairer;
 mod stranger;
 pub(crate) mod token_manager;
 mod tracker;
@@ -20,13 +23,14 @@ mod users;
 
 pub(crate) use editor::list;
 pub(crate) use follower::{Follower, PREFIXES};
+pub(crate) use inspector::Inspector;
 pub(crate) use producer::LASTING;
 pub(crate) use reader::BOUNDED;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join4};
+use futures_util::future::{join, join5};
 use http::Method;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -63,7 +67,9 @@ impl Clients {
             sleep(workload.after).await;
         }
         let requests = async {
-            join4(users::run(&self), self.use_data(), founder::run(&self), token_manager::run(&self)).await;
+            let following = self.each("log follower", inspector::follower_rate(&self), inspector::follow);
+            let repairing = join(repairer::run(&self), following);
+            join5(users::run(&self), self.use_data(), founder::run(&self), token_manager::run(&self), repairing).await;
             self.history.client_ended();
         };
         // The judge does not wait for an outage of the ledger to end, as that would extend its own deadlines.

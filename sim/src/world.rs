@@ -24,8 +24,8 @@ use crate::host::Host;
 use crate::impact::Impact;
 use crate::impact::measure::{Evidence, add_acknowledgements};
 use crate::invariants::{
-    Run, available, broken, broken_in_edits, broken_in_logs, fenced, green, one_election, ready, refused, reported,
-    revoked, single, sound_clocks, spread, timely,
+    Run, available, broken, broken_in_edits, broken_in_logs, fenced, green, one_election, ready, refused, repaired,
+    reported, revoked, single, sound_clocks, spread, timely,
 };
 use crate::net::{Weather, clients_of, host_of};
 use crate::plan::Plan;
@@ -234,11 +234,8 @@ fn judged(
     let git_logs = std::mem::take(&mut *history.git_logs());
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
     verdict.broken.append(&mut broken_in_edits(&run, &history.edits()));
-    let first_wrong_start = hosts.iter().filter_map(Host::first_wrong_start).min().unwrap_or(Duration::MAX);
-    let of_stamps = timely::broken(&run, first_wrong_start)
-        .into_iter()
-        .chain(sound_clocks::stamps_off_wall_clock(plan, &run, EPOCH));
-    verdict.broken.extend(of_stamps.map(|what| Broken { promise: "timely", what }));
+    verdict.broken.append(&mut repaired::broken(&run, &history.repairs()));
+    verdict.broken.append(&mut broken_in_stamps(plan, hosts, &run));
     let of_fences = sound_clocks::fenced_by_one_peer(plan, &history.readiness().probes);
     verdict.broken.extend(of_fences.map(|what| Broken { promise: "fenced", what }));
     let of_attempts =
@@ -257,6 +254,7 @@ fn judged(
     verdict.broken.extend(found.disagreements.into_iter().map(|what| Broken { promise: "converge", what }));
     let commits = git_logs.logs.into_values().flat_map(|log| log.commits).map(|commit| commit.id);
     verdict.ids = run.seen.posted.keys().cloned().chain(commits).chain(history.edits().transition_ids()).collect();
+    verdict.ids.append(&mut history.repairs().actions);
     verdict.ids.sort_unstable();
 
     let lasting = plan.scenario.lasting;
@@ -267,6 +265,13 @@ fn judged(
     impact.fill(&mut verdict);
     verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact, &injector.leader_regions));
     Ok((verdict, impact))
+}
+
+fn broken_in_stamps(plan: &Plan, hosts: &[Host], run: &Run) -> Vec<Broken> {
+    let first_wrong_start = hosts.iter().filter_map(Host::first_wrong_start).min().unwrap_or(Duration::MAX);
+    let mut found = timely::broken(run, first_wrong_start);
+    found.extend(sound_clocks::stamps_off_wall_clock(plan, run, EPOCH));
+    found.into_iter().map(|what| Broken { promise: "timely", what }).collect()
 }
 
 /// The invariants of members that come and go.

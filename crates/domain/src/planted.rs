@@ -210,9 +210,11 @@ bugs! {
     /// A deleted artifact whose latest fact is a post without a status gets no event in the change feed. Breaks *followed*.
     /// Needs such a post soon after the deletion, and a reader that pauses or reconnects over both.
     DeletionSkipped = "deletion-skipped",
-    /// A transition loses its erasures when it is joined with a retry that another node has accepted as new.
+    /// A transition loses its erasures when it is joined with a retry that another node has accepted as new. Breaks *erased*.
+    /// Needs a retry at a node that has neither the transition nor the erasure.
     ErasedComesBack = "erased-comes-back",
-    /// A transition with an undo mark or an erasure is purged like any other.
+    /// A transition with an undo mark or an erasure is purged like any other. Breaks *undone*, and *erased* after a retry.
+    /// Needs such a transition in an artifact that stays deleted for twice the retention.
     MarkPurged = "mark-purged",
 }
 

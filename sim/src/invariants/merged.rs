@@ -4,7 +4,7 @@
 //! the node's history decides, provided that it shows something that was posted. Artifacts that got two contents under one
 //! transition id only have to converge.
 
-mod fold;
+pub(super) mod fold;
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use crate::history::Outcome;
 use crate::history::edits::{Edited, Edits, Post, ProducedRef, Shown, Transition, View, may_be_stored};
 
 /// Artifacts that two nodes show differently.
-pub(super) fn diverged(edits: &Edits) -> Vec<String> {
+pub(super) fn diverged(views: &[View]) -> Vec<String> {
     let mut firsts: BTreeMap<&str, &View> = BTreeMap::new();
     let mut broken = Vec::new();
-    for view in &edits.views {
+    for view in views {
         let first = *firsts.entry(&view.artifact).or_insert(view);
         if first.shown != view.shown {
             broken.push(format!("n{} and n{} show {} differently", first.node, view.node, view.artifact));

@@ -21,7 +21,7 @@ use std::time::Duration;
 use plimsoll_client::Ack;
 use toml::de::DeTable;
 
-use super::later_keys::{ACK, LEDGER_ASSERTIONS, TOKEN_RATE};
+use super::later_keys::{ACK, LEDGER_ASSERTIONS, REPAIR_RATE, TOKEN_RATE};
 use super::problem::{Finder, Problems};
 use super::{Region, Scenario, Settings, Workload};
 use crate::assertions;
@@ -56,6 +56,9 @@ const RATE: RangeInclusive<f64> = 0.0..=1_000.0;
 
 /// Each token is also used many times, and tried at all nodes in the end.
 const TOKENS: RangeInclusive<f64> = 0.0..=10.0;
+
+/// A repair takes several reads, which are all kept until the end.
+const REPAIRS: RangeInclusive<f64> = 0.0..=10.0;
 
 const PART: RangeInclusive<f64> = 0.0..=1.0;
 
@@ -190,8 +193,10 @@ fn workload(top: &mut Reader<'_>, settings: &mut Settings) -> (Workload, BTreeSe
     if let Some(founder_dies) = table.item("founder_dies").and_then(|item| item.truth()) {
         workload.founder_dies = founder_dies;
     }
-    if let Some(rate) = table.item("tokens").and_then(|item| item.number(TOKENS)).filter(|rate| *rate > 0.0) {
-        settings.product.insert(TOKEN_RATE.to_owned(), rate.to_string());
+    for (key, bounds, setting) in [("tokens", TOKENS, TOKEN_RATE), ("repairs", REPAIRS, REPAIR_RATE)] {
+        if let Some(rate) = table.item(key).and_then(|item| item.number(bounds)).filter(|rate| *rate > 0.0) {
+            settings.product.insert(setting.to_owned(), rate.to_string());
+        }
     }
     if let Some(item) = table.item("ack") {
         match item.plain().map(|text| text.parse::<Ack>()) {

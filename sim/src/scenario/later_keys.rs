@@ -5,6 +5,9 @@ use plimsoll_client::Ack;
 /// `tokens` of `[workload]`.
 pub(super) const TOKEN_RATE: &str = "workload.tokens";
 
+/// `repairs` of `[workload]`.
+pub(super) const REPAIR_RATE: &str = "workload.repairs";
+
 /// `ack` of `[workload]`.
 pub(super) const ACK: &str = "workload.ack";
 
@@ -46,6 +49,11 @@ impl super::Scenario {
     /// The fraction of seeds in which the nodes work in tiny batches.
     pub(crate) fn small_batches(&self) -> f64 {
         self.settings.product.get(SMALL_BATCHES).and_then(|fraction| fraction.parse().ok()).unwrap_or_default()
+    }
+
+    /// How many actions the repairer of each node begins in a second.
+    pub(crate) fn repair_rate(&self) -> f64 {
+        self.settings.product.get(REPAIR_RATE).and_then(|rate| rate.parse().ok()).unwrap_or_default()
     }
 
     /// How many tokens are created or revoked at each node in a second.

@@ -10,6 +10,7 @@ mod lost_members;
 mod management;
 mod pulling;
 mod queues;
+mod repairs;
 mod whereabouts;
 
 use std::collections::BTreeMap;
@@ -23,9 +24,10 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use crate::client::{Asking, ask};
-use crate::history::edits::ROOT;
+use crate::history::edits::ROOT as EDITS_ROOT;
 use crate::history::git_log::Stage;
 use crate::history::ledger::LedgerCopy;
+use crate::history::repairs::ROOT as REPAIRS_ROOT;
 use crate::history::validation::QueueHistory;
 use crate::history::{History, Outcome, Try};
 use crate::host::Host;
@@ -151,6 +153,7 @@ impl Judge {
         }
         self.find(|found| found.unequal_for = Some(found.last_unequal.saturating_sub(begun)));
         join(self.finish_followers(), self.view_edits()).await;
+        self.view_repairs().await;
         self.view_tokens().await;
         self.view_git_logs(Stage::Settled).await;
         for node in self.nodes() {
@@ -294,12 +297,13 @@ impl Judge {
         Err(last)
     }
 
-    /// All that a node shows, but for the artifacts of git logs and editors.
+    /// All that a node shows, but for the artifacts of git logs, editors and repairers.
     async fn copy_of(&self, node: u8) -> anyhow::Result<Copy> {
         let mut copy = Copy { node, ..Copy::default() };
         for projection in self.listed(node, "/projections").await? {
             let id = text(&projection, "artifact_id");
-            if !id.starts_with(ROOT) && !self.history.git_logs().logs.contains_key(&id) {
+            let has_own_judge = id.starts_with(EDITS_ROOT) || id.starts_with(REPAIRS_ROOT);
+            if !has_own_judge && !self.history.git_logs().logs.contains_key(&id) {
                 copy.artifacts.insert(id.clone(), self.artifact(node, &id).await?);
             }
         }

@@ -11,8 +11,12 @@ use plimsoll_sim::world;
 #[test]
 fn each_coverage_mark_is_reached() {
     let ready = |name: &str| Source::Ready { name: name.to_owned() };
-    let runs =
-        [(Source::Standard { nodes: 3, seconds: 20 }, 12), (ready("flapping-link"), 2), (ready("unnoticed-clock"), 2)];
+    let runs = [
+        (Source::Standard { nodes: 3, seconds: 20 }, 12),
+        (ready("flapping-link"), 2),
+        (ready("unnoticed-clock"), 2),
+        (ready("repairs"), 2),
+    ];
     for (source, seeds) in runs {
         let scenario = Arc::new(source.scenario().unwrap());
         for seed in 1..=seeds {

@@ -73,6 +73,22 @@ fn attributes_wait_until_the_last_member_is_upgraded() {
     assert!(has_answer(after, "Stands"));
 }
 
+/// The invariants would also hold if all repairs were refused.
+#[test]
+fn repairs_are_acknowledged_and_keep_the_invariants() {
+    let folder = tempfile::TempDir::new().unwrap();
+    let trace = folder.path().join("trace").display().to_string();
+    let output = simulate(&["run", "repairs", "--trace", &trace]);
+    assert!(output.status.success(), "{}", text(&output));
+    let trace = std::fs::read_to_string(trace).unwrap();
+    let outcomes = Vec::from_iter(trace.lines().filter(|line| line.contains("was told of the repair")));
+    let acknowledged = outcomes.iter().filter(|line| line.contains("Stands")).count();
+    assert!(acknowledged > 40, "{acknowledged} of {}", outcomes.len());
+    for event in ["one transition id for two artifacts", "purged deleted artifacts"] {
+        assert!(trace.contains(event), "the run has no line with {event:?}");
+    }
+}
+
 #[test]
 fn different_seeds_give_different_runs() {
     let runs = ["1", "2"].map(|seed| text(&simulate(&["run", "--seed", seed, "--seconds", "2"])));

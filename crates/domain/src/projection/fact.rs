@@ -148,10 +148,12 @@ impl Fact {
         if self.amendments == other.amendments {
             return self.join_transitions(other);
         }
-        if planted::has(Bug::ErasedComesBack) && self.first != other.first && self.amendments.has_erasures() {
-            let last = self.last.max(other.last);
-            let fact = Self { body: other.body.clone(), last, amendments: other.amendments.clone(), ..self.clone() };
-            return Joined { fact, conflict: false, disputes: Vec::new() };
+        if planted::has(Bug::ErasedComesBack) && self.first != other.first {
+            let (original, retry) = if self.first < other.first { (self, other) } else { (other, self) };
+            if original.amendments.has_erasures() {
+                let (body, amendments) = (retry.body.clone(), retry.amendments.clone());
+                return Self { body, amendments, ..original.clone() }.join_transitions(retry);
+            }
         }
         let theirs = other.with_amendments(&self.amendments);
         if theirs.body != other.body {

@@ -24,7 +24,7 @@ fn place_of(transition: &Transition) -> Place<'_> {
 }
 
 /// Rule 4: the transitions that a tombstone does not hide, the latest first.
-pub(super) fn visible(mut transitions: Vec<Transition>, tombstone: Option<&str>) -> Vec<Transition> {
+pub(crate) fn visible(mut transitions: Vec<Transition>, tombstone: Option<&str>) -> Vec<Transition> {
     if let Some(stamp) = tombstone {
         transitions.retain(|transition| place_of(transition) > Place { time: time_of(stamp), stamp });
     }
@@ -33,7 +33,7 @@ pub(super) fn visible(mut transitions: Vec<Transition>, tombstone: Option<&str>)
 }
 
 /// The state that the visible transitions give. `None` if none of them has a status.
-pub(super) fn state(history: &[Transition]) -> Option<State> {
+pub(crate) fn state(history: &[Transition]) -> Option<State> {
     let winner = history.iter().find(|transition| transition.content.status.is_some())?;
     let time = place_of(winner).time;
     let mut state = State {

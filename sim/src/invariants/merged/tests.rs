@@ -131,7 +131,7 @@ fn an_artifact_with_two_contents_only_has_to_converge() {
     *edits.of("a") = Edited { has_two_contents: true, ..edited(&[post("1/a", &json!({"status": "new"}))]) };
     edits.views = [1, 2].map(|node| View { node, artifact: "a".into(), shown: Shown::default() }).into();
     assert_eq!(broken(&sound(), &edits), [""; 0]);
-    assert_eq!(diverged(&edits), [""; 0]);
+    assert_eq!(diverged(&edits.views), [""; 0]);
     edits.views[1].shown = shown(&edits.artifacts["a"], None);
-    assert_eq!(diverged(&edits), ["n1 and n2 show a differently"]);
+    assert_eq!(diverged(&edits.views), ["n1 and n2 show a differently"]);
 }

@@ -149,6 +149,13 @@ fn init_and_managed_tokens_are_off_unless_the_file_asks_for_them() {
 }
 
 #[test]
+fn repairers_are_off_unless_the_file_asks_for_them() {
+    assert_eq!(of("[workload]\nposts = 1").unwrap().repair_rate(), 0.0);
+    assert_eq!(of("[workload]\nrepairs = 0.5").unwrap().repair_rate(), 0.5);
+    refused("[workload]\nrepairs = 11", "workload.repairs: must be");
+}
+
+#[test]
 fn hosts_are_restarted_one_after_the_other() {
     let rolled = events("at = \"1s\"\nrolling = \"eu\"\nevery = \"3s\"\ndown = \"2s\"\nnewest = \"all\"");
     let expected = "1000 n1 speaks all versions; 1000 stop n1; 3000 restart n1; \

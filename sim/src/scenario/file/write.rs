@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::node::DISKS;
 use super::place::LEADER;
 use crate::faults::{Event, Fault, HostNumber};
-use crate::scenario::later_keys::{ACK, LEDGER_ASSERTIONS, SMALL_BATCHES, TOKEN_RATE};
+use crate::scenario::later_keys::{ACK, LEDGER_ASSERTIONS, REPAIR_RATE, SMALL_BATCHES, TOKEN_RATE};
 use crate::scenario::quantity::shown;
 use crate::scenario::{Assertion, Link, Scenario, Workload};
 
@@ -56,12 +56,15 @@ fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::R
     if settings.product.contains_key(SMALL_BATCHES) {
         writeln!(text, "{SMALL_BATCHES} = {:?}", scenario.small_batches())?;
     }
-    let written_apart = [TOKEN_RATE, ACK, LEDGER_ASSERTIONS, SMALL_BATCHES];
+    let written_apart = [TOKEN_RATE, REPAIR_RATE, ACK, LEDGER_ASSERTIONS, SMALL_BATCHES];
     let mut of_nodes = settings.product.iter().filter(|(key, _)| !written_apart.contains(&key.as_str()));
     of_nodes.try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
     push_workload(text, workload)?;
     if scenario.token_rate() > 0.0 {
         writeln!(text, "tokens = {:?}", scenario.token_rate())?;
+    }
+    if scenario.repair_rate() > 0.0 {
+        writeln!(text, "repairs = {:?}", scenario.repair_rate())?;
     }
     if let Some(ack) = scenario.ack() {
         writeln!(text, "ack = \"{ack}\"")?;

@@ -40,7 +40,7 @@ impl Judge {
         Ok(listings.into_iter().map(|listing| Listing { is_settled: true, ..listing }).collect())
     }
 
-    async fn views_at(&self, node: u8, artifacts: &[String]) -> anyhow::Result<Vec<View>> {
+    pub(super) async fn views_at(&self, node: u8, artifacts: &[String]) -> anyhow::Result<Vec<View>> {
         let mut views = Vec::new();
         for some in artifacts.chunks(READS_MAX) {
             views.append(&mut try_join_all(some.iter().map(|artifact| self.view_of(node, artifact))).await?);

@@ -72,7 +72,7 @@ impl Judge {
     }
 
     /// The clients of each node that has not left.
-    fn clients(&self) -> Vec<Clients> {
+    pub(super) fn clients(&self) -> Vec<Clients> {
         let near = |nearest| Clients {
             nearest,
             plan: Arc::clone(&self.plan),
