@@ -124,6 +124,76 @@ fn the_activity_has_the_latest_change_of_each_thing_of_its_tenant() {
     }
 }
 
+/// Takes all steps of an `undo` or a `redo`.
+fn repair(node: &Node, verb: &str, selection: &Value) {
+    let mut after = Value::Null;
+    loop {
+        let step = send(node, "POST", &format!("/writes/{verb}"), &json!({"selection": selection, "after": after}));
+        assert_eq!(step.status, 200, "{}", step.text);
+        after = step.json()["next"].clone();
+        if after.is_null() {
+            return;
+        }
+    }
+}
+
+#[test]
+fn after_an_undo_the_lists_are_those_of_the_remaining_writes() {
+    let (node, _data) = node();
+    let activity = || fields(&node.get("/activity?limit=3").json()["items"], &["name", "state"]);
+    let statuses = || node.get("/statuses").json()["items"].clone();
+    node.post(&transition("good", "good", "draft", &[]));
+    node.post(&transition("job/0", "approval", "approved", &[]));
+    // They are more than the index keeps.
+    let lines = (0..1_100).map(|number| transition(&format!("job/{number}"), &format!("bad-{number}"), "wrong", &[]));
+    let body = lines.map(|line| line.to_string()).collect::<Vec<_>>().join("\n");
+    let headers = [("content-type", "application/x-ndjson")];
+    assert_eq!(node.send("POST", "/projections/transitions/batch", &headers, body.as_bytes()).status, 200);
+    assert_eq!(statuses(), json!(["approved", "draft", "wrong"]));
+
+    repair(&node, "undo", &json!({"prefix": "job/"}));
+    repair(&node, "redo", &json!({"transition_id": "approval"}));
+    assert!(!node.get("/activity").text.contains("wrong"));
+    until("the earlier activity is back", || activity() == ["job/0 approved", "good draft"]);
+    until("the status is gone", || statuses() == json!(["approved", "draft"]));
+
+    repair(&node, "redo", &json!({"artifact_id": "job/7"}));
+    assert_eq!(activity(), ["job/7 wrong", "job/0 approved", "good draft"]);
+    assert_eq!(statuses(), json!(["approved", "draft", "wrong"]));
+}
+
+#[test]
+fn an_undone_deletion_is_no_activity_and_the_deletion_before_it_is() {
+    let data = tempfile::tempdir().unwrap();
+    let node = Start::on(data.path()).start().unwrap();
+    for (artifact, id) in [("twice", "first"), ("once", "only"), ("twice", "second")] {
+        node.post(&transition(artifact, id, "draft", &[]));
+        assert_eq!(node.send("DELETE", &format!("/projections/{artifact}"), &[], &[]).status / 100, 2);
+    }
+    let activity = |node: &Node| fields(&node.get("/activity").json()["items"], &["name", "state"]);
+    assert_eq!(activity(&node), ["twice retired", "once retired"]);
+    repair(&node, "undo", &json!({"deletions": true}));
+    assert_eq!(activity(&node), ["twice draft", "once draft"]);
+    repair(&node, "undo", &json!({"transition_id": "second"}));
+    assert_eq!(activity(&node), ["once draft", "twice retired"]);
+    drop(node);
+    assert_eq!(activity(&Start::on(data.path()).start().unwrap()), ["once draft", "twice retired"]);
+}
+
+#[test]
+fn where_leaves_out_the_artifact_of_an_undone_ref() {
+    let (node, _data) = node();
+    node.post(&transition("spec", "first", "draft", &[pending("k")]));
+    node.post(&transition("spec", "linked", "in_review", &[resolved("k", 7)]));
+    let url = node.get("/projections/spec").json()["produced_refs"][0]["url"].as_str().unwrap().to_owned();
+    let names_spec = || node.get(&format!("/where?of={url}")).text.contains("\"spec\"");
+    assert!(names_spec());
+    repair(&node, "undo", &json!({"transition_id": "linked"}));
+    assert!(!names_spec());
+    repair(&node, "redo", &json!({"transition_id": "linked"}));
+    assert!(names_spec());
+}
+
 #[test]
 fn conflicts_are_listed_also_after_a_restart_and_until_their_artifact_is_retired() {
     let mut trunk = Trunk::empty();
@@ -149,6 +219,14 @@ fn conflicts_are_listed_also_after_a_restart_and_until_their_artifact_is_retired
     trunk.kill_node(0);
     trunk.start_node(0);
     until("it is listed again", || trunk.node().get("/conflicts").text.contains("resolved_twice"));
+    let holder = trunk.running().find(|node| listed(node) == ["ids", "refs"]).unwrap();
+    until("it is posted", || holder.post(&transition("ids", "other", "draft", &[])).status < 300);
+    for (verb, expected) in [("undo", &[][..]), ("redo", &["ids", "refs"])] {
+        for id in ["same", "resolve-8"] {
+            repair(holder, verb, &json!({"transition_id": id}));
+        }
+        assert_eq!(listed(holder), expected);
+    }
     for artifact in ["refs", "ids"] {
         until("it is retired", || {
             trunk.node().send("DELETE", &format!("/projections/{artifact}"), &[], &[]).status < 300

@@ -2,11 +2,15 @@
 //!
 //! It follows this node's change feed from its beginning, so a post does no work for it. It is in memory, and only names candidates, which
 //! the caller checks against the projections. So retirements and collisions of hashes need no handling here.
+//!
+//! Its lists are bounded, so writes that are undone later may have pushed others out of them. The index is therefore built again after an
+//! undo, while the old one goes on answering. It holds no field that can be erased.
 
 mod generations;
 mod tenant_index;
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -15,9 +19,9 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::{Position, Projections};
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::task::yield_now;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::tenant_index::TenantIndex;
 use crate::http::error::ApiError;
@@ -34,21 +38,38 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// About half a millisecond of work, after which other tasks run.
 const PAGE_BYTES: usize = 64 << 10;
 
+/// An undo has ended when no undone write has arrived for this long.
+const UNDO_ENDED_AFTER: Duration = Duration::from_secs(1);
+
+/// The pause after a rebuild is this many times as long as the rebuild, so that frequent undos take at most a tenth of a core.
+const REBUILD_PAUSE_FACTOR: u32 = 9;
+
 #[derive(Default)]
 pub struct ArtifactIndex {
     tenants: Mutex<BTreeMap<TenantId, TenantIndex>>,
     /// The sequence up to which the feed is indexed. It is written with `tenants` locked.
     up_to: AtomicU64,
+    /// The sequence of the latest undone fact that it has met.
+    last_undone: watch::Sender<u64>,
 }
 
 impl ArtifactIndex {
     /// Follows the feed until it is dropped.
     pub(crate) async fn follow(self: Arc<Self>, projections: Projections) {
+        // The order does not matter: only the first one ends.
+        tokio::select! {
+            biased;
+            () = self.keep_up(&projections) => {}
+            () = self.rebuild_after_undos(&projections) => {}
+        }
+    }
+
+    async fn keep_up(&self, projections: &Projections) {
         let mut was_readable = true;
         let mut progress = projections.watch_progress();
         loop {
             progress.mark_unchanged();
-            let caught_up = self.catch_up(&projections).await;
+            let caught_up = self.catch_up(projections).await;
             if was_readable && let Err(error) = &caught_up {
                 tracing::warn!(%error, "cannot index the artifacts");
             }
@@ -58,6 +79,37 @@ impl ArtifactIndex {
                 return;
             }
         }
+    }
+
+    async fn rebuild_after_undos(&self, projections: &Projections) {
+        let mut last_undone = self.last_undone.subscribe();
+        // A write that was undone before a build began has left its old place in the feed, so that build has not met it there.
+        let mut build_began_at = projections.position().sequence;
+        while last_undone.wait_for(|sequence| *sequence > build_began_at).await.is_ok() {
+            while timeout(UNDO_ENDED_AFTER, last_undone.changed()).await.is_ok() {}
+            let end = projections.position().sequence;
+            let begun = Instant::now();
+            match self.rebuild(projections).await {
+                Ok(()) => build_began_at = end,
+                Err(error) => {
+                    tracing::warn!(%error, "cannot index the artifacts again after an undo");
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+            sleep(begun.elapsed() * REBUILD_PAUSE_FACTOR).await;
+        }
+    }
+
+    async fn rebuild(&self, projections: &Projections) -> Result<(), ReadError> {
+        let mut fresh = Self::default();
+        fresh.catch_up(projections).await?;
+        let mut tenants = self.tenants.lock().await;
+        // A request may have brought the old index further by now, and relies on that.
+        fresh.catch_up(projections).await?;
+        mem::swap(&mut *tenants, fresh.tenants.get_mut());
+        self.up_to.store(fresh.up_to.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.last_undone.send_replace(*fresh.last_undone.borrow());
+        Ok(())
     }
 
     /// How many facts of the feed are not indexed yet.
@@ -92,8 +144,11 @@ impl ArtifactIndex {
         let mut tenants = self.tenants.lock().await;
         let after = Position { sequence: self.up_to.load(Ordering::Relaxed), ..feed };
         let page = projections.facts(after, PAGE_BYTES, |_| true).await?.expect("the position is of this feed");
-        for (_, bytes) in &page.facts {
+        for (sequence, bytes) in &page.facts {
             let StoredFact { tenant, fact } = decode_fact(bytes)?;
+            if fact.is_undone() {
+                self.last_undone.send_replace(*sequence);
+            }
             tenants.entry(tenant).or_default().insert(&fact);
         }
         self.up_to.store(page.up_to, Ordering::Relaxed);

@@ -4,7 +4,7 @@
 //! arrival. Requests that arrive during a scan which began too early share the next one.
 //!
 //! An open page of the console reads again and again, and must not wait for a slow scan. It gets the last result, while the scan is repeated
-//! in the background as often as its share of the processor allows.
+//! in the background as often as its share of the processor allows. After an erasure it waits, because the last result may have the value.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -287,6 +287,9 @@ impl SharedScans {
             *entry.slot.latest.lock() = None;
         }
         let Scanned { json, sequence, begun, took, cost } = entry.slot.latest.lock().clone()?;
+        if sequence < projections.last_erasure() {
+            return None;
+        }
         let writes = projections.position().sequence - sequence;
         let left = patience(Outdated { cost, age: begun.elapsed(), writes, scans });
         if left.is_zero() && took < QUICK_SCAN {

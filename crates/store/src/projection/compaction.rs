@@ -10,28 +10,21 @@ use std::time::Duration;
 
 use plimsoll_wire::record::v1;
 use thiserror::Error;
-use tokio::sync::watch;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
 use crate::engine::compact::{CompactionError, Limits};
-use crate::engine::{BadRow, Engine, EngineError, Plane};
-use crate::error::{ReadError, WriteError};
-use crate::options::{FreeBytes, Options};
+use crate::engine::{BadRow, EngineError, Plane};
+use crate::error::WriteError;
 use crate::projection::commit::request::Work;
+use crate::projection::compaction_schedule::{Compactions, DELAY_MAX, Reserve, Status};
 use crate::projection::layout;
 use crate::projection::projections::Projections;
-
-/// An erasure or a purge has many steps. A compaction waits until there was none for this long.
-const QUIET: Duration = Duration::from_secs(5);
 
 /// The pause after a compaction is this many times its duration, so compactions take a twentieth of the time at most.
 const PAUSE_FACTOR: u32 = 20;
 const PAUSE_MIN: Duration = Duration::from_secs(60);
 const PAUSE_AFTER_FAILURE_MIN: Duration = Duration::from_secs(300);
-
-/// The longest wait before a compaction. A change just after one has begun is gone within an hour, if each takes 20 minutes at most.
-const DELAY_MAX: Duration = Duration::from_secs(20 * 60);
 
 /// No compaction leaves less free space. The ledger and the engine's recovery need 16 MiB.
 const FREE_BYTES_MIN: u64 = 32 << 20;
@@ -63,32 +56,6 @@ pub struct CompactionCounts {
     pub is_needed: bool,
 }
 
-/// Whether a compaction may fill the disk so far that posts are refused until it ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Reserve {
-    Keep,
-    Use,
-}
-
-/// What the writer, the task and the readers of the state share.
-pub(crate) struct Compactions {
-    status: watch::Sender<Status>,
-    reserve_bytes: u64,
-    free_bytes: FreeBytes,
-}
-
-#[derive(Debug, Default)]
-struct Status {
-    needed: u64,
-    done: u64,
-    /// Set if the next compaction begins without a pause.
-    at_once: Option<Reserve>,
-    is_running: bool,
-    failure: Option<String>,
-    completed: u64,
-    failed: u64,
-}
-
 #[derive(Debug, Error)]
 enum Failure {
     #[error(transparent)]
@@ -97,67 +64,6 @@ enum Failure {
     Write(#[from] WriteError),
     #[error("the compaction thread has panicked")]
     Panicked,
-}
-
-impl Compactions {
-    pub(crate) fn open(engine: &dyn Engine, options: &Options) -> Result<Self, ReadError> {
-        let needed = layout::read_meta(engine, layout::COMPACTION_NEEDED, v1::decode_number)?;
-        let done = layout::read_meta(engine, layout::COMPACTION_DONE, v1::decode_number)?;
-        // Otherwise a node that restarts often would never compact.
-        let at_once = (needed > done).then_some(Reserve::Keep);
-        Ok(Self {
-            status: watch::Sender::new(Status { needed, done, at_once, ..Status::default() }),
-            reserve_bytes: options.reserve_bytes,
-            free_bytes: Arc::clone(&options.free_bytes),
-        })
-    }
-
-    /// The count in the row `compaction/needed`.
-    pub(crate) fn needed(&self) -> u64 {
-        self.status.borrow().needed
-    }
-
-    /// The writer calls this after each commit.
-    pub(crate) fn set_needed(&self, needed: u64) {
-        self.status.send_if_modified(|status| std::mem::replace(&mut status.needed, needed) != needed);
-    }
-
-    /// Waits until a compaction is needed, `earliest` has come, and the changes have stopped. A request ends the wait at once.
-    async fn until_due(&self, earliest: Instant) {
-        let mut status = self.status.subscribe();
-        // `self` holds the sender, so the channel cannot close.
-        drop(status.wait_for(|status| status.needed > status.done || status.at_once.is_some()).await);
-        let latest = Instant::now() + DELAY_MAX;
-        while status.borrow_and_update().at_once.is_none() && Instant::now() < latest {
-            let due = earliest.max(Instant::now() + QUIET).min(latest);
-            if timeout_at(due, status.changed()).await.is_err() {
-                return;
-            }
-        }
-    }
-
-    /// Returns the count that the compaction covers.
-    fn begin(&self) -> (u64, Reserve) {
-        let mut begun = (0, Reserve::Keep);
-        self.status.send_modify(|status| {
-            status.is_running = true;
-            begun = (status.needed, status.at_once.take().unwrap_or(Reserve::Keep));
-        });
-        begun
-    }
-
-    fn end(&self, covered: u64, outcome: &Result<(), Failure>) {
-        self.status.send_modify(|status| {
-            status.is_running = false;
-            status.failure = outcome.as_ref().err().map(Failure::to_string);
-            if outcome.is_ok() {
-                status.done = covered;
-                status.completed += 1;
-            } else {
-                status.failed += 1;
-            }
-        });
-    }
 }
 
 impl Projections {
@@ -224,7 +130,7 @@ impl Projections {
                     "cannot compact the store of statuses: erased and purged values stay in its files"
                 ),
             }
-            compactions.end(covered, &outcome);
+            compactions.end(covered, outcome.err().map(|failure| failure.to_string()));
             earliest = Instant::now() + pause;
         }
     }

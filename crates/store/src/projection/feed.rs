@@ -191,6 +191,11 @@ impl Projections {
         self.shared.last_change_of(tenant)
     }
 
+    /// What was read before this sequence may have a value that is erased by now.
+    pub fn last_erasure(&self) -> u64 {
+        self.shared.last_erasure.load(Ordering::SeqCst)
+    }
+
     /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Transitions with a
     /// single stamp of a peer do not count; all facts from before the store was opened do.
     pub fn may_have_own_after(&self, sequence: u64) -> bool {

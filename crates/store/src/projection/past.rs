@@ -107,7 +107,7 @@ impl Projections {
                 (deletion, self.may_be_purged(tenant, tombstone, as_of.purge_cutoff).await?)
             }
             (DeletionThen::Present(deletion) | DeletionThen::Previous(deletion), _) => (deletion, false),
-            (DeletionThen::Unknown, _) => (None, as_of.time <= as_of.purge_cutoff),
+            (DeletionThen::Unknown, _) => (None, as_of.time <= as_of.purge_cutoff.max(self.purged_until())),
         };
         if may_be_purged {
             return Ok(Then::Unknown);

@@ -10,7 +10,7 @@ use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::{Notify, watch};
 
 use crate::error::{Fence, StoreFailure};
-use crate::projection::compaction::Compactions;
+use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
 use crate::projection::layout;
 use crate::projection::range_fingerprints::RangeFingerprints;
@@ -88,6 +88,8 @@ pub(crate) struct Shared {
     pub(crate) own_replacements_up_to: AtomicU64,
     /// Transitions purged since the store was opened.
     pub(crate) purged_transitions: AtomicU64,
+    /// The sequence of the latest fact with an erasure since the store was opened.
+    pub(crate) last_erasure: AtomicU64,
     /// The cut-off of the latest purge, in nanoseconds since 1970.
     pub(crate) purged_until: AtomicU64,
     /// Set by the writer when a tombstone from before that cut-off arrives.
@@ -132,6 +134,7 @@ impl Shared {
             own_facts_up_to: AtomicU64::new(durable),
             own_replacements_up_to: AtomicU64::new(durable),
             purged_transitions: AtomicU64::new(0),
+            last_erasure: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
             all_read_amendments: OnceLock::new(),

@@ -25,7 +25,7 @@ pub struct TenantIndex {
     pull_requests: Generations<ArtifactId, PULL_REQUESTS_MAX>,
     /// The hashes of resolutions, by artifact and ref.
     resolutions: Generations<u64, RESOLUTIONS_MAX>,
-    /// The statuses that transitions have set.
+    /// The statuses that transitions have set, unless those are undone.
     pub(crate) statuses: BTreeSet<Status>,
     /// The artifacts of the latest transitions and retirements, by when those happened.
     pub changed: BTreeMap<Place, ArtifactId>,
@@ -35,11 +35,14 @@ pub struct TenantIndex {
 
 impl TenantIndex {
     pub(super) fn insert(&mut self, fact: &Fact) {
+        let artifact = fact.artifact();
+        if let Some(deleted_at) = fact.deleted_at() {
+            insert_newest(&mut self.changed, Place::from(deleted_at), artifact);
+        }
+        let Some(transition) = fact.live_transition() else { return };
         let Some(place) = changelog::place_of(fact) else { return };
         let stamp = fact.first;
-        let artifact = fact.artifact();
         insert_newest(&mut self.changed, place, artifact);
-        let Some(transition) = fact.transition() else { return };
         if self.statuses.len() < LIST_MAX {
             self.statuses.extend(transition.status.clone());
         }

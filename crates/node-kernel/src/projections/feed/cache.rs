@@ -121,6 +121,10 @@ impl Cache {
         self.artifacts.get_mut(self.serials.get(key)?)
     }
 
+    pub(super) fn serial_with_state(&self, key: &str) -> Option<Serial> {
+        self.serials.get(key).copied().filter(|serial| self.artifacts[serial].state.is_some())
+    }
+
     /// Keeps a state, unless a later one is here already or its artifact was evicted.
     pub(super) fn set_state(&mut self, serial: Serial, state: State) {
         let Some(artifact) = self.artifacts.get_mut(&serial) else { return };

@@ -294,6 +294,10 @@ impl<'a> Publisher<'a> {
         let keys = Vec::from_iter(page.changes.iter().map(|change| key_of(&change.tenant, change.artifact.as_str())));
         let mut followed = Vec::new();
         for (key, change) in keys.iter().zip(&page.changes) {
+            // This may be an erasure, and an erased value must leave the cache even if no feed asks for the artifact.
+            if change.first != change.last {
+                followed.extend(self.source.cache.read().serial_with_state(key));
+            }
             for channel in self.source.audience.lock().channels_of(key) {
                 followed.extend(self.source.cache.read().serials.get(key.as_str()));
                 if let Some(at) = channel.note_change(change.sequence) {

@@ -125,6 +125,9 @@ async fn conflicts_of(app: &App, caller: &Caller, artifact: &ArtifactId) -> Resu
     for lost in app.projections.reused(tenant, artifact).await? {
         let (Some(transition), Some(by)) = (lost.transition(), Decider::of(&lost)) else { continue };
         let standing = app.projections.facts_by_key(&[FactKey::of(tenant, &lost)])?.pop().flatten();
+        if standing.as_ref().is_some_and(|stored| stored.fact.is_undone()) {
+            continue;
+        }
         if standing.is_some_and(|stored| stored.fact.transition().is_some_and(|own| own.merge(transition).is_some())) {
             add_disputes(&mut refs, transition, &by);
         } else {

@@ -1,6 +1,8 @@
 use futures_util::future::join_all;
-use plimsoll_domain::projection::Expectation;
-use plimsoll_store::projection::Post;
+use plimsoll_domain::id::Author;
+use plimsoll_domain::projection::{Erasure, Expectation, Field, Repair, Selection};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::{Post, RepairJob, RepairMode, RepairOrder};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -28,7 +30,7 @@ impl Node {
 
     async fn post(&self, name: &str) {
         let id = self.app.projections.position().sequence.to_string();
-        let body = json!({"artifact_id": "a", "transition_id": id, "status": "s", "produced_refs": []});
+        let body = json!({"artifact_id": "a", "transition_id": id, "status": "s", "title": "t", "produced_refs": []});
         let submission = extract::submission(body.to_string().as_bytes()).unwrap();
         let post = Post {
             submission,
@@ -141,6 +143,26 @@ async fn open_pages_never_wait_for_a_slow_scan_and_get_its_result_in_the_end() {
     assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await, (200, ScanUsage::default()));
     node.post("one").await;
     assert_eq!(node.read().await, 201, "a request of the API never gets an outdated result");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_open_page_gets_no_result_from_before_an_erasure() {
+    let node = Node::new();
+    let projections = &node.app.projections;
+    node.post("one").await;
+    node.read().await;
+    let order = RepairOrder {
+        repair: Repair::Erase(Erasure { fields: [Field::Title].into(), containing: None }),
+        author: Author::parse("ops").unwrap(),
+        started_at: projections.progress().latest,
+        is_current: true,
+    };
+    let selection = Selection::default();
+    let job = RepairJob { order, selection, purge_cutoff: UnixNanos::default(), mode: RepairMode::Apply };
+    assert_eq!(projections.repair(&tenant("one"), &job, 0).await.unwrap().changed, 1);
+    assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await.0, 2);
+    node.post("one").await;
+    assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await.0, 2, "a later result may be outdated");
 }
 
 #[tokio::test(start_paused = true)]

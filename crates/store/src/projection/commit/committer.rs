@@ -30,7 +30,7 @@ use crate::projection::commit::head_cache::{self, Heads};
 use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::commit::request::Accepted;
 use crate::projection::commit::staging::{LocatedFact, Removal, Staging, retired_with_history};
-use crate::projection::compaction::Compactions;
+use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::CursorEntry;
 use crate::projection::layout;
 use crate::projection::range_fingerprints::{FactChange, RangeFingerprints};
@@ -247,6 +247,9 @@ impl Group<'_> {
         head.sequence = self.state.sequence;
         if merged.fact.first.node == self.state.node || may_replace_others(&merged.fact) {
             self.state.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
+        }
+        if merged.fact.amendments.has_erasures() {
+            self.state.shared.last_erasure.store(head.sequence, Ordering::SeqCst);
         }
         let key = FactKey::of(tenant, &merged.fact);
         let (location, bytes) = self.staging.put_fact(tenant, &merged.fact, key, head.sequence);

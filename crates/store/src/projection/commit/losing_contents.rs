@@ -2,7 +2,7 @@
 //! authors of the repeats that have changed a transition.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::projection::{Fact, Merged, Repeats};
+use plimsoll_domain::projection::{Body, Fact, Merged, Metadata, Repeats};
 use plimsoll_wire::record::{v1, v6};
 
 use crate::engine::Table;
@@ -49,12 +49,13 @@ impl Group<'_> {
     /// are as many as are kept.
     pub(crate) fn reuse(&self, tenant: &TenantId, standing: &Fact, lost: &Fact) -> Result<Vec<LocalRow>, ReadError> {
         let Some(transition) = lost.transition() else { return Ok(Vec::new()) };
+        let record = v1::encode_fact(tenant, &without_own_values(lost, standing));
         let mut artifacts = vec![standing.artifact(), lost.artifact()];
         artifacts.dedup();
         let mut rows = Vec::new();
         for artifact in artifacts {
             if self.staging.scan(Table::Meta, &layout::reuses(tenant, artifact))?.len() < REUSES_MAX {
-                rows.push((layout::reuse(tenant, artifact, &transition.id), v1::encode_fact(tenant, lost)));
+                rows.push((layout::reuse(tenant, artifact, &transition.id), record.clone()));
             }
         }
         Ok(rows)
@@ -73,4 +74,18 @@ impl Group<'_> {
             self.staging.remove(Table::Meta, layout::repeats(tenant, &transition.artifact, &transition.id));
         }
     }
+}
+
+/// An erasure finds values only in the content that stands, so a losing content must not keep any others. No route shows them anyway.
+/// A fixed title takes their place, so that the two contents still differ.
+fn without_own_values(lost: &Fact, standing: &Fact) -> Fact {
+    let mut lost = lost.clone();
+    if let Body::Transition(transition) = &mut lost.body
+        && !transition.metadata.is_empty()
+        && standing.transition().is_none_or(|stands| stands.metadata != transition.metadata)
+    {
+        let replacement = Metadata::parse(Some("(other values)".to_owned()), None);
+        transition.metadata = replacement.expect("the text is a valid title");
+    }
+    lost.with_amendments(&standing.amendments)
 }

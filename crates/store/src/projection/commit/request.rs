@@ -12,7 +12,7 @@ use tokio::sync::{oneshot, watch};
 use crate::error::{StoreFailure, WriteError};
 use crate::projection::commit::held_back::Series;
 use crate::projection::commit::queue::Ticket;
-use crate::projection::commit::repairs::{RepairOrder, Target};
+use crate::projection::commit::repair_order::{RepairOrder, Target};
 use crate::projection::position::Position;
 
 /// An accepted or repeated write.
