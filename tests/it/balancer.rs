@@ -3,6 +3,7 @@
 mod commands;
 mod positions;
 mod readers;
+mod writes;
 
 use plimsoll_tests::balancer::Balancer;
 use plimsoll_tests::cluster::{BOUND, until};

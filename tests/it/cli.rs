@@ -19,6 +19,7 @@ mod track;
 mod tutorial;
 mod undelete;
 mod validation;
+mod writes;
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;

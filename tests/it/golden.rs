@@ -3,6 +3,7 @@
 //! `PLIMSOLL_GOLDEN=write cargo test --test e2e golden` (or `cargo tidy-up`) writes what is missing or has
 //! changed. A new file is a new version; a changed one breaks compatibility.
 
+mod amendments;
 mod attributes;
 mod compaction;
 mod descriptions;
@@ -130,7 +131,6 @@ fn golden_heads_and_refs() {
         posted_since: None,
     };
     let projection = Projection {
-        has_undo_marks: false,
         seen: Some(stamp(2)),
         tombstone: Some(stamp(0)),
         winner: Some(winner),

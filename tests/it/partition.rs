@@ -28,6 +28,7 @@ mod processes;
 mod purging;
 mod pushes;
 mod regions;
+mod repairs;
 mod reports;
 mod sizes;
 mod slips;

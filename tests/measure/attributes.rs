@@ -19,7 +19,7 @@ const POSTED_ARTIFACTS: u32 = 1_000;
 const SCANNED_ARTIFACTS: u32 = 100_000;
 
 #[derive(Clone, Copy)]
-enum Attributes {
+pub(crate) enum Attributes {
     None,
     Five,
 }
@@ -68,7 +68,7 @@ fn posts(table: &mut Table, old: &Path) -> Result<(), String> {
     Ok(())
 }
 
-fn posts_per_second(program: &Path, attributes: Attributes) -> Result<f64, String> {
+pub(crate) fn posts_per_second(program: &Path, attributes: Attributes) -> Result<f64, String> {
     let data = tempfile::tempdir().map_err(|error| error.to_string())?;
     let node = Start::of_program(program, data.path()).start()?;
     let address = node.url.trim_start_matches("http://");

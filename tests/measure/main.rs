@@ -23,6 +23,7 @@ mod pages;
 mod process;
 mod projects;
 mod purging;
+mod repairs;
 mod repositories;
 mod same_job;
 mod setting;
@@ -47,13 +48,18 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 25] = [
+const MEASURES: [Measure; 26] = [
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
     ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),
     ("pages", "ten thousand open change feeds, beside Redis publishing to as many subscribers", pages::measure),
     ("attributes", "posts and filters with attributes, beside posts and counts without them", attributes::measure),
+    (
+        "repairs",
+        "the log, an undo and the past with a million transitions, and posts that use none of them",
+        repairs::measure,
+    ),
     ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),

@@ -8,6 +8,9 @@ use crate::exit::Exit;
 use crate::options::TokenFileError;
 use crate::printer::one_line;
 
+pub(crate) const EARLIER_RELEASE: &str =
+    "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.";
+
 /// A command that failed.
 #[derive(Debug)]
 pub(crate) enum Failure {

@@ -188,15 +188,7 @@ impl FakeNode {
                 (200, json!({"items": items, "next": null}).to_string())
             }
             (Method::GET, "/projections?page=p2") => (200, json!({"items": [], "next": null}).to_string()),
-            // It has a release without the log and the past.
-            (_, path) if path.starts_with("/writes") => {
-                (404, json!(Problem::new(Kind::NoSuchRoute, "no route")).to_string())
-            }
-            (_, path) if let Some(name) = ["as_of", "undone"].into_iter().find(|name| path.contains(name)) => {
-                let problem =
-                    Problem { field: Some(name.to_owned()), ..Problem::new(Kind::BadRequest, "unknown parameter") };
-                (400, json!(problem).to_string())
-            }
+            (_, path) if let Some(problem) = refusal_of_history(path) => (problem.status, json!(problem).to_string()),
             _ => (404, json!(Problem::new(Kind::NotProjected, "nothing here\u{1b}[2J")).to_string()),
         };
         Ok(answer(status, text))
@@ -266,6 +258,15 @@ fn ledger(path: &str, is_latest: bool) -> (u16, String) {
         "/directives/x" => problem(Kind::NotFound, "no directive"),
         _ => problem(Kind::NoMajority, "no majority"),
     }
+}
+
+/// The node has a release without the log and the past.
+fn refusal_of_history(path: &str) -> Option<Problem> {
+    if path.starts_with("/writes") {
+        return Some(Problem::new(Kind::NoSuchRoute, "no route"));
+    }
+    let name = ["as_of", "undone"].into_iter().find(|name| path.contains(name))?;
+    Some(Problem { field: Some(name.to_owned()), ..Problem::new(Kind::BadRequest, "unknown parameter") })
 }
 
 fn answer(status: u16, text: String) -> Response<Full<Bytes>> {

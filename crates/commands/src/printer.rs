@@ -19,7 +19,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use plimsoll_client::{Retry, Switch, SwitchReason};
 use serde::Serialize;
 
-pub(crate) use self::lines::{Lines, one_line, shell_word};
+pub(crate) use self::lines::{Lines, one_line, shell_option, shell_word};
 use self::lines::{plain, plain_json};
 use crate::failure::Failure;
 

@@ -1,5 +1,6 @@
 //! The commands of the projection plane.
 
+mod amendments;
 pub(crate) mod arguments;
 pub(crate) mod explain;
 pub(crate) mod export;

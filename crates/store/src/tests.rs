@@ -38,11 +38,15 @@ mod invariants;
 mod notes;
 mod order;
 mod packs;
+mod past;
 mod purging;
 mod range_fingerprints;
 mod reads;
+mod repair_laws;
+mod repairs;
 mod replicas;
 mod titles;
+mod write_log;
 mod writes;
 
 use hooked::Hooked;

@@ -59,9 +59,9 @@ fn a_repeat_for_an_acknowledgement_has_no_line_and_a_status_that_comes_back_has_
 #[test]
 fn an_undelete_is_marked() {
     let (node, _data) = node();
-    set(&node, &["Final", "--title", "Log in"]);
+    set(&node, &["Final", "--title", "Log in", "--at", "2023-01-01"]);
     for command in ["delete", "undelete"] {
         assert_eq!(run(&node.url, &[command, "spec"]).code, 0);
     }
-    assert_eq!(changes(&node, &["spec"]), ["now Final (restored)"]);
+    assert_eq!(changes(&node, &["spec"]), ["now Final since 2023-01-01T00:00:00Z (restored)"]);
 }

@@ -4,6 +4,7 @@ mod attributes;
 mod documents;
 mod project;
 mod refusals;
+mod repairs;
 mod shown_history;
 mod specs;
 

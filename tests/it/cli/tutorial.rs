@@ -11,7 +11,7 @@ use plimsoll_tests::root;
 use super::dev::Dev;
 
 /// The commands in the `console` blocks of a page, each with the output that the page shows.
-fn examples(page: &str) -> Vec<(String, String)> {
+pub(super) fn examples(page: &str) -> Vec<(String, String)> {
     let page = fs::read_to_string(root().join(page)).unwrap();
     let blocks = page.split("```console").skip(1).map(|rest| rest.split_once("```").unwrap().0);
     let examples = blocks.flat_map(|block| block.split("\n$ ").skip(1)).map(|example| {
@@ -24,7 +24,7 @@ fn examples(page: &str) -> Vec<(String, String)> {
 }
 
 /// The words of an output, without the times, ids and hashes that differ from run to run.
-fn stable_words(output: &str) -> Vec<&str> {
+pub(super) fn stable_words(output: &str) -> Vec<&str> {
     let words = output.split([' ', '\n', '"', ',']).filter(|word| !word.is_empty());
     let is_hash = |word: &str| word.len() >= 7 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_time = |word: &str| word.starts_with("20") && word.contains('T');

@@ -161,22 +161,15 @@ fn an_interrupted_undelete_continues_and_keeps_a_status_that_was_posted_meanwhil
     }
 }
 
-/// The age of a status begins again when its artifact comes back.
-fn ageless(node: &Node) -> Value {
-    let mut projection = unstamped(node);
-    projection["since"].take();
-    projection
-}
-
 #[test]
 fn attributes_their_removals_and_removed_refs_come_back() {
     let (node, _data) = node();
     fill_with_each_kind(&node);
-    let was = ageless(&node);
+    let was = unstamped(&node);
     for _ in 0..2 {
         retire(&node, "spec");
         assert_eq!(undelete(&node.url, &["spec"]).code, 0);
-        assert_eq!(ageless(&node), was);
+        assert_eq!(unstamped(&node), was);
         let posted = node.get("/projections/spec/transitions").json()["items"][0]["attributes"].take();
         assert!(posted.as_object().unwrap().values().any(Value::is_null), "{posted}");
     }
@@ -187,14 +180,14 @@ fn a_state_beyond_the_limits_comes_back_after_an_interruption_and_keeps_newer_va
     let (node, _data) = node();
     fill_with_each_kind(&node);
     fill_beyond_limits(&node);
-    let mut expected = ageless(&node);
+    let mut expected = unstamped(&node);
     retire(&node, "spec");
     let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
     assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, &["spec"])).code, 3);
     post(&node, &with_attributes("newer", json!({"owner": "cy"})));
     expected["attributes"]["owner"] = "cy".into();
     assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec restored".to_owned()));
-    assert!(ageless(&node) == expected);
+    assert!(unstamped(&node) == expected);
 }
 
 #[test]

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use plimsoll_tests::cluster::{Cluster, until};
+use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::history::History;
-use plimsoll_tests::node::{binary, old_binary};
+use plimsoll_tests::node::{Answer, Start, binary, old_binary};
 use plimsoll_tests::trunk::QUEUE;
 use serde_json::{Value, json};
 
@@ -25,6 +25,7 @@ const ELECTIONS_MAX: usize = 30;
 /// The releases before 0.1.5 all report 0.1.0.
 const WITHOUT_TIMES: &[&str] = &["0.1.0"];
 const WITHOUT_ATTRIBUTES: &[&str] = &["0.1.0", "0.1.5", "0.1.6", "0.1.7"];
+const WITHOUT_REPAIRS: &[&str] = &["0.1.0", "0.1.5", "0.1.6", "0.1.7", "0.1.8"];
 
 fn is_among(program: &Path, releases: &[&str]) -> bool {
     let version = Command::new(program).arg("--version").output().unwrap().stdout;
@@ -60,6 +61,45 @@ fn check_attributes_work(cluster: &Cluster) {
     }
     let has_owner = |number| cluster.get(number, "/projections/owned")["attributes"]["owner"] == "ann";
     until("all members have the attribute", || cluster.numbers().all(has_owner));
+}
+
+fn undo(cluster: &Cluster, number: u8) -> Answer {
+    let body = json!({"selection": {"transition_id": "attributes"}}).to_string();
+    let client = cluster.client(number, BOUND);
+    let send = || client.send("POST", "/writes/undo", &[("content-type", "application/json")], body.as_bytes());
+    cluster.network.as_client(send).unwrap()
+}
+
+fn check_repairs_are_refused(cluster: &Cluster, old: &Path, upgraded: &BTreeSet<u8>) {
+    for &number in upgraded.iter().filter(|_| is_among(old, WITHOUT_REPAIRS)) {
+        assert_eq!(undo(cluster, number).problem(), "upgrade-needed", "node {number}");
+    }
+}
+
+/// The log and the past leave the way back open. The first undo closes it.
+fn check_the_way_back_to_0_1_8(cluster: &Cluster, old: &Path) {
+    assert_ne!(cluster.get(1, "/writes")["items"], json!([]));
+    assert_ne!(cluster.get(1, "/projections?as_of=2100-01-01T00:00:00Z")["items"], json!([]));
+    let before = cluster.list(1, "/projections");
+    cluster.stop(1);
+    cluster.start_program(old, 1, cluster.certificates(1));
+    cluster.met();
+    assert_eq!(cluster.list(1, "/projections"), before);
+    check_repairs_are_refused(cluster, old, &[2, 3].into());
+    cluster.stop(1);
+    cluster.start(1);
+    cluster.met();
+
+    check_repairs_work(cluster);
+    cluster.stop(1);
+    let refusal = Start::of_program(old, &cluster.data(1)).start().expect_err("the format is newer");
+    assert!(refusal.contains("format 8"), "{refusal}");
+}
+
+fn check_repairs_work(cluster: &Cluster) {
+    assert_eq!(undo(cluster, 2).json()["changed"], 1);
+    let is_undone = |number| cluster.get(number, "/projections/owned")["attributes"].is_null();
+    until("all members have the undo", || cluster.numbers().all(is_undone));
 }
 
 /// Restarts one leader after another, until one is wanted.
@@ -112,6 +152,7 @@ fn replacing_the_program_node_by_node_loses_nothing() {
             upgraded.remove(&number);
             serves(load);
             check_attributes_are_refused(&cluster, &old, &upgraded);
+            check_repairs_are_refused(&cluster, &old, &upgraded);
             // 0.1.3 can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
             let has_stopped_todays = is_rollback || old == binary();
             if has_stopped_todays {
@@ -144,4 +185,9 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     assert!(cluster.get(1, &format!("{QUEUE}?project=cart"))["warning"].is_null(), "results count after the upgrade");
     assert_eq!(cluster.post(2, &timed).status, 201, "times count after the upgrade");
     check_attributes_work(&cluster);
+    if is_among(&old, &["0.1.8"]) {
+        check_the_way_back_to_0_1_8(&cluster, &old);
+    } else {
+        check_repairs_work(&cluster);
+    }
 }

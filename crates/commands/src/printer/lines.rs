@@ -90,6 +90,12 @@ pub(crate) fn shell_word(text: &str) -> String {
     if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
+/// An option with its value, to copy into a shell.
+pub(crate) fn shell_option(name: &str, value: &str) -> String {
+    let separator = if value.starts_with('-') { '=' } else { ' ' };
+    format!("--{name}{separator}{}", shell_word(value))
+}
+
 /// A text of several lines, some of which users may have written.
 pub(super) fn plain(text: &str) -> String {
     escaped(&text.replace("\r\n", "\n"), |character| matches!(character, '\n' | '\t'))

@@ -11,13 +11,12 @@ use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
 use plimsoll_domain::whereabouts::PullRequestName;
 
+use super::amendments::amendment_notes;
 use super::arguments::HistoryArguments;
-use super::post::EARLIER_RELEASE;
 use super::read::attribute_text;
 use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
-use super::writes::amendment_notes;
-use crate::failure::Failure;
+use crate::failure::{EARLIER_RELEASE, Failure};
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, name_next_page, print_pages};
 use crate::printer::table::{shortened, to_the_second};

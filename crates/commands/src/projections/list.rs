@@ -8,11 +8,10 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, ListOrder, ListQuery, UnixNanos};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, status_group};
 
-use super::post::EARLIER_RELEASE;
 use super::read::value_text;
 use super::times::past_time;
 use super::{past, staleness};
-use crate::failure::Failure;
+use crate::failure::{EARLIER_RELEASE, Failure};
 use crate::options::PageArguments;
 use crate::printer::pagination::print_pages_with_columns;
 use crate::printer::table::{NOTHING, shortened, table, to_the_second};

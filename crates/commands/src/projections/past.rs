@@ -5,17 +5,15 @@ use plimsoll_client::wire::http::v1::UnknownPast;
 use plimsoll_client::wire::problem::Kind;
 use serde_json::json;
 
-use super::post::EARLIER_RELEASE;
-use super::writes::option;
-use crate::failure::Failure;
-use crate::printer::{Lines, Printer, counted};
+use crate::failure::{EARLIER_RELEASE, Failure};
+use crate::printer::{Lines, Printer, counted, shell_option};
 
 /// As many as a node names on one page.
 const NAMED_MAX: usize = 100;
 
 /// The failure to read the past of one artifact.
 pub(super) fn failure(artifact_id: &str, time: &str, error: Error) -> Failure {
-    let log = format!("plimsoll artifacts log {}", option("artifact", artifact_id));
+    let log = format!("plimsoll artifacts log {}", shell_option("artifact", artifact_id));
     let hint = match error.kind() {
         Some(Kind::BadRequest) => Some(EARLIER_RELEASE.to_owned()),
         Some(Kind::NotProjected) => Some(format!("See its writes: {log}")),

@@ -10,19 +10,15 @@ use serde_json::json;
 
 use super::arguments::PostArguments;
 use super::retired::command_for;
-use super::writes::option;
-use crate::failure::Failure;
+use crate::failure::{EARLIER_RELEASE, Failure};
 use crate::input::open;
-use crate::printer::Printer;
+use crate::printer::{Printer, shell_option};
 
 /// A node takes no more.
 const BODY_BYTES_MAX: u64 = 1024 * 1024;
 
 const UNCONFIRMED_RETIREMENT: &str = "The artifact is deleted, and replication continues. To wait again, repeat the command: \
     `not-projected` then means that enough disks have the deletion.";
-
-pub(super) const EARLIER_RELEASE: &str =
-    "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.";
 
 pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut text = Vec::new();
@@ -71,7 +67,11 @@ pub(super) fn remark_undone(accepted: &Accepted, printer: &mut Printer) -> Resul
 }
 
 pub(super) fn redo_command(artifact_id: &str, transition_id: &str) -> String {
-    format!("plimsoll artifacts redo {} {}", option("artifact", artifact_id), option("transition", transition_id))
+    format!(
+        "plimsoll artifacts redo {} {}",
+        shell_option("artifact", artifact_id),
+        shell_option("transition", transition_id)
+    )
 }
 
 /// A failed post. The program sends only fields that its own release knows.

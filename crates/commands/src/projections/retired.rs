@@ -8,10 +8,9 @@ use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
 use plimsoll_domain::projection::RefMark;
 
 use super::history::happened_at;
-use super::writes::option;
 use crate::failure::Failure;
-use crate::printer::shell_word;
 use crate::printer::table::to_the_second;
+use crate::printer::{shell_option, shell_word};
 
 /// The most that a node puts on a page.
 pub(super) const PAGE_ITEMS: u32 = 1_000;
@@ -176,7 +175,7 @@ pub(super) async fn is_undone(client: &Client, artifact_id: &str) -> bool {
 }
 
 pub(super) fn redo_advice(artifact_id: &str) -> String {
-    format!("To bring them back, run: plimsoll artifacts redo {}", option("artifact", artifact_id))
+    format!("To bring them back, run: plimsoll artifacts redo {}", shell_option("artifact", artifact_id))
 }
 
 /// `at 2026-12-24T18:30:00Z by ci`.

@@ -19,11 +19,10 @@ use self::plan::{Age, Plan};
 use super::arguments::UndeleteArguments;
 use super::retired::{Life, PAGE_ITEMS, State, count_refs, is_undone, redo_advice, unreadable, when_and_who};
 use super::times::exact_text;
-use super::writes::option;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::pagination::all_items;
-use crate::printer::{Printer, counted};
+use crate::printer::{Printer, counted, shell_option};
 
 /// The budget is below the 30 s of `Retry-After` that come with `upgrade-needed`: the command then posts without a time, and does not wait.
 pub(crate) const RETRY: RetryPolicy = RetryPolicy {
@@ -81,7 +80,7 @@ pub(crate) async fn undelete(
     }
     if let Some(since) = arguments.since.filter(|_| come_back > 0) {
         let author =
-            arguments.author.as_ref().map(|author| format!(" {}", option("author", author))).unwrap_or_default();
+            arguments.author.as_ref().map(|author| format!(" {}", shell_option("author", author))).unwrap_or_default();
         let command = format!("plimsoll artifacts undo --deletions --since {}{author}", exact_text(since));
         printer.remark_or(&json!({"came_back": come_back, "command": command}), || {
             let artifacts = counted(come_back, "artifact");
@@ -201,7 +200,7 @@ impl Undelete<'_> {
 }
 
 fn undo_command(artifact_id: &str) -> String {
-    format!("plimsoll artifacts undo {} --deletions", option("artifact", artifact_id))
+    format!("plimsoll artifacts undo {} --deletions", shell_option("artifact", artifact_id))
 }
 
 fn is_kind(posted: &Result<Posted, Error>, kind: Kind) -> bool {

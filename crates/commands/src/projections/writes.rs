@@ -3,18 +3,15 @@
 mod log;
 mod repair;
 mod report;
+mod route_failure;
 mod search_text;
 mod selection;
 
 use clap::Subcommand;
-use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error};
+use plimsoll_client::Client;
 
 use self::log::LogArguments;
-pub(super) use self::log::amendment_notes;
 use self::repair::{Action, EraseArguments, RepairArguments};
-pub(super) use self::selection::option;
-use super::post::EARLIER_RELEASE;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
@@ -60,10 +57,4 @@ pub(crate) async fn run(client: &Client, command: &WritesCommand, printer: &mut 
         WritesCommand::Redo(arguments) => repair::repair(client, &Action::Redo, arguments, printer).await,
         WritesCommand::Erase(arguments) => repair::erase(client, arguments, printer).await,
     }
-}
-
-/// The failure of a request to a route that earlier releases lack.
-fn failure(tried: &str, error: Error) -> Failure {
-    let hint = (error.kind() == Some(Kind::NoSuchRoute)).then(|| EARLIER_RELEASE.into());
-    Failure::Request { tried: tried.to_owned(), error: Box::new(error), hint }
 }

@@ -7,6 +7,8 @@
 mod attributes;
 mod legion;
 mod order;
+mod repairs;
+mod small_repairs;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -180,7 +182,7 @@ impl Replica {
     }
 
     fn known(&self, fact: &Fact) -> Option<&Fact> {
-        self.transitions.get(&fact.transition()?.id)
+        fact.transition().map_or(self.tombstone.as_ref(), |transition| self.transitions.get(&transition.id))
     }
 
     /// The rows that a store loads for a fact.

@@ -38,9 +38,10 @@ async fn the_later_stamp_loses_a_conflict_in_either_arrival_order() {
 }
 
 #[tokio::test]
-async fn an_id_reused_on_two_artifacts_is_a_conflict_on_both() {
+async fn beside_an_earlier_release_an_id_reused_on_two_artifacts_is_a_conflict_on_both() {
     for (first, second) in [(1, 2), (2, 1)] {
         let store = Fixture::memory();
+        store.projections.watch_members_with(|| false);
         let content = |time: u64| fact(&format!("a-{time}"), "t", "s", time);
         absorb(&store, &content(first)).await;
         absorb(&store, &content(second)).await;

@@ -70,6 +70,7 @@ async fn only_replacements_of_own_writes_are_tracked_even_over_several_steps() {
 #[tokio::test]
 async fn an_artifact_that_loses_its_transition_to_another_is_in_the_feed() {
     let store = Fixture::memory();
+    store.projections.watch_members_with(|| false);
     absorb(&store, draft("loser", "t-1", "x"), 1, 20).await;
     let before = store.projections.position();
     absorb(&store, draft("winner", "t-1", "x"), 2, 10).await;

@@ -79,7 +79,8 @@ pub(super) async fn check(store: &Fixture, page: usize) {
         let whole = store.projections.projection(&store.tenant, &id).await.unwrap();
         assert_eq!(whole.as_ref().map(|whole| whole.refs.len() as u64), token.map(|_| projection.refs.count));
         let visible = facts.iter().filter(|fact| Some(fact.place()) > projection.floor() && projection.is_visible());
-        let expected: Vec<_> = visible.rev().map(|fact| fact.transition().unwrap().id.to_string()).collect();
+        let live = visible.rev().filter(|fact| !fact.is_undone());
+        let expected: Vec<_> = live.map(|fact| fact.transition().unwrap().id.to_string()).collect();
         assert_eq!(history(store, &id, page).await, expected, "{id}");
         let stamps: Vec<_> = facts.iter().map(|fact| fact.first).collect();
         assert_eq!(entries(store, &id).await, stamps, "each fact of {id} has an entry, and each entry a fact");

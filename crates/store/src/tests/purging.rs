@@ -21,7 +21,7 @@ impl Fixture {
         UnixNanos::new(self.now.load(Ordering::SeqCst))
     }
 
-    async fn retire(&self, id: &str) {
+    pub(super) async fn retire(&self, id: &str) {
         self.projections.retire(&self.tenant, artifact(id), Expectation::Any, author()).await.unwrap();
     }
 
@@ -36,7 +36,7 @@ impl Fixture {
     }
 
     /// All facts, as another node would bring them.
-    async fn all(&self) -> Vec<StoredFact> {
+    pub(super) async fn all(&self) -> Vec<StoredFact> {
         let begin = Position { sequence: 0, ..self.projections.position() };
         let page = self.facts(begin).await.unwrap();
         page.facts.iter().map(|(_, fact)| v1::decode_fact(fact).unwrap()).collect()

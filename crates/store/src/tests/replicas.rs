@@ -285,8 +285,9 @@ async fn replicated_facts_do_not_count_as_stamped_by_this_node() {
 
 /// Rule 6 where the two contents are of two artifacts: the earlier stands, whichever way they meet.
 #[tokio::test]
-async fn a_transition_id_used_on_two_artifacts_belongs_to_the_earlier() {
+async fn beside_an_earlier_release_a_transition_id_used_on_two_artifacts_belongs_to_the_earlier() {
     let cluster = Cluster::new();
+    cluster.stores.iter().for_each(|store| store.projections.watch_members_with(|| false));
     for (node, id) in [(0, "early"), (1, "late")] {
         cluster.stores[node].now.fetch_add(node as u64 * 1_000_000, Ordering::SeqCst);
         cluster.stores[node].accept(with_refs(draft(id, "t", "x"), vec![pending("k")])).await;

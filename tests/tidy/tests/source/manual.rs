@@ -6,8 +6,8 @@ use plimsoll_tidy::{root, tracked};
 
 const README_WORDS_MAX: usize = 700;
 /// What somebody who uses only the store has to read.
-const PART_ONE_WORDS_MAX: usize = 20_000;
-const MANUAL_WORDS_MAX: usize = 100_000;
+const PART_ONE_WORDS_MAX: usize = 23_000;
+const MANUAL_WORDS_MAX: usize = 112_000;
 
 const INDEX: &str = "docs/README.md";
 

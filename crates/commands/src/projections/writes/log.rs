@@ -4,16 +4,17 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{Amendment, Amendments, LoggedWrite, WriteSelection};
+use plimsoll_client::wire::http::v1::{LoggedWrite, WriteSelection};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, FeedStatus, WriteOrder};
 use serde::Serialize;
 
-use super::failure;
+use super::route_failure::failure;
 use super::selection::Selection;
 use crate::failure::Failure;
 use crate::printer::table::{NOTHING, to_the_second};
 use crate::printer::{Printer, counted};
+use crate::projections::amendments::amendment_notes;
 use crate::projections::read::attribute_text;
 use crate::projections::staleness::{self, FeedWarnings};
 
@@ -177,16 +178,4 @@ fn values(write: &LoggedWrite) -> String {
     parts.extend(write.since.iter().map(|time| format!("since {}", to_the_second(time))));
     parts.extend(write.occurred_at.iter().map(|time| format!("dated {}", to_the_second(time))));
     if parts.is_empty() { NOTHING.to_owned() } else { parts.join(", ") }
-}
-
-/// What was done to a write later, for the end of its line: `  (undone at 2026-12-24T18:30:00Z by ann)`.
-pub(crate) fn amendment_notes(amendments: &Amendments) -> String {
-    let note = |what: &str, Amendment { at, author }: &Amendment| {
-        let by = author.as_ref().map(|author| format!(" by {author}")).unwrap_or_default();
-        format!("  ({what} at {}{by})", to_the_second(at))
-    };
-    let Amendments { undone, redone, erased, backdated, resolved } = amendments;
-    let marks = [("undone", undone), ("redone", redone), ("backdated", backdated), ("refs resolved", resolved)];
-    let marks = marks.into_iter().filter_map(|(what, amendment)| Some(note(what, amendment.as_ref()?)));
-    marks.chain(erased.iter().map(|(field, amendment)| note(&format!("{field} erased"), amendment))).collect()
 }

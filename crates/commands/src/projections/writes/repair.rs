@@ -9,11 +9,12 @@ use plimsoll_client::{Client, Error, Outcome, Repair, RepairRequest, UnixNanos};
 use plimsoll_domain::projection::Field;
 
 use super::report::Report;
-use super::selection::{Selection, option};
-use super::{failure, search_text};
+use super::route_failure::failure;
+use super::search_text;
+use super::selection::Selection;
 use crate::failure::Failure;
 use crate::input::{can_ask, is_confirmed};
-use crate::printer::{Printer, counted};
+use crate::printer::{Printer, counted, shell_option};
 
 #[derive(Debug, Args)]
 pub(crate) struct RepairArguments {
@@ -146,9 +147,9 @@ impl Action<'_> {
     pub(super) fn command(&self, selection: &Selection) -> String {
         let mut options = selection.to_options();
         if let Self::Erase { arguments, .. } = self {
-            options.extend(arguments.field.iter().map(|field| option("field", &field.to_string())));
+            options.extend(arguments.field.iter().map(|field| shell_option("field", &field.to_string())));
             options.extend(
-                arguments.containing_file.iter().map(|file| option("containing-file", &file.to_string_lossy())),
+                arguments.containing_file.iter().map(|file| shell_option("containing-file", &file.to_string_lossy())),
             );
         }
         format!("plimsoll artifacts {} {}", self.verb(), options.join(" "))

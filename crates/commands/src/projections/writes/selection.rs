@@ -6,7 +6,7 @@ use plimsoll_client::wire::http::v1::WriteSelection;
 use plimsoll_domain::id::{ArtifactId, Author, TransitionId};
 
 use crate::failure::Failure;
-use crate::printer::shell_word;
+use crate::printer::shell_option;
 use crate::projections::times::{exact_text, past_time};
 
 /// An empty value is refused, because it is usually an unset variable of a script.
@@ -69,20 +69,14 @@ impl Selection {
     /// The options for a command to copy. They have times instead of durations, which would select other writes later.
     pub(super) fn to_options(&self) -> Vec<String> {
         let options = [
-            self.author.as_ref().map(|author| option("author", author.as_str())),
+            self.author.as_ref().map(|author| shell_option("author", author.as_str())),
             self.since.map(|since| format!("--since {}", exact_text(since))),
             self.until.map(|until| format!("--until {}", exact_text(until))),
-            self.prefix.as_ref().map(|prefix| option("prefix", prefix.as_str())),
-            self.artifact.as_ref().map(|artifact| option("artifact", artifact.as_str())),
-            self.transition.as_ref().map(|transition| option("transition", transition.as_str())),
+            self.prefix.as_ref().map(|prefix| shell_option("prefix", prefix.as_str())),
+            self.artifact.as_ref().map(|artifact| shell_option("artifact", artifact.as_str())),
+            self.transition.as_ref().map(|transition| shell_option("transition", transition.as_str())),
             self.deletions.then(|| "--deletions".to_owned()),
         ];
         options.into_iter().flatten().collect()
     }
-}
-
-/// An option with its value, to copy into a shell.
-pub(crate) fn option(name: &str, value: &str) -> String {
-    let separator = if value.starts_with('-') { '=' } else { ' ' };
-    format!("--{name}{separator}{}", shell_word(value))
 }

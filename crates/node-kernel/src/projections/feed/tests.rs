@@ -2,6 +2,7 @@
 
 mod known_faults;
 mod laws;
+mod repairs;
 mod sharing;
 
 use std::collections::BTreeMap;

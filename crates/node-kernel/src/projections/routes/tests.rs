@@ -6,7 +6,9 @@ mod events;
 mod many_readers;
 mod positions;
 mod reads;
+mod repairs;
 mod waits;
+mod write_log;
 mod writes;
 
 use std::num::NonZeroU32;
@@ -40,6 +42,8 @@ use crate::metrics::Metrics;
 const ALL: &str = "Bearer all-of-it";
 const READ: &str = "Bearer read-only";
 const WRITE: &str = "Bearer write-only";
+const ADMIN: &str = "Bearer of-an-admin";
+const JOB: &str = "Bearer of-a-job";
 const OTHER: &str = "Bearer of-another-tenant";
 
 /// Later than all stamps of these tests.
@@ -72,14 +76,20 @@ impl Node {
 
     /// On a disk that is full once less than a byte is free.
     fn on_disk(rate: Option<Rate>, free_bytes: FreeBytes, wall_clock: WallClock) -> (Self, Writer) {
-        let options =
-            Options { reserve_bytes: 1, free_bytes: Arc::clone(&free_bytes), ..Options::unlimited(wall_clock) };
+        Self::open_to(None, rate, free_bytes, wall_clock)
+    }
+
+    /// Readers without a token see the projections of `tenant`.
+    fn open_to(tenant: Option<&str>, rate: Option<Rate>, free_bytes: FreeBytes, clock: WallClock) -> (Self, Writer) {
+        let options = Options { reserve_bytes: 1, free_bytes: Arc::clone(&free_bytes), ..Options::unlimited(clock) };
         let identity = StoredIdentity { node: NodeId::new(7), incarnation: 9 };
         let (projections, writer) = Projections::open(Arc::new(Memory::new()), identity, &options).unwrap();
         let tokens = [
             "one:all-of-it:read+write",
             "one:read-only:read",
             "one:write-only:write",
+            "one:of-an-admin:admin:root",
+            "one:of-a-job:write:job",
             "two:of-another-tenant:read+write",
         ];
         let tokens: Vec<BearerToken> = tokens.iter().map(|text| text.parse().unwrap()).collect();
@@ -99,7 +109,7 @@ impl Node {
             log_lines_lost: Arc::new(|| 0),
             is_drill: false,
             projections,
-            access: Access::new(tokens, None),
+            access: Access::new(tokens, None).with_open_projections(tenant.map(|name| TenantId::parse(name).unwrap())),
             rate_limits: RateLimits::new(rate),
             health: Arc::default(),
             runs_only_projections: false,

@@ -42,6 +42,8 @@ async fn a_heartbeat_in_a_backlog_does_not_overtake_the_changes() {
 #[tokio::test(start_paused = true)]
 async fn a_reader_that_stops_between_two_events_of_one_fact_gets_the_second() {
     let world = World::new(Sizes::SMALL);
+    // Only beside an earlier release does one fact change two artifacts.
+    world.app.projections.watch_members_with(|| false);
     let first = world.status("loser");
     world.absorb(first.clone(), 2, 10).await;
     world.absorb(Draft { artifact_id: "winner".into(), ..first }, 3, 20).await;

@@ -17,6 +17,8 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
         (_, "projection" | "projections" | "conflicts" | "statuses" | "status-groups" | "retirements" | "nodes") => {
             &["read", "projections:read"]
         }
+        ("GET", "writes") => &["read", "projections:read"],
+        ("POST", _) if path == "/writes/erase" => &["admin"],
         (_, "client") => &SCOPES[..5],
         (_, "metrics") => &["metrics"],
         (_, "backup") => &["backup"],

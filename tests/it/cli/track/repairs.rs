@@ -1,0 +1,52 @@
+//! `track` after an undo or an erasure.
+
+use plimsoll_tests::cli::run;
+use serde_json::json;
+
+use super::project::{Project, remarks};
+
+fn repair(project: &Project, line: &str) {
+    let arguments = Vec::from_iter(["artifacts"].into_iter().chain(line.split(' ')).chain(["--yes"]));
+    assert_ne!(run(&project.node.url, &arguments).json()["changed"], 0);
+}
+
+#[test]
+fn undone_transitions_stay_undone_until_redo_or_a_newer_commit() {
+    let project = Project::new();
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    project.commit(&[("a.md", "wrong"), ("b.md", "wrong")]);
+    project.track_all(&["*.md"]);
+    let log = run(&project.node.url, &["artifacts", "log"]).lines();
+    repair(&project, &format!("undo --since {}", log[2]["accepted_at"].as_str().unwrap()));
+    for options in [&["*.md", "--dry-run"][..], &["*.md"], &["*.md", "--force"]] {
+        let again = project.track(options);
+        let totals = ["new", "titles", "undone", "different"].map(|name| again.json()[name].clone());
+        assert_eq!(totals, [0, 0, 3, 2].map(|count| json!(count)), "{options:?}: {again:?}");
+        assert_eq!(remarks(&again, "undone", "artifact_id"), ["a", "a", "b"]);
+        assert!(
+            remarks(&again, "undone", "command")[2].starts_with("plimsoll artifacts redo --artifact b --transition ")
+        );
+        assert_eq!(project.statuses(), ["a=draft"]);
+    }
+    repair(&project, "redo --artifact b");
+    project.commit(&[("a.md", "final")]);
+    project.track_all(&["*.md"]);
+    assert_eq!(project.statuses(), ["a=final", "b=wrong"]);
+}
+
+#[test]
+fn an_erased_title_is_not_posted_again_but_its_correction_is() {
+    let project = Project::new();
+    project.git(&["remote", "add", "origin", "https://github.com/acme/web"]);
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    let get = || run(&project.node.url, &["get", "a"]).json();
+    assert!(get()["url"].is_string() && get()["title"].is_string());
+    repair(&project, "erase --artifact a --field title");
+    assert_eq!(project.track(&["*.md"]).json()["titles"], 0);
+    assert!(get()["title"].is_null());
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    assert_eq!(get()["title"], "Version 1");
+}
