@@ -10,8 +10,13 @@ use plimsoll_client::wire::http::v1::BackupPoint;
 use super::repository::{OBJECTS_AT_ONCE, Repository, is_complete};
 
 /// Removes the backups of the same cluster beyond `keep`. The new one at `point` stays, even if a clock was ahead for others.
-/// So does one with more events: the node may have lost those.
-pub(super) async fn remove_old_backups(repository: &Repository, point: &BackupPoint, keep: NonZeroUsize) -> Result<()> {
+/// So does one with more events: the node may have lost those. Returns how many it has removed.
+pub(super) async fn remove_old_backups(
+    repository: &Repository,
+    point: &BackupPoint,
+    keep: NonZeroUsize,
+) -> Result<u64> {
+    let mut removed = 0;
     let mut older_left = keep.get() - 1;
     for name in repository.names().await?.iter().rev() {
         let manifest = repository.manifest(name).await.with_context(|| if_lost(name))?;
@@ -23,11 +28,12 @@ pub(super) async fn remove_old_backups(repository: &Repository, point: &BackupPo
         }
         if older_left == 0 {
             repository.delete_manifest(name).await?;
+            removed += 1;
         } else if is_complete(&manifest) {
             older_left -= 1;
         }
     }
-    Ok(())
+    Ok(removed)
 }
 
 /// Removes the objects of removed backups, and of runs that did not finish. It removes none unless it can read all backups.

@@ -51,8 +51,8 @@ struct Saved {
     manifest: Manifest,
     files: usize,
     written_bytes: u64,
-    /// Whether the older backups could be removed.
-    pruned: anyhow::Result<()>,
+    /// How many older backups were removed.
+    pruned: anyhow::Result<u64>,
 }
 
 pub(super) async fn save(
@@ -169,7 +169,7 @@ impl Run<'_> {
         }
         let name = commit(self.repository, &manifest).await?;
         // An incomplete backup must not replace a complete one.
-        let pruned = if is_complete(&manifest) { self.prune(&manifest).await } else { Ok(()) };
+        let pruned = if is_complete(&manifest) { self.prune(&manifest).await } else { Ok(0) };
         let files = saver.files.borrow().len();
         Ok(Some(Saved { name, manifest, files, written_bytes: saver.written_bytes.get(), pruned }))
     }
@@ -189,12 +189,14 @@ impl Run<'_> {
         }
     }
 
-    async fn prune(&self, newest: &Manifest) -> anyhow::Result<()> {
+    async fn prune(&self, newest: &Manifest) -> anyhow::Result<u64> {
         self.confirm_lease().await?;
-        if let Some(retention) = newest.retention {
-            remove_old_backups(self.repository, &newest.point, retention.keep).await?;
-        }
-        collect_garbage(self.repository).await
+        let removed = match newest.retention {
+            Some(retention) => remove_old_backups(self.repository, &newest.point, retention.keep).await?,
+            None => 0,
+        };
+        collect_garbage(self.repository).await?;
+        Ok(removed)
     }
 
     async fn collect_garbage(&self) -> anyhow::Result<()> {
@@ -229,9 +231,14 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     printer.answer(&value, || {
         let contents =
             format!("transitions: {}, events: {events}, files: {files}, tokens: {}", point.facts, point.tokens);
-        format!("saved and verified {name} ({contents}); {} written", HumanBytes(written_bytes))
+        let removal = match (&pruned, retention) {
+            (Ok(removed @ 1..), Some(retention)) => format!("; removed {removed} older, to keep {}", retention.keep),
+            _ => String::new(),
+        };
+        format!("saved and verified {name} ({contents}); {} written{removal}", HumanBytes(written_bytes))
     })?;
-    Ok(pruned.context("the backup is complete, but older ones cannot be removed")?)
+    pruned.context("the backup is complete, but older ones cannot be removed")?;
+    Ok(())
 }
 
 /// A client of the first node that is ready, also behind a load balancer: the cursors of a backup are valid at one node only.

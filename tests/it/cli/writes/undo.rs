@@ -158,8 +158,12 @@ fn during_a_partition_an_undo_does_its_work_and_names_the_missing_region() {
     assert_has(partial.problem()["detail"].as_str().unwrap(), "region ap");
     assert_eq!([status_at(eu, "job/near"), status_at(ap, "job/far")], [5, 0]);
 
+    assert_eq!(dev.run(eu, &["set", "job/repaired", "right"]).code, 0);
     dev.order("heal");
-    let finished = undo().json();
+    let problem = partial.problem();
+    let (_, advice) = problem["detail"].as_str().unwrap().split_once("run: plimsoll ").unwrap();
+    let finished = dev.run(eu, &Vec::from_iter(advice.split(' ').chain(["--yes"]))).json();
     assert_eq!((&finished["changed"], &finished["unchanged"]), (&json!(1), &json!(1)));
     until("ap has the undo", || status_at(ap, "job/far") == 5);
+    assert_eq!(status_at(eu, "job/repaired"), 0);
 }

@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use plimsoll_client::wire::http::v1::{EraseRequest, UndoRequest};
 use plimsoll_client::{Client, Error, Outcome, Repair, RepairRequest, UnixNanos};
-use plimsoll_domain::projection::Field;
+use plimsoll_domain::projection::{Field, NotAField};
+use plimsoll_node::platform::system_time;
 
 use super::report::Report;
 use super::route_failure::failure;
@@ -29,15 +30,21 @@ pub(crate) struct RepairArguments {
 }
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("values").args(["field", "containing_file"]).required(true).multiple(true))]
 pub(crate) struct EraseArguments {
-    /// The field to erase: title, url or attribute:NAME. You can repeat this option.
-    #[arg(long, value_name = "FIELD", value_parser = Field::parse, required_unless_present = "containing_file")]
+    /// The field to erase from every selected write: title, url or attribute:NAME. You can repeat this option.
+    #[arg(long, value_name = "FIELD", value_parser = field)]
     field: Vec<Field>,
     /// Erase only values that contain the line of text in this file, or in standard input for -. It needs no other option.
     #[arg(long, value_name = "FILE")]
     containing_file: Option<PathBuf>,
     #[command(flatten)]
     repair: RepairArguments,
+}
+
+/// Other commands call the URL a link.
+fn field(text: &str) -> Result<Field, NotAField> {
+    if text == "link" { Ok(Field::Url) } else { Field::parse(text) }
 }
 
 /// It has no `Debug`, because the text of an erasure is usually a secret.
@@ -77,7 +84,10 @@ pub(super) async fn repair(
     }
     let tried = format!("{} the writes", action.verb());
     let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(|error| failure(&tried, error))?;
-    let planned = Report { action, selection, repair: &plan, mode: Mode::DryRun };
+    let started_at = UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?;
+    // The command that finishes the job after a partition must not take the good writes of the time in between.
+    let until_now = selection.up_to(started_at.max(system_time()));
+    let planned = Report { action, selection: &until_now, repair: &plan, mode: Mode::DryRun };
     if arguments.dry_run {
         return planned.conclude(printer);
     }
@@ -89,8 +99,7 @@ pub(super) async fn repair(
         confirm(action, &plan, printer)?;
     }
     // The answer may have taken hours, and nobody has seen the writes of that time.
-    let counted =
-        selection.up_to(UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?);
+    let counted = selection.up_to(started_at);
     let mut done = action.send(client, &counted, Mode::Apply, printer).await.map_err(|error| {
         let is_partial = error.outcome() != Outcome::NotApplied;
         let hint =
@@ -103,12 +112,10 @@ pub(super) async fn repair(
         done.current = false;
         done.regions_missing = plan.regions_missing;
     }
-    let report = Report { action, selection, repair: &done, mode: Mode::Apply };
-    // A redo would also bring back the writes that were undone before.
-    let is_reversible = matches!(action, Action::Undo) && done.changed > 0 && done.unchanged == 0;
-    let result = report.conclude(printer);
-    if is_reversible {
-        printer.remark(format!("To bring them back, run: {}", Action::Redo.command(&counted)));
+    let result = Report { action, selection: &until_now, repair: &done, mode: Mode::Apply }.conclude(printer);
+    if matches!(action, Action::Undo) && done.changed > 0 {
+        let writes = if done.unchanged == 0 { "To reverse this" } else { "To reverse this and the earlier undo" };
+        printer.remark(format!("{writes}, run: {}", Action::Redo.command(&counted)));
     }
     result
 }

@@ -19,7 +19,7 @@ const VALUE_COLUMNS_MAX: usize = 40;
 
 const AFTER_ERASURE: [&str; 2] = [
     "Earlier backups and exports keep the values.",
-    "The bytes leave each node's files within an hour, or at once with: plimsoll cluster compact",
+    "With fjall, the bytes leave the files within an hour. To remove them now, and check each node, run: plimsoll cluster compact",
 ];
 
 #[derive(Clone, Copy)]
