@@ -92,6 +92,9 @@ text_newtype! {
     TransitionId, 128, check_printable_ascii
 }
 
+/// What the transition ids of `plimsoll artifacts undelete` begin with.
+pub const UNDELETE_PREFIX: &str = "undelete-";
+
 text_newtype! {
     /// The status of an artifact, in the client's own vocabulary: 1 to 64 bytes. Stored ones may have control characters, which clients may
     /// no longer send (see [`Submission`](crate::projection::Submission)).

@@ -24,10 +24,12 @@ mod timeline;
 
 pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
 pub use self::former_names::FormerName;
-pub use self::ids::{SET_REPEAT_PREFIX, UNDELETE_PREFIX};
+pub use self::ids::SET_REPEAT_PREFIX;
 pub use self::links::Links;
 pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
 pub use self::moved_refs::{MovedRefs, moved_refs};
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
-pub use self::stored::{History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored};
+pub use self::stored::{
+    Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
+};
 pub use self::timeline::{Documents, Naming, Skipped, Timeline, Timelines};

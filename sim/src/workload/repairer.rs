@@ -121,15 +121,15 @@ impl Repairer<'_> {
         let Ok(before) = self.inspector().log(selection.artifact()).await else { return };
         tracing::info!(name, node = clients.nearest, ?verb, %request, "repairs");
         let not_before = time_before(CLOCK_SLACK);
-        let (attempt, purged) = self.take_steps(verb, request).await;
-        tracing::info!(name, node = clients.nearest, outcome = ?attempt.outcome, ?purged, "was told of the repair");
+        let (attempt, left_alone) = self.take_steps(verb, request).await;
+        tracing::info!(name, node = clients.nearest, outcome = ?attempt.outcome, ?left_alone, "was told of the repair");
         let mut covered = Vec::new();
         if attempt.outcome == Outcome::Stands
             && let Ok(after) = self.inspector().log(selection.artifact()).await
             && clients.is_current(store)
         {
             covered = selected_in_both(&selection, &before, &after);
-            covered.retain(|id| !purged.contains(id));
+            covered.retain(|id| !left_alone.contains(id));
         }
         let artifact = selection.artifact().map(str::to_owned);
         let command = Command { name: name.clone(), verb, selection, not_before, attempt, covered };
@@ -139,7 +139,7 @@ impl Repairer<'_> {
         }
     }
 
-    /// Returns the outcome of the last step, and the deletions that the node could not undo any more.
+    /// Returns the outcome of the last step, and the deletions that the node has reported as too old to undo or redo.
     async fn take_steps(&self, verb: Verb, mut request: Value) -> (Try, Vec<WriteId>) {
         let path = match verb {
             Verb::Erase(_) => "/writes/erase",
@@ -147,16 +147,16 @@ impl Repairer<'_> {
             _ => "/writes/undo",
         };
         let asked = now();
-        let mut purged = Vec::new();
+        let mut left_alone = Vec::new();
         loop {
             let (attempt, mut step) = self.send(Method::POST, path, request.to_string()).await;
             for remainder in step["remainders"].as_array().into_iter().flatten() {
-                if remainder["reason"] == "purged" {
-                    purged.extend(remainder["artifact_id"].as_str().map(WriteId::deletion_of));
+                if remainder["reason"] == "purged" || remainder["reason"] == "old_deletion" {
+                    left_alone.extend(remainder["artifact_id"].as_str().map(WriteId::deletion_of));
                 }
             }
             if attempt.outcome != Outcome::Stands || step["next"].is_null() {
-                return (Try { asked, ..attempt }, purged);
+                return (Try { asked, ..attempt }, left_alone);
             }
             request["after"] = step["next"].take();
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use plimsoll_client::Client;
-use plimsoll_client::wire::backup::{FORMAT, decode_records, format_of_fact};
+use plimsoll_client::wire::backup::{FOURTH_FORMAT, decode_records, format_of_fact};
 use plimsoll_client::wire::http::v1::BackupPoint;
 use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
 use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
@@ -134,11 +134,16 @@ pub(super) async fn amended_facts_of_node(client: &Client, point: &BackupPoint) 
     Ok(amended)
 }
 
+/// Whether a fact in a node's page has an erasure.
+pub(super) fn has_erasure(page: &[u8]) -> anyhow::Result<bool> {
+    Ok(amended_facts(page)?.iter().any(|stored| stored.fact.amendments.has_erasures()))
+}
+
 /// The facts with amendments in a node's page.
-pub(super) fn amended_facts(page: &[u8]) -> anyhow::Result<Vec<StoredFact>> {
+fn amended_facts(page: &[u8]) -> anyhow::Result<Vec<StoredFact>> {
     let mut amended = Vec::new();
     for record in decode_records(page).context("the node has sent a damaged page")? {
-        if format_of_fact(record) == FORMAT {
+        if format_of_fact(record) > FOURTH_FORMAT {
             amended.push(decode_fact(record).context("the node has sent a damaged transition")?);
         }
     }

@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 
 use clap::{Args, ValueEnum};
-use plimsoll_client::wire::http::v1::{ProjectionSummary, StatusGroup, UnknownPast};
+use plimsoll_client::wire::http::v1::{ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, ListOrder, ListQuery, UnixNanos};
+use plimsoll_client::{Client, Error, ListOrder, ListQuery, PageQuery, UnixNanos};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, status_group};
 
 use super::read::value_text;
@@ -13,7 +13,7 @@ use super::times::past_time;
 use super::{past, staleness};
 use crate::failure::{EARLIER_RELEASE, Failure};
 use crate::options::PageArguments;
-use crate::printer::pagination::print_pages_with_columns;
+use crate::printer::pagination::{all_items, print_pages_with_columns};
 use crate::printer::table::{NOTHING, shortened, table, to_the_second};
 use crate::printer::{Format, Lines, Printer, shell_word};
 
@@ -95,13 +95,31 @@ pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &m
 }
 
 async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let query = arguments.query();
+    let mut query = arguments.query();
+    // The node would work out the whole past again for each page of a sorted list.
+    let sorts_here = arguments.as_of.is_some()
+        && arguments.pages.all
+        && arguments.pages.page.is_none()
+        && query.order != ListOrder::Id;
+    let order = if sorts_here { std::mem::replace(&mut query.order, ListOrder::Id) } else { ListOrder::Id };
     let reader = arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
     let unknown = RefCell::new(UnknownPast::default());
-    let fetch = async |page: &_| {
+    let fetch_page = async |page: &_| {
         let page = reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error))?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
-        Ok(page)
+        Ok::<_, Failure>(page)
+    };
+    let fetch = async |page: &PageQuery| {
+        if !sorts_here {
+            return fetch_page(page).await;
+        }
+        let mut items =
+            all_items(page.limit, async |page| fetch_page(page).await.map(|page| (page.items, page.next))).await?;
+        match order {
+            ListOrder::NewestFirst => items.sort_by(|one, other| other.since.cmp(&one.since)),
+            _ => items.sort_by(|one, other| one.since.cmp(&other.since)),
+        }
+        Ok(ProjectionPage { items, next: None, unknown: None })
     };
     // In a pipe, each line is an artifact.
     let header = printer.is_terminal().then(|| header(&arguments.show));

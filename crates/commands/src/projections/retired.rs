@@ -161,11 +161,19 @@ pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, e
 }
 
 async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
-    if is_undone(client, artifact_id).await {
-        return Some(format!("Its statuses were undone. {}", redo_advice(artifact_id)));
+    let page = client.history_even_if_retired(artifact_id, &PageQuery { limit: Some(1), page: None }).await.ok();
+    let deletion = page.and_then(|page| page.retirement).map(|retirement| when_and_who(&retirement));
+    match (deletion, is_undone(client, artifact_id).await) {
+        (Some(deletion), true) => Some(format!(
+            "It was deleted {deletion}, and its later statuses were undone. See: plimsoll artifacts log {}",
+            shell_option("artifact", artifact_id)
+        )),
+        (Some(deletion), false) => {
+            Some(format!("It was deleted {deletion}. See: {}", command_for("explain", artifact_id)))
+        }
+        (None, true) => Some(format!("Its statuses were undone. {}", redo_advice(artifact_id))),
+        (None, false) => None,
     }
-    let page = client.history_even_if_retired(artifact_id, &PageQuery { limit: Some(1), page: None }).await.ok()?;
-    Some(format!("It was deleted {}. See: {}", when_and_who(&page.retirement?), command_for("explain", artifact_id)))
 }
 
 /// Whether an artifact that looks deleted has undone transitions. An earlier release refuses the request, and has none.

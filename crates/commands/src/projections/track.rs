@@ -35,6 +35,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.post_history().await?;
     run.read_back().await?;
     let differences = run.settle().await?;
+    run.read_erasures().await?;
     let titles = run.post_titles().await?;
     run.name_unusable_values();
     let attributes = run.post_attributes().await?;
@@ -110,6 +111,21 @@ impl<'a> Run<'a> {
             |timeline: &&Timeline| tracking::needs_hidden_history(timeline, &self.stored[&timeline.artifact], links);
         let ids = self.timelines().iter().filter(needs_more).map(|timeline| timeline.artifact.as_str()).collect();
         self.read_retirements(ids).await
+    }
+
+    /// A history lacks the erasures of hidden and undone transitions. They matter only where a value is about to be posted.
+    async fn read_erasures(&mut self) -> Result<(), Failure> {
+        let Repository { line, links, .. } = self.repository;
+        let lacks_a_value = |timeline: &&Timeline| {
+            let stored = &self.stored[&timeline.artifact];
+            tracking::metadata_transition(timeline, stored, line, links.as_ref(), self.force()).is_some()
+                || !tracking::attribute_transitions(timeline, stored, line, self.force()).is_empty()
+        };
+        let ids = self.timelines().iter().filter(lacks_a_value).map(|timeline| timeline.artifact.as_str()).collect();
+        for (artifact, erased) in self.store.read_erasures(ids).await? {
+            self.stored.entry(artifact).or_default().erased = erased;
+        }
+        Ok(())
     }
 
     async fn read_retirements(&mut self, ids: Vec<&str>) -> Result<(), Failure> {

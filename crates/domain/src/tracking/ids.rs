@@ -8,13 +8,11 @@ use serde_json::{Value, json};
 
 use super::commits::Line;
 use super::stored::StatusTransition;
+use crate::id::UNDELETE_PREFIX;
 use crate::projection::{RefKey, RefMark, Resolution};
 use crate::timestamp::UnixNanos;
 
 const PREFIX: &str = "track-";
-
-/// What the ids of `plimsoll artifacts undelete` begin with.
-pub const UNDELETE_PREFIX: &str = "undelete-";
 
 /// What the ids begin with when `plimsoll set` repeats the status just below the winner, as it must to add a ref.
 pub const SET_REPEAT_PREFIX: &str = "set-repeat-";

@@ -42,13 +42,13 @@ impl Register<'_> {
     }
 
     /// Whether it was erased from a transition of `track` at this time or later.
-    fn is_erased_since(self, time: UnixNanos, history: &History) -> bool {
+    fn is_erased_since(self, time: UnixNanos, stored: &Stored) -> bool {
         let is_own = |field: &Field| match (self, field) {
             (Self::Title, Field::Title) | (Self::Url, Field::Url) => true,
             (Self::Attribute(name), Field::Attribute(erased)) => name == erased.as_str(),
             _ => false,
         };
-        history.erased.iter().any(|(field, id, at)| is_own(field) && ids::is_of_track(id) && *at >= time)
+        stored.erased.iter().any(|erased| is_own(&erased.field) && ids::is_of_track(&erased.id) && erased.time >= time)
     }
 
     fn value_in(self, transition: &MetadataTransition) -> Option<Value> {
@@ -152,7 +152,7 @@ impl Contest<'_> {
     /// `None` if the store keeps what it has. `changed_by` is the last commit that changed the value itself.
     fn time_to_win(&self, in_git: &Value, register: Register<'_>, changed_by: &Edit) -> Option<UnixNanos> {
         // The transition could get another id this time, so the node would store the erased value again.
-        if self.force == Force::No && register.is_erased_since(changed_by.time, &self.stored.visible) {
+        if self.force == Force::No && register.is_erased_since(changed_by.time, self.stored) {
             return None;
         }
         let to_beat = match register.latest(&self.stored.visible) {

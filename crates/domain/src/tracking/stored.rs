@@ -69,8 +69,14 @@ pub struct History {
     pub marks: Vec<MarkTransition>,
     /// The ids of the statuses that were posted with a `since`.
     pub with_since: BTreeSet<String>,
-    /// The fields that were erased, each with the id and the time of its transition.
-    pub erased: Vec<(Field, String, UnixNanos)>,
+}
+
+/// A field that was erased, with the id and the time of its transition.
+#[derive(Debug, Clone)]
+pub struct Erased {
+    pub field: Field,
+    pub id: String,
+    pub time: UnixNanos,
 }
 
 /// The latest retirement of an artifact.
@@ -86,6 +92,8 @@ pub struct Stored {
     pub visible: History,
     /// For an artifact that has come back, it is only read if [`needs_hidden_history`](super::needs_hidden_history) says so, or to copy refs.
     pub retired: Option<Retired>,
+    /// Of all its transitions, including hidden and undone ones. It is only read if a value is to be posted.
+    pub erased: Vec<Erased>,
 }
 
 impl Stored {

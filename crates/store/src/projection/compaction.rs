@@ -136,6 +136,8 @@ impl Projections {
     }
 
     async fn compact(&self, covered: u64, reserve: Reserve) -> Result<(), Failure> {
+        let scrubbed = self.scrubbed_losing_contents().await.map_err(WriteError::from)?;
+        self.write_durably(Work::Meta(scrubbed)).await?;
         self.replace_checkpoint().await?;
         let cancel = CancelOnDrop::default();
         let limits = self.limits(reserve, Arc::clone(&cancel.0));

@@ -3,10 +3,10 @@
 //! The selection is read outside the writer, so posts go on meanwhile. Each fact is amended by itself, and amending it twice changes
 //! nothing. So a repair can stop anywhere, and be repeated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use plimsoll_domain::id::{ArtifactId, NodeId, TenantId, TransitionId};
-use plimsoll_domain::projection::{Effect, Fact, Field, Place, Projection, Repair, Selection, Signature};
+use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
+use plimsoll_domain::projection::{Effect, Fact, Field, Projection, Repair, Selection, Signature};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 
 use crate::error::{ReadError, WriteError};
@@ -14,15 +14,13 @@ use crate::projection::commit::repair_order::{RepairOrder, Target};
 use crate::projection::commit::request::Work;
 use crate::projection::history::{Life, Undone};
 use crate::projection::projections::{Projections, WhenFull, retry_if_moved};
+use crate::projection::remainders::{Remainder, remainders_of_repeats};
 use crate::projection::write_log::{LogOrder, Logged};
 
 /// The most writes of one step.
 const STEP_WRITES_MAX: usize = 1_000;
 
 const EXAMPLES_MAX: usize = 5;
-
-/// How many of an artifact's latest transitions are searched for a repeated status. Each step may search them again.
-const SEARCHED_MAX: usize = 2_000;
 
 #[derive(Debug, Clone)]
 pub struct RepairJob {
@@ -57,19 +55,6 @@ pub enum Example {
     Erased(BTreeSet<Field>),
 }
 
-/// An effect of the selected writes that an undo cannot take back.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Remainder {
-    /// The transitions that a deletion has hidden are gone.
-    Purged,
-    /// This transition is not selected, and repeats a status that a selected one has brought.
-    RepeatedStatus(TransitionId),
-    /// A selected repeat has resolved a ref of this transition.
-    ResolvedRef(TransitionId),
-    /// A selected repeat has given this transition an earlier time.
-    EarlierTime(TransitionId),
-}
-
 impl Projections {
     /// Takes the step of a repair that begins after a sequence. Returns once its changes are durable.
     ///
@@ -82,13 +67,19 @@ impl Projections {
         let (mut selected, repeated): (Vec<Logged>, Vec<Logged>) =
             page.writes.into_iter().partition(|write| job.selection.matches(&write.fact));
         selected.retain(|write| effect_on(write) != Effect::None);
+        let left_alone = match job.order.repair {
+            Repair::Undo => self.purged_deletions(tenant, job.purge_cutoff, &selected).await?,
+            Repair::Redo => self.old_deletions(job.purge_cutoff, &selected),
+            Repair::Erase(_) => Vec::new(),
+        };
+        for (artifact, remainder) in left_alone {
+            selected.retain(|write| write.fact.transition().is_some() || *write.fact.artifact() != artifact);
+            step.remainders.push((artifact, remainder));
+        }
         if job.order.repair == Repair::Undo {
             step.remainders.extend(repeated.iter().flat_map(|write| remainders_of_repeats(write, &job.selection)));
             step.remainders.extend(self.repeated_statuses(tenant, &job.selection, &selected).await?);
-            for artifact in self.purged_deletions(tenant, job, &selected).await? {
-                selected.retain(|write| write.fact.transition().is_some() || *write.fact.artifact() != artifact);
-                step.remainders.push((artifact, Remainder::Purged));
-            }
+            step.remainders.extend(self.remainders_of_deletions(tenant, &job.selection, &selected).await?);
         }
         let changing = Vec::from_iter(selected.iter().filter(|write| effect_on(write) == Effect::Changes));
         step.changed = changing.len() as u64;
@@ -123,81 +114,6 @@ impl Projections {
             }
         }
         Ok(replaced)
-    }
-
-    /// The artifacts whose selected deletions cannot be undone any more.
-    async fn purged_deletions(
-        &self,
-        tenant: &TenantId,
-        job: &RepairJob,
-        selected: &[Logged],
-    ) -> Result<Vec<ArtifactId>, ReadError> {
-        let mut purged = Vec::new();
-        for Logged { fact, .. } in selected {
-            if fact.transition().is_none()
-                && !fact.is_undone()
-                && retry_if_moved(|| self.may_be_purged(tenant, fact, job.purge_cutoff)).await?
-            {
-                purged.push(fact.artifact().clone());
-            }
-        }
-        Ok(purged)
-    }
-
-    async fn repeated_statuses(
-        &self,
-        tenant: &TenantId,
-        selection: &Selection,
-        selected: &[Logged],
-    ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
-        let mut places = BTreeMap::<&ArtifactId, BTreeSet<Place>>::new();
-        for Logged { fact, is_hidden, .. } in selected {
-            if !is_hidden && fact.transition().is_some_and(|transition| transition.status.is_some()) {
-                places.entry(fact.artifact()).or_default().insert(fact.place());
-            }
-        }
-        let mut remainders = Vec::new();
-        for (artifact, places) in places {
-            let search = || async { self.repeat_of(tenant, artifact, selection, &places) };
-            let repeat = retry_if_moved(search).await?;
-            remainders.extend(repeat.map(|id| (artifact.clone(), Remainder::RepeatedStatus(id))));
-            tokio::task::coop::consume_budget().await;
-        }
-        Ok(remainders)
-    }
-
-    /// The transition that gives the status after the undo, if it only repeats a status that began at one of these places.
-    fn repeat_of(
-        &self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-        selection: &Selection,
-        places: &BTreeSet<Place>,
-    ) -> Result<Option<TransitionId>, ReadError> {
-        let oldest = places.first().copied();
-        let head = self.head(tenant, artifact)?.unwrap_or_default();
-        if head.projection.winner.as_ref().map(|winner| winner.place) <= oldest {
-            return Ok(None);
-        }
-        let life = Life::present(self, (tenant, artifact), head, Undone::Included);
-        let mut remaining = None;
-        let mut began_at = None;
-        for entry in life.transitions(None).take(SEARCHED_MAX) {
-            let (_, fact) = entry?;
-            let is_selected = selection.matches(&fact);
-            let transition = if is_selected { fact.transition() } else { fact.live_transition() };
-            let Some((id, status)) = transition.and_then(|of| Some((&of.id, of.status.as_ref()?))) else { continue };
-            match &remaining {
-                None if is_selected => {}
-                None => remaining = Some((id.clone(), status.clone())),
-                Some((_, kept)) if kept == status => began_at = Some(fact.place()),
-                Some(_) => break,
-            }
-            if Some(fact.place()) < oldest {
-                break;
-            }
-        }
-        Ok(remaining.filter(|_| began_at.is_some_and(|place| places.contains(&place))).map(|(id, _)| id))
     }
 
     async fn examples(
@@ -239,20 +155,4 @@ impl Projections {
         let (after, _) = life.fold(deletion, None, repaired).await?;
         Ok(Example::Merged { before, after: Box::new(after) })
     }
-}
-
-/// What selected repeats have done to a transition that is not selected.
-fn remainders_of_repeats(write: &Logged, selection: &Selection) -> Vec<(ArtifactId, Remainder)> {
-    let Some(transition) = write.fact.live_transition().filter(|_| !write.is_hidden) else { return Vec::new() };
-    let is_selected = |repeat: &Option<Signature>| {
-        repeat.as_ref().is_some_and(|repeat| selection.matches_acceptance(Some(&repeat.author), repeat.stamp))
-    };
-    let mut remainders = Vec::new();
-    if is_selected(&write.repeats.backdated) {
-        remainders.push((transition.artifact.clone(), Remainder::EarlierTime(transition.id.clone())));
-    }
-    if is_selected(&write.repeats.resolved) {
-        remainders.push((transition.artifact.clone(), Remainder::ResolvedRef(transition.id.clone())));
-    }
-    remainders
 }

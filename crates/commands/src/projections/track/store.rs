@@ -6,13 +6,13 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{
-    BatchBody, BatchLine, HistoryEntry, NewTransition, ProducedRef, RefName, Retirement,
+    BatchBody, BatchLine, HistoryEntry, LoggedWrite, NewTransition, ProducedRef, RefName, Retirement, WriteSelection,
 };
 use plimsoll_client::wire::problem::{Kind, Problem};
-use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
+use plimsoll_client::{Client, Error, PageQuery, UnixNanos, WriteOrder};
 use plimsoll_domain::projection::{Field, RefKey, RefMark, Resolution};
 use plimsoll_domain::tracking::{
-    History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
+    Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };
 
 use super::report::Progress;
@@ -81,6 +81,26 @@ impl Store<'_> {
         self.read_each(artifacts, read).await
     }
 
+    /// The fields that were erased from any transition of each artifact.
+    pub(super) async fn read_erasures(&self, artifacts: Vec<&str>) -> Result<BTreeMap<String, Vec<Erased>>, Failure> {
+        let read = async |artifact: &str| {
+            let mut selection = WriteSelection::default();
+            selection.artifact_id = Some(artifact.to_owned());
+            let mut log = self.client.writes(&selection, WriteOrder::OldestFirst);
+            let mut erased = Vec::new();
+            loop {
+                match log.next_page().await {
+                    Ok(Some(writes)) => erased.extend(writes.iter().flat_map(erasures_of)),
+                    Ok(None) => return Ok(erased),
+                    // An earlier release has no erasures.
+                    Err(error) if error.kind() == Some(Kind::NoSuchRoute) => return Ok(erased),
+                    Err(error) => return Err(error),
+                }
+            }
+        };
+        self.read_each(artifacts, read).await
+    }
+
     pub(super) fn is_undone(&self, artifact: &str, id: &str) -> bool {
         self.undone.contains(&(artifact.to_owned(), id.to_owned()))
     }
@@ -141,10 +161,8 @@ impl Store<'_> {
             if query.page.is_none() {
                 let history = history_of(artifact, entries);
                 return Ok(match page.retirement {
-                    Some(retirement) => {
-                        Stored { visible: History::default(), retired: Some(retired(&retirement, history)) }
-                    }
-                    None => Stored { visible: history, retired: None },
+                    Some(retirement) => Stored { retired: Some(retired(&retirement, history)), ..Stored::default() },
+                    None => Stored { visible: history, ..Stored::default() },
                 });
             }
         }
@@ -319,8 +337,6 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
                 history.marks.push(MarkTransition { artifact: artifact.to_owned(), id: id.clone(), key, mark, time });
             }
         }
-        let erased = entry.amendments.erased.keys().filter_map(|field| Field::parse(field).ok());
-        history.erased.extend(erased.map(|field| (field, id.clone(), time)));
         if entry.since.is_some() {
             history.with_since.insert(id.clone());
         }
@@ -341,6 +357,12 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
         }
     }
     history
+}
+
+fn erasures_of(write: &LoggedWrite) -> impl Iterator<Item = Erased> {
+    let time = UnixNanos::from_rfc3339(write.occurred_at.as_ref().unwrap_or(&write.accepted_at)).unwrap_or_default();
+    let fields = write.amendments.erased.keys().filter_map(|field| Field::parse(field).ok());
+    fields.map(move |field| Erased { field, id: write.transition_id.clone().unwrap_or_default(), time })
 }
 
 fn retired(retirement: &Retirement, hidden: History) -> Retired {

@@ -11,10 +11,10 @@ use std::time::Duration;
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::{Attributes, NewTransition, ProducedRef};
 use plimsoll_client::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, UnixNanos};
+use plimsoll_domain::id::UNDELETE_PREFIX;
 use plimsoll_domain::projection::{
     ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, AttributeName, AttributeRule, AttributeValue, REF_MARKS_MAX,
 };
-use plimsoll_domain::tracking::UNDELETE_PREFIX;
 
 use super::super::retired::{Life, key_of};
 use crate::failure::Failure;

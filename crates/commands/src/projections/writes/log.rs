@@ -32,7 +32,7 @@ pub(crate) struct LogArguments {
     /// position.
     #[arg(long)]
     follow: bool,
-    /// Resume after this position, on any member, with the same selection.
+    /// Resume after this position, on any member, with the same selection. A --since that is a duration then has no effect.
     #[arg(long, value_name = "POSITION", requires = "follow")]
     from: Option<String>,
 }
@@ -48,7 +48,8 @@ struct Followed<'a> {
 
 pub(super) async fn log(client: &Client, arguments: &LogArguments, printer: &mut Printer) -> Result<(), Failure> {
     arguments.selection.check_times()?;
-    let selection = arguments.selection.to_request();
+    let selection = if arguments.from.is_some() { arguments.selection.resumed() } else { arguments.selection.clone() };
+    let selection = selection.to_request();
     if arguments.follow {
         return follow(client, &selection, arguments.from.clone(), printer).await;
     }

@@ -91,7 +91,7 @@ pub(super) async fn repair(
     if arguments.dry_run {
         return planned.conclude(printer);
     }
-    if !action.has_work(&plan) {
+    if plan.changed == 0 && !action.marks_unchanged(&plan) {
         return Report { mode: Mode::Apply, ..planned }.conclude(printer);
     }
     printer.remark(planned.preview());
@@ -121,7 +121,8 @@ pub(super) async fn repair(
 }
 
 fn confirm(action: &Action<'_>, plan: &Repair, printer: &mut Printer) -> Result<(), Failure> {
-    let writes = counted(plan.changed, "write");
+    let marked = if action.marks_unchanged(plan) { plan.unchanged } else { 0 };
+    let writes = counted(plan.changed + marked, "write");
     let (request, question) = match action {
         Action::Undo => (format!("undo {writes}"), format!("Undo {writes}?")),
         Action::Redo => (format!("redo {writes}"), format!("Redo {writes}?")),
@@ -163,9 +164,8 @@ impl Action<'_> {
     }
 
     /// A node that is not current marks even the writes that look right, because another region may have the opposite mark.
-    const fn has_work(&self, plan: &Repair) -> bool {
-        let may_be_outdated = plan.unchanged > 0 && !plan.current && !matches!(self, Self::Erase { .. });
-        plan.changed > 0 || may_be_outdated
+    pub(super) const fn marks_unchanged(&self, plan: &Repair) -> bool {
+        plan.unchanged > 0 && !plan.current && !matches!(self, Self::Erase { .. })
     }
 
     async fn send(

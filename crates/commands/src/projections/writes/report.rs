@@ -74,8 +74,19 @@ impl Report<'_> {
         if self.mode == Mode::DryRun {
             lines.extend(examples.iter().map(|example| format!("  {}", self.example(example))));
         }
+        if self.action.marks_unchanged(self.repair) {
+            let writes = counted(self.repair.unchanged, "write");
+            lines.extend([format!(
+                "{writes} that already look right get a mark too, because another region may have the opposite one."
+            )]);
+        }
         if !remainders.is_empty() {
-            lines.extend(["These effects cannot be undone:".to_owned()]);
+            let heading = if matches!(self.action, Action::Redo) {
+                "These are not redone:"
+            } else {
+                "These effects cannot be undone:"
+            };
+            lines.extend([heading.to_owned()]);
             lines.extend(remainders.iter().take(remainders_max).map(remainder_line));
         }
         let omitted = remainders.len().saturating_sub(remainders_max) as u64 + remainders_omitted;
@@ -112,6 +123,8 @@ impl Report<'_> {
             "No title, URL or attribute of a selected write still contains the text. Letter case and spaces must match."
         } else if self.repair.remainders.is_empty() {
             "No write matches."
+        } else if matches!(self.action, Action::Redo) {
+            "No selected write can be redone."
         } else {
             "No selected write can be undone."
         }

@@ -7,7 +7,7 @@ use plimsoll_domain::id::{ArtifactId, Author, TransitionId};
 
 use crate::failure::Failure;
 use crate::printer::shell_option;
-use crate::projections::times::{exact_text, past_time};
+use crate::projections::times::{day_or_time, exact_text, past_time};
 
 /// An empty value is refused, because it is usually an unset variable of a script.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
@@ -16,8 +16,8 @@ pub(super) struct Selection {
     #[arg(long, value_name = "NAME", value_parser = |text: &str| Author::parse(text))]
     author: Option<Author>,
     /// Only writes that were first accepted at or after this time: RFC 3339, a day (its start in UTC), or a duration ago, such as 90m or 7d.
-    #[arg(long, value_name = "TIME", value_parser = past_time)]
-    since: Option<UnixNanos>,
+    #[arg(long, value_name = "TIME", value_parser = Since::parse)]
+    since: Option<Since>,
     /// Only writes that were first accepted at or before this time.
     #[arg(long, value_name = "TIME", value_parser = past_time)]
     until: Option<UnixNanos>,
@@ -35,14 +35,32 @@ pub(super) struct Selection {
     pub(super) deletions: bool,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Since {
+    time: UnixNanos,
+    /// Whether it was given as a duration before now.
+    is_relative: bool,
+}
+
+impl Since {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        Ok(Self { time: past_time(text)?, is_relative: day_or_time(text).is_err() })
+    }
+}
+
 impl Selection {
+    /// The same for a follower that resumes at a position. A duration would now leave out the writes that it has missed.
+    pub(super) fn resumed(&self) -> Self {
+        Self { since: self.since.filter(|since| !since.is_relative), ..self.clone() }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
     pub(super) fn check_times(&self) -> Result<(), Failure> {
         match (self.since, self.until) {
-            (Some(since), Some(until)) if since > until => Err(Failure::Config {
+            (Some(Since { time: since, .. }), Some(until)) if since > until => Err(Failure::Config {
                 detail: format!("--since {} is later than --until {}", exact_text(since), exact_text(until)),
             }),
             _ => Ok(()),
@@ -57,7 +75,7 @@ impl Selection {
     pub(super) fn to_request(&self) -> WriteSelection {
         let mut selection = WriteSelection::default();
         selection.author = self.author.as_ref().map(ToString::to_string);
-        selection.since = self.since.map(UnixNanos::to_text);
+        selection.since = self.since.map(|since| since.time.to_text());
         selection.until = self.until.map(UnixNanos::to_text);
         selection.prefix = self.prefix.as_ref().map(ToString::to_string);
         selection.artifact_id = self.artifact.as_ref().map(ToString::to_string);
@@ -70,7 +88,7 @@ impl Selection {
     pub(super) fn to_options(&self) -> Vec<String> {
         let options = [
             self.author.as_ref().map(|author| shell_option("author", author.as_str())),
-            self.since.map(|since| format!("--since {}", exact_text(since))),
+            self.since.map(|since| format!("--since {}", exact_text(since.time))),
             self.until.map(|until| format!("--until {}", exact_text(until))),
             self.prefix.as_ref().map(|prefix| shell_option("prefix", prefix.as_str())),
             self.artifact.as_ref().map(|artifact| shell_option("artifact", artifact.as_str())),

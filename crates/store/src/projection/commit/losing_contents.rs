@@ -78,11 +78,13 @@ impl Group<'_> {
 
 /// An erasure finds values only in the content that stands, so a losing content must not keep any others. No route shows them anyway.
 /// A fixed title takes their place, so that the two contents still differ.
-fn without_own_values(lost: &Fact, standing: &Fact) -> Fact {
+pub(crate) fn without_own_values(lost: &Fact, standing: &Fact) -> Fact {
     let mut lost = lost.clone();
     if let Body::Transition(transition) = &mut lost.body
         && !transition.metadata.is_empty()
-        && standing.transition().is_none_or(|stands| stands.metadata != transition.metadata)
+        && standing
+            .transition()
+            .is_none_or(|stands| stands.metadata != transition.metadata || stands.artifact != transition.artifact)
     {
         let replacement = Metadata::parse(Some("(other values)".to_owned()), None);
         transition.metadata = replacement.expect("the text is a valid title");

@@ -172,6 +172,7 @@ open_enums! {
     /// Why an undo leaves an effect in place.
     RemainderReason {
         Purged = "purged", RepeatedStatus = "repeated_status", ResolvedRef = "resolved_ref", EarlierTime = "earlier_time",
+        EarlierDeletion = "earlier_deletion", Undeleted = "undeleted", OldDeletion = "old_deletion",
     }
     /// The state of a node, as it reports it.
     NodeState {

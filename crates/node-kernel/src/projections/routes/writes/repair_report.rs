@@ -88,6 +88,21 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
             Some(id),
             "this transition keeps the earlier time that a repeat gave it: post its values again under a new id",
         ),
+        Remainder::EarlierDeletion => (
+            RemainderReason::EarlierDeletion,
+            None,
+            "an earlier deletion applies again: if that was a mistake too, use `plimsoll artifacts undelete`",
+        ),
+        Remainder::Undeleted(id) => (
+            RemainderReason::Undeleted,
+            Some(id),
+            "the values that `undelete` has copied stay: undo that transition and the deletion too, or set the right values",
+        ),
+        Remainder::OldDeletion => (
+            RemainderReason::OldDeletion,
+            None,
+            "the deletion stays undone, because it is so old that the artifact would be purged at once: delete the artifact again",
+        ),
     };
     v1::Remainder {
         artifact_id: artifact.into(),
