@@ -10,6 +10,7 @@ mod import;
 mod mirror;
 mod operator_slips;
 mod order;
+mod prefixes;
 mod repeats;
 mod spellings;
 mod staleness;

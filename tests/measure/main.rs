@@ -48,12 +48,17 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 26] = [
+const MEASURES: [Measure; 27] = [
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
     ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),
     ("pages", "ten thousand open change feeds, beside Redis publishing to as many subscribers", pages::measure),
+    (
+        "teams",
+        "cursors and feeds with tokens that are limited to prefixes, beside unlimited ones",
+        pages::teams::measure,
+    ),
     ("attributes", "posts and filters with attributes, beside posts and counts without them", attributes::measure),
     (
         "repairs",

@@ -3,6 +3,7 @@
 mod cors;
 mod failover;
 mod readers;
+pub(crate) mod teams;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
@@ -42,12 +43,16 @@ const BACKLOG: u32 = 2_000;
 
 const ROUNDS: usize = 5;
 
-pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
+fn raise_limit_of_files() -> Result<(), String> {
     let maximum = getrlimit(Resource::Nofile).maximum;
     if maximum.is_some_and(|maximum| maximum < OPEN_FILES_MIN) {
         return Err(format!("it needs a limit of {OPEN_FILES_MIN} open files"));
     }
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).map_err(|error| error.to_string())?;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).map_err(|error| error.to_string())
+}
+
+pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
+    raise_limit_of_files()?;
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     deliveries(table, &folder.path().join("deliveries"))?;
     many_feeds(table, &folder.path().join("many"))?;

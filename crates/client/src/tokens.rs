@@ -1,10 +1,10 @@
-//! Creates, lists and revokes API tokens. These requests need the scope `tokens`.
+//! Creates, lists and revokes API tokens. These requests need the scope `tokens`, but any token can ask for its own rights.
 
 use std::time::Duration;
 
 use http::Method;
 use plimsoll_domain::tokens::TokenId;
-use plimsoll_wire::http::v1::{CreatedToken, NewToken, RevokedToken, TokenPage};
+use plimsoll_wire::http::v1::{CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
 
 use crate::attempts::Repeat;
 use crate::call::{Call, Client};
@@ -32,6 +32,14 @@ impl Client {
         let mut path = "/tokens".to_owned();
         query.push_to(&mut path);
         self.call_json(&Call::get(path)).await
+    }
+
+    /// The tenant, author, scopes and prefixes of this client's own token.
+    ///
+    /// # Errors
+    /// `unauthenticated`; `no-such-route` at a node before 0.1.9; or the retries are exhausted.
+    pub async fn rights(&self) -> Result<Rights, Error> {
+        self.call_json(&Call::get("/whoami".to_owned())).await
     }
 
     /// Revokes a managed token for good. Check [`RevokedToken::unconfirmed`]: those members may still accept it.

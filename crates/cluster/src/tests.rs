@@ -249,8 +249,13 @@ impl Member {
         self.cluster.clock_checked().await;
         let author =
             (!self.cluster.has_member_before(plimsoll_wire::peer::HAS_PLACES)).then(|| Author::parse("ci").unwrap());
-        let post =
-            Post { submission, expectation: Expectation::Any, author, common_protocol: plimsoll_wire::peer::NEWEST };
+        let post = Post {
+            submission,
+            expectation: Expectation::Any,
+            author,
+            common_protocol: plimsoll_wire::peer::NEWEST,
+            id_scope: plimsoll_domain::projection::IdScope::Tenant,
+        };
         self.projections.submit(&tenant(), post).await
     }
 

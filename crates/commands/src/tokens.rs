@@ -4,6 +4,7 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{ApiToken, MemberName, NewToken, TokenState};
+use plimsoll_domain::prefixes::ends_with_separator;
 use plimsoll_domain::tokens::TokenId;
 
 use crate::failure::Failure;
@@ -22,6 +23,7 @@ pub(crate) enum TokensCommand {
     #[command(after_help = "\
 Examples:
   $ plimsoll tokens create smugglr --tenant acme --scope projections:write
+  $ plimsoll tokens create web-ci --tenant acme --scope projections:read,projections:write --write-prefix web/
   $ umask 077
   $ plimsoll tokens create ci --tenant acme --scope read,write --expires 90d > ci.token")]
     Create(CreateArguments),
@@ -62,6 +64,13 @@ pub(crate) struct CreateArguments {
     /// commas.
     #[arg(long, alias = "scopes", required = true, value_delimiter = ',')]
     scope: Vec<String>,
+    /// Limit reading and writing to the artifacts whose ids begin with this text, such as web/. You can repeat this option. Only the scopes
+    /// projections:read and projections:write can be limited.
+    #[arg(long, value_name = "TEXT")]
+    prefix: Vec<String>,
+    /// Like --prefix, but limit only writing.
+    #[arg(long, value_name = "TEXT")]
+    write_prefix: Vec<String>,
     /// The token's lifetime, such as 90d, 12h, 30m or 45s. Without it, the token does not expire.
     #[arg(long, value_name = "TIME", value_parser = lifetime_in_seconds)]
     expires: Option<u64>,
@@ -82,6 +91,8 @@ pub(crate) async fn run(client: &Client, command: &TokensCommand, printer: &mut 
 async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut request = NewToken::new(&arguments.name, &arguments.tenant, arguments.scope.clone());
     request.expires_in_s = arguments.expires;
+    request.prefixes = Some(arguments.prefix.clone()).filter(|prefixes| !prefixes.is_empty());
+    request.write_prefixes = Some(arguments.write_prefix.clone()).filter(|prefixes| !prefixes.is_empty());
     let created = client.create_token(&request).await.map_err(Failure::request("create the token"))?;
     if let Err(failure) = printer.answer(&created, || created.secret.clone()).and_then(|()| printer.flush()) {
         let cause =
@@ -94,6 +105,9 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
         .into());
     }
     printer.remark(format!("Created the token {}. Its secret cannot be shown again.", describe(&created.token)));
+    for warning in arguments.prefix.iter().chain(&arguments.write_prefix).filter_map(|prefix| warning_about(prefix)) {
+        printer.remark_or(&serde_json::json!({"warning": warning}), || format!("warning: {warning}"));
+    }
     if !created.unconfirmed.is_empty() {
         let members = list_of(&created.unconfirmed);
         printer.remark(format!(
@@ -101,6 +115,27 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
         ));
     }
     Ok(())
+}
+
+fn warning_about(prefix: &str) -> Option<String> {
+    if prefix.contains(['*', ',']) {
+        return Some(format!(
+            "the prefix {prefix:?} is compared byte for byte: * is no wildcard, and a comma separates nothing"
+        ));
+    }
+    let warning = || {
+        format!("the prefix {prefix:?} does not end with a separator such as /, so it also covers \"{prefix}site/\"")
+    };
+    (!ends_with_separator(prefix)).then(warning)
+}
+
+/// The scopes of a token, each with its prefixes: `projections:read,projections:write(web/ api/)`.
+fn scopes_text(token: &ApiToken) -> String {
+    let with_prefixes = |scope: &String| {
+        let prefixes = if scope.ends_with("read") { &token.read_prefixes } else { &token.write_prefixes };
+        prefixes.as_ref().map_or_else(|| scope.clone(), |prefixes| format!("{scope}({})", prefixes.join(" ")))
+    };
+    Vec::from_iter(token.scopes.iter().map(with_prefixes)).join(",")
 }
 
 fn print_list(tokens: &[ApiToken], printer: &mut Printer) -> Result<(), Failure> {
@@ -113,7 +148,7 @@ fn print_list(tokens: &[ApiToken], printer: &mut Printer) -> Result<(), Failure>
             token.id.as_deref().unwrap_or(NOTHING).to_owned(),
             token.name.clone(),
             token.tenant.clone(),
-            token.scopes.join(","),
+            scopes_text(token),
             token.source.clone(),
             token.state.clone(),
             time(token.created_at.as_deref()),

@@ -31,6 +31,7 @@ pub mod id;
 pub mod ledger;
 mod newtype;
 pub mod planted;
+pub mod prefixes;
 pub mod projection;
 pub mod skew;
 pub mod split_mix;

@@ -9,6 +9,7 @@ use std::ops::Bound;
 use crate::id::{NotHex, TenantId};
 use crate::ledger::{Actor, Digest};
 use crate::newtype::hex_id;
+use crate::prefixes::PrefixLimits;
 use crate::timestamp::UnixNanos;
 
 /// A node creates no token while this many are valid. Revoked and expired tokens do not count, and a merge is never refused.
@@ -30,6 +31,7 @@ pub struct ManagedToken {
     pub tenant: TenantId,
     /// One bit for each scope.
     pub scopes: u16,
+    pub limits: PrefixLimits,
     /// The hash of its secret.
     pub digest: Digest,
     /// The hash of the secret of its console sessions.
@@ -61,6 +63,15 @@ impl TokenEntry {
 
     pub const fn revoked(id: TokenId) -> Self {
         Self { id, token: None, is_revoked: true }
+    }
+
+    pub fn is_limited(&self) -> bool {
+        self.token.as_ref().is_some_and(|token| token.limits.is_limited())
+    }
+
+    /// What a release without prefixes may know. Of a limited token that is only its revocation, so that it cannot get wider rights.
+    pub fn for_earlier_release(&self) -> Option<Self> {
+        if self.is_limited() { self.is_revoked.then(|| Self::revoked(self.id)) } else { Some(self.clone()) }
     }
 
     fn bucket(&self) -> usize {
@@ -184,6 +195,7 @@ mod tests {
             name: Actor::parse("ci").unwrap(),
             tenant: TenantId::parse("acme").unwrap(),
             scopes: number.into(),
+            limits: PrefixLimits::NONE,
             digest: Digest::of(&[number]),
             session_digest: Digest::of(&[number, 1]),
             created_by: Actor::parse("operator").unwrap(),

@@ -8,6 +8,7 @@ use http::{HeaderMap, Request};
 use plimsoll_node_kernel::http::access::Caller;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::passive_reads::passively;
+use plimsoll_node_kernel::http::prefix_access::Reader;
 use plimsoll_wire::http::v1::{
     DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
 };
@@ -30,6 +31,10 @@ pub(crate) struct Api {
 
 impl Api {
     pub(crate) fn caller(&self) -> Result<Caller, ApiError> {
+        self.reader().map(|reader| reader.caller)
+    }
+
+    pub(crate) fn reader(&self) -> Result<Reader, ApiError> {
         self.console.sessions.authorize_projections(&self.headers)
     }
 

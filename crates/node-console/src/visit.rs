@@ -135,7 +135,9 @@ impl Visit {
     /// On the page of an artifact, its version at this node.
     async fn artifact_version(&self) -> Option<Token> {
         let id = ArtifactId::parse(self.query.get("id").filter(|_| self.view == View::Artifact)?).ok()?;
-        Some(self.api.console.app.projections.version(&self.api.caller().ok()?.tenant, &id).await.ok()??.token)
+        let reader = self.api.reader().ok()?;
+        reader.check(&id).ok()?;
+        Some(self.api.console.app.projections.version(&reader.caller.tenant, &id).await.ok()??.token)
     }
 
     /// Whether the browser shows a newer version of the artifact than this node has. Behind a load balancer, a page and its stream come

@@ -91,10 +91,19 @@ impl Node {
     ) -> Result<RunningNode, StartError> {
         let platform = Platform { ledger: None, blobs: None, bucket: None, ..platform };
         let ValidationSetup {
-            issuers, bootstrap, cluster_key_file, compared, entropy, commit, has_small_batches, ..
+            issuers,
+            anonymous_prefixes,
+            bootstrap,
+            cluster_key_file,
+            compared,
+            entropy,
+            commit,
+            has_small_batches,
+            ..
         } = setup;
         let setup = ValidationSetup {
             issuers,
+            anonymous_prefixes,
             bootstrap,
             cluster_key_file,
             compared,
@@ -228,7 +237,7 @@ fn kernel(
         ledger,
         lacks_peer_port,
         is_drill: directory.is_some_and(restore_marks::is_drill),
-        access: access(options, issuers, &managed_tokens),
+        access: access(options, issuers, &managed_tokens).with_open_prefixes(validation.anonymous_prefixes.clone()),
         managed_tokens,
         https: platform.https.clone(),
         rate_limits: RateLimits::new(options.rate),

@@ -160,6 +160,7 @@ fn post(draft: Draft) -> Post {
         expectation: Expectation::Any,
         author: author(),
         common_protocol: plimsoll_wire::peer::NEWEST,
+        id_scope: plimsoll_domain::projection::IdScope::Tenant,
     }
 }
 

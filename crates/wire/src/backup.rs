@@ -14,10 +14,10 @@ use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
 use crate::record::ledger::{Entry, decode_entry};
-use crate::record::{is_v1, schema_of, v5, v6};
+use crate::record::{is_v1, schema_of, token, v5, v6};
 
-/// The newest format. It has the layout of the third, and says that the backup has facts with amendments, or with an id that another
-/// artifact has too.
+/// The newest format. It has the layout of the third, and says that the backup has facts with amendments, with an id that another
+/// artifact may have too, or tokens with prefixes.
 pub const FORMAT: u32 = 5;
 
 /// It has the layout of the third format, and says that the backup has facts with attributes, which 0.1.7 does not know.
@@ -133,6 +133,11 @@ pub fn format_of_fact(record: &[u8]) -> u32 {
         Some(v6::SCHEMA) => FORMAT,
         _ => SECOND_FORMAT,
     }
+}
+
+/// The lowest format that can have a managed API token.
+pub fn format_of_token(record: &[u8]) -> u32 {
+    if token::is_of_limited_token(record) { FORMAT } else { THIRD_FORMAT }
 }
 
 /// The lowest format that can have an entry of the ledger's log.

@@ -26,7 +26,7 @@
 //! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
 //! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
 //! | 22 | facts of [version 5](crate::record::v5) |
-//! | 23 | facts of [version 6](crate::record::v6), and the request [`compaction`] |
+//! | 23 | facts of [version 6](crate::record::v6), the request [`compaction`], and tokens with prefixes |
 
 pub mod blobs;
 pub mod compaction;
@@ -124,6 +124,9 @@ pub const HAS_ATTRIBUTES: u16 = 22;
 
 /// From this version on nodes read facts that are undone or erased, or whose id another artifact has too.
 pub const HAS_AMENDMENTS: u16 = 23;
+
+/// The first version with tokens that are limited to prefixes.
+pub const HAS_PREFIXES: u16 = 23;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

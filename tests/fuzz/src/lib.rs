@@ -178,7 +178,7 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, management::AskReport::decode, Frame::encode);
     reads_back(frame, management::Report::decode, Frame::encode);
     reads_back(frame, management::AskTokens::decode, Frame::encode);
-    reads_back(frame, management::Tokens::decode, Frame::encode);
+    reads_back(frame, management::Tokens::decode, management::Tokens::encode);
     reads_back(frame, management::InitRequest::decode, Frame::encode);
     reads_back(frame, management::InitPromise::decode, Frame::encode);
     reads_back(frame, peer::decode_standing, |standing| peer::encode_standing(*standing));

@@ -2,6 +2,7 @@
 
 use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::tokens::{ManagedToken, TokenEntry, TokenId, TokenSet};
 use plimsoll_wire::peer::management::{
     AskReport, AskTokens, Frame, InitLedger, InitPromise, InitRequest, InitStage, Report, Tokens,
@@ -19,6 +20,7 @@ fn entries() -> [TokenEntry; 3] {
         name: Actor::parse("smugglr").unwrap(),
         tenant: TenantId::parse("acme").unwrap(),
         scopes: 0b1000_0011,
+        limits: PrefixLimits::NONE,
         digest: Digest::of(b"secret"),
         session_digest: Digest::of(b"session"),
         created_by: Actor::parse("operator").unwrap(),
@@ -46,7 +48,23 @@ fn golden_managed_tokens() {
         expect_record(name, &entry, &encode_token_entry(&entry), |bytes| decode_token_entry(bytes).unwrap());
     }
     check("ask-tokens", &AskTokens { summary: token_set().summary(), after: Some(TokenId::new(7)) });
-    check("tokens", &Tokens(entries().into()));
+    let page = Tokens(entries().into());
+    expect_frame(20, "tokens", &page, &page.encode(), Tokens::decode);
+}
+
+#[test]
+fn golden_tokens_with_prefixes() {
+    let prefixes = |texts: &[&str]| Prefixes::of(texts.iter().map(|text| ArtifactId::parse(*text).unwrap()));
+    let [mut limited, unlimited, _] = entries();
+    limited.token.as_mut().unwrap().limits =
+        PrefixLimits { read: Prefixes::ALL, write: prefixes(&["web/", "späte/"]) };
+    expect_record("api-token-limited", &limited, &encode_token_entry(&limited), |bytes| {
+        decode_token_entry(bytes).unwrap()
+    });
+    let page = Tokens(vec![limited, unlimited]);
+    expect_frame(23, "tokens-limited", &page, &page.encode(), Tokens::decode);
+    let ask = (AskTokens { summary: token_set().summary(), after: None }, 23);
+    expect_frame(23, "ask-tokens", &ask, &ask.0.encode_for(23), AskTokens::decode_with_version);
 }
 
 #[test]

@@ -35,7 +35,7 @@ struct Tally {
 }
 
 enum Protocol {
-    Feed { prefix: String },
+    Feed { prefix: String, token: String },
     Redis,
 }
 
@@ -45,12 +45,29 @@ impl Readers {
     }
 
     pub(super) fn of_prefixes(node: &Node, prefix_of: impl Fn(u64) -> String, count: u64) -> Self {
-        Self::open(&[address_of(node)], |number| Protocol::Feed { prefix: prefix_of(number) }, count)
+        Self::open(
+            &[address_of(node)],
+            |number| Protocol::Feed { prefix: prefix_of(number), token: TOKEN.to_owned() },
+            count,
+        )
+    }
+
+    /// Feeds without a prefix, each with its own token.
+    pub(super) fn of_tokens(node: &Node, token_of: impl Fn(u64) -> String, count: u64) -> Self {
+        Self::open(
+            &[address_of(node)],
+            |number| Protocol::Feed { prefix: String::new(), token: token_of(number) },
+            count,
+        )
     }
 
     /// Feeds that move to the spare node when their connections end.
     pub(super) fn with_spare(node: &Node, spare: &Node, prefix: &str, count: u64) -> Self {
-        Self::open(&[address_of(node), address_of(spare)], |_| Protocol::Feed { prefix: prefix.to_owned() }, count)
+        Self::open(
+            &[address_of(node), address_of(spare)],
+            |_| Protocol::Feed { prefix: prefix.to_owned(), token: TOKEN.to_owned() },
+            count,
+        )
     }
 
     /// Subscribers of the channel `pages`.
@@ -139,10 +156,10 @@ impl Reader {
     }
 
     fn request(&self) -> String {
-        let Protocol::Feed { prefix } = &self.protocol else { return "SUBSCRIBE pages\r\n".to_owned() };
+        let Protocol::Feed { prefix, token } = &self.protocol else { return "SUBSCRIBE pages\r\n".to_owned() };
         let resumption = self.position.as_ref().map(|id| format!("last-event-id: {id}\r\n")).unwrap_or_default();
         format!(
-            "GET /projections/changes?prefix={prefix} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {TOKEN}\r\n{resumption}\r\n"
+            "GET /projections/changes?prefix={prefix} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n{resumption}\r\n"
         )
     }
 

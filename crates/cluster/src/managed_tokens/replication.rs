@@ -8,9 +8,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::tokens::TokenEntry;
-use plimsoll_wire::peer::MANAGES_TOKENS;
-use plimsoll_wire::peer::management::{AskTokens, Frame as _, TOKENS_PER_PAGE, Tokens};
+use plimsoll_wire::peer::management::{AskTokens, Tokens};
 use plimsoll_wire::peer::v1::Member;
+use plimsoll_wire::peer::{HAS_PREFIXES, MANAGES_TOKENS};
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
@@ -24,9 +24,15 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The timeout for one page.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Answers `get-tokens`.
-pub(crate) fn page(context: &Context, AskTokens { summary, after }: AskTokens) -> Tokens {
-    Tokens(context.tokens.read().set.differing(summary, after).take(TOKENS_PER_PAGE).cloned().collect())
+/// Answers `get-tokens` for a peer that speaks this version.
+pub(crate) fn page(context: &Context, AskTokens { summary, after }: AskTokens, version: u16) -> Tokens {
+    let known = context.tokens.read();
+    let differing = known.set.differing(summary, after);
+    if version < HAS_PREFIXES {
+        Tokens::page_of(differing.filter_map(TokenEntry::for_earlier_release))
+    } else {
+        Tokens::page_of(differing.cloned())
+    }
 }
 
 /// Returns once this node has all tokens and revocations of a peer.
@@ -36,10 +42,12 @@ pub(crate) async fn fetch(context: &Context, link: &Link) -> Result<(), LinkErro
     }
     let mut ask = AskTokens { summary: context.tokens.read().set.summary(), after: None };
     loop {
-        let Tokens(page) = link.ask_for(Endpoint::GetTokens, ask.encode(), ANSWER_TIME_MAX, Tokens::decode).await?;
-        let is_last = page.len() < TOKENS_PER_PAGE;
-        ask.after = page.last().map(|entry| entry.id);
-        context.tokens.merge(page).await?;
+        let page =
+            link.ask_for(Endpoint::GetTokens, ask.encode_for(link.version()), ANSWER_TIME_MAX, Tokens::decode).await?;
+        let is_last = !page.is_full();
+        let Tokens(entries) = page;
+        ask.after = entries.last().map(|entry| entry.id);
+        context.tokens.merge(entries).await?;
         if is_last {
             return Ok(());
         }

@@ -12,6 +12,9 @@ use tokio::sync::watch;
 
 const NOTE_PREFIX: &str = "token/";
 
+/// Earlier releases do not look here. So they still open the store, and do not know these tokens.
+const LIMITED_NOTE_PREFIX: &str = "limited-token/";
+
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct TokenStore {
@@ -32,7 +35,8 @@ pub struct KnownTokens {
 impl TokenStore {
     pub fn open(projections: Projections) -> Result<Self, ReadError> {
         let mut known = KnownTokens::default();
-        for note in projections.notes_with_prefix(NOTE_PREFIX) {
+        for note in projections.notes_with_prefix(NOTE_PREFIX).chain(projections.notes_with_prefix(LIMITED_NOTE_PREFIX))
+        {
             known.set.merge(decode_token_entry(&note?)?);
         }
         Ok(Self { projections, known: watch::Sender::new(known) })
@@ -81,7 +85,8 @@ impl TokenStore {
         let mut notes = Vec::new();
         for TokenEntry { id, token, is_revoked } in entries {
             if let Some(token) = token {
-                notes.push((format!("{NOTE_PREFIX}{id}/created"), TokenEntry::created(*id, token.clone())));
+                let prefix = if token.limits.is_limited() { LIMITED_NOTE_PREFIX } else { NOTE_PREFIX };
+                notes.push((format!("{prefix}{id}/created"), TokenEntry::created(*id, token.clone())));
             }
             if *is_revoked && !planted::has(Bug::RevocationInMemory) {
                 notes.push((format!("{NOTE_PREFIX}{id}/revoked"), TokenEntry::revoked(*id)));

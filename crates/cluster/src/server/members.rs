@@ -56,8 +56,8 @@ pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refu
 }
 
 pub(super) async fn get_tokens(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    let ask = AskTokens::decode(&frame_of(body).await?)?;
-    Ok(whole(replication::page(context, ask).encode()))
+    let (ask, version) = AskTokens::decode_with_version(&frame_of(body).await?)?;
+    Ok(whole(replication::page(context, ask, version).encode()))
 }
 
 pub(super) async fn put_tokens(context: &Context, body: Incoming) -> Result<Body, Refused> {

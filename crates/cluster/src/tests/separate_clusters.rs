@@ -117,6 +117,7 @@ async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster()
         expectation: Expectation::Any,
         author: None,
         common_protocol: plimsoll_wire::peer::NEWEST,
+        id_scope: plimsoll_domain::projection::IdScope::Tenant,
     };
     projections.submit(&tenant(), post).await.unwrap();
     drop(projections);

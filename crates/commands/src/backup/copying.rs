@@ -8,14 +8,14 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::backup::{
     FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant, THIRD_FORMAT, decode_records, format_of_entry,
-    format_of_fact,
+    format_of_fact, format_of_token,
 };
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Digest, Error};
 
 use super::earlier::{Earlier, Reusable};
-use super::repairs::amended_facts;
+use super::repairs::has_erasure;
 use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
 use super::tokens;
 use crate::failure::Failure;
@@ -43,7 +43,7 @@ struct CopiedFacts {
     cursor: u64,
     /// The end of the node's log when the copy began.
     first_end: u64,
-    /// Whether a page that reaches beyond `first_end` has an erasure.
+    /// Whether a fact beyond `first_end` has an erasure.
     has_late_erasure: bool,
 }
 
@@ -60,6 +60,8 @@ pub(super) struct Saver<'a> {
     /// The contents that the cluster has lost, and an earlier backup had.
     pub(super) rescued: RefCell<BTreeSet<String>>,
     pub(super) written_bytes: Cell<u64>,
+    /// Whether values were erased during the copy.
+    pub(super) may_have_erased_values: Cell<bool>,
     /// The lowest format that has all records so far.
     format: Cell<u32>,
 }
@@ -80,6 +82,7 @@ impl<'a> Saver<'a> {
             files: RefCell::default(),
             rescued: RefCell::default(),
             written_bytes: Cell::new(0),
+            may_have_erased_values: Cell::new(false),
             format: Cell::new(FIRST_FORMAT),
         }
     }
@@ -101,6 +104,7 @@ impl<'a> Saver<'a> {
             }
             // Before the files, which can take hours: a fact that moves once more in that time would be in no page.
             self.save_facts(&point, &mut facts).await?;
+            self.may_have_erased_values.set(facts.has_late_erasure);
             if facts.has_late_erasure && on_erasure == OnErasure::GiveUp {
                 return Ok(None);
             }
@@ -127,14 +131,14 @@ impl<'a> Saver<'a> {
         let end = point.sequence().context("the node has sent no position")?;
         // The node checks with each page that the cursor is its own, so one page is read even at the end.
         loop {
-            let page = self
-                .client
-                .backup_facts(point, facts.cursor)
-                .await
-                .map_err(Failure::request("read the transitions"))?;
-            if page.cursor > facts.first_end {
-                let amended = amended_facts(&page.records)?;
-                facts.has_late_erasure |= amended.iter().any(|stored| stored.fact.amendments.has_erasures());
+            let read = async |after| {
+                self.client.backup_facts(point, after).await.map_err(Failure::request("read the transitions"))
+            };
+            let page = read(facts.cursor).await?;
+            if page.cursor > facts.first_end && has_erasure(&page.records)? {
+                // A page that begins before that end may have only earlier erasures.
+                let is_late = facts.cursor >= facts.first_end || has_erasure(&read(facts.first_end).await?.records)?;
+                facts.has_late_erasure |= is_late;
             }
             if !page.records.is_empty() {
                 self.raise_format(&page.records, format_of_fact)?;
@@ -155,6 +159,7 @@ impl<'a> Saver<'a> {
         }
         self.format.set(self.format.get().max(THIRD_FORMAT));
         for page in tokens::pages_of_node(self.client).await.map_err(Failure::request("read the API tokens"))? {
+            self.raise_format(&page, format_of_token)?;
             objects.push(self.put(page).await?);
         }
         Ok(objects)

@@ -157,6 +157,11 @@ impl Run<'_> {
         }
         let saver = Saver::new(self.client, self.repository, &earlier, reusable);
         let Some(mut manifest) = saver.save(point, self.on_erasure).await? else { return Ok(None) };
+        if saver.may_have_erased_values.get() {
+            let warning = "values were erased while it was copied, and it may still have them";
+            let warnings = manifest.point.warning.take().into_iter().chain([warning.to_owned()]);
+            manifest.point.warning = Some(Vec::from_iter(warnings).join("; "));
+        }
         let earlier_manifests = earlier.first().map(Earlier::manifests).unwrap_or_default();
         manifest.retention = retention::choose(self.options.keep, earlier_manifests, point.origin());
         if manifest.retention.is_none() {

@@ -1,11 +1,12 @@
-//! The commands that inject a fault or repair it, and what they print.
+//! The commands that inject a fault, repair it or sign a user in, and what they print.
 
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
+use crate::tokens::lifetime_in_seconds;
 
 #[derive(Debug, Clone, Subcommand, Serialize, Deserialize)]
 pub(super) enum Order {
@@ -81,6 +82,29 @@ Examples:
 Example:
   $ plimsoll dev reset")]
     Reset,
+    /// Print a short-lived token for a signed-in user, in `dev run`
+    ///
+    /// The user can read all artifacts, and write below teams/GROUP/ for each value of the claim `groups`. To test your own rules, use
+    /// `dev run --rules`.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll dev token ann --claim groups=web
+  $ plimsoll dev token bob --claim 'groups=[\"web\",\"api\"]' --expires 10s")]
+    Token {
+        /// The claim `sub`, which histories show as the author.
+        user: String,
+        /// Another claim. Its value is JSON, or else a text. You can repeat this option.
+        #[arg(long, value_name = "NAME=VALUE", value_parser = claim)]
+        claim: Vec<(String, Value)>,
+        /// The token's lifetime, such as 10s or 1h.
+        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = lifetime_in_seconds)]
+        expires: u64,
+    },
+}
+
+fn claim(text: &str) -> Result<(String, Value), &'static str> {
+    let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("must be NAME=VALUE")?;
+    Ok((name.to_owned(), serde_json::from_str(value).unwrap_or_else(|_| value.into())))
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,6 +133,7 @@ pub(super) enum Done {
     Changed { region: String, url: String, condition: Condition },
     Delayed { region: String, url: String, milliseconds: u32 },
     Reset,
+    Token(String),
 }
 
 impl Done {
@@ -134,6 +159,7 @@ impl Done {
                 };
                 printer.answer(&json!({"region": region, "url": url, "delay_ms": milliseconds}), || text)
             }
+            Self::Token(token) => printer.answer(&json!({"token": token}), || token.clone()),
             Self::Reset => printer.answer(&json!({"reset": true}), || "All regions are empty and connected."),
         }
     }

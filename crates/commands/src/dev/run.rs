@@ -8,6 +8,7 @@ mod command;
 pub(super) mod control;
 mod distance;
 mod environment;
+mod issuer;
 mod node_setup;
 mod settling;
 
@@ -15,7 +16,7 @@ use std::ffi::OsString;
 use std::fs::Permissions;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
@@ -25,6 +26,7 @@ use tracing_subscriber::EnvFilter;
 use self::cluster::Cluster;
 use self::command::{Interrupts, UserCommand, Watchdog, code_of_signal};
 use self::control::Control;
+use self::issuer::Issuer;
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::serve::descriptors;
@@ -41,6 +43,9 @@ pub(super) struct RunArguments {
     /// Origins of web pages that may call the nodes from a browser, such as http://localhost:5173, separated by commas; * for all.
     #[arg(long, value_name = "LIST")]
     cors_origins: Option<String>,
+    /// A TOML file with your own [[issuers.rules]], which give the users of `plimsoll dev token` their rights in the tenant dev.
+    #[arg(long, value_name = "FILE")]
+    rules: Option<PathBuf>,
     /// The program and its arguments. They are not interpreted by a shell.
     #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -54,7 +59,9 @@ pub(super) async fn run(arguments: &RunArguments, printer: &mut Printer) -> Resu
     let folder = tempfile::Builder::new().prefix("plimsoll-dev-").permissions(Permissions::from_mode(0o700)).tempdir();
     let folder = folder.context("cannot create a temporary folder")?;
     let mut watchdog = Watchdog::start(control.name(), folder.path());
-    let mut cluster = Cluster::prepare(folder.path(), arguments.cors_origins.as_deref())?;
+    let issuer = Issuer::start().await?;
+    let settings = issuer.settings(arguments.rules.as_deref())?;
+    let mut cluster = Cluster::prepare(folder.path(), arguments.cors_origins.as_deref(), issuer, &settings)?;
 
     let running = async {
         tokio::select! {

@@ -2,6 +2,7 @@
 
 use super::fact::Fact;
 use crate::id::{ArtifactId, Author, TransitionId};
+use crate::prefixes::Prefixes;
 use crate::timestamp::{Timestamp, UnixNanos};
 
 /// A write must match all parts that are present. The times are those of its first acceptance, because a faulty writer can also send a
@@ -13,6 +14,8 @@ pub struct Selection {
     /// Inclusive, so that the time of a listed write selects it.
     pub until: Option<UnixNanos>,
     pub prefix: String,
+    /// The artifacts that the reader may see.
+    pub within: Prefixes,
     pub artifact: Option<ArtifactId>,
     pub transition: Option<TransitionId>,
     pub is_only_deletions: bool,
@@ -29,7 +32,9 @@ impl Selection {
     }
 
     pub fn matches_artifact(&self, artifact: &ArtifactId) -> bool {
-        artifact.as_str().starts_with(&self.prefix) && self.artifact.as_ref().is_none_or(|wanted| wanted == artifact)
+        self.within.covers(artifact.as_str())
+            && artifact.as_str().starts_with(&self.prefix)
+            && self.artifact.as_ref().is_none_or(|wanted| wanted == artifact)
     }
 
     /// Whether it matches a fact, leaving aside who has sent it and when.

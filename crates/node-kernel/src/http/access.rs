@@ -12,7 +12,9 @@ use plimsoll_cluster::managed_tokens::KnownTokens;
 use plimsoll_cluster::net::cluster_key::{ClusterKeys, OPERATOR_TOKEN_PREFIX};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::Rights;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -21,39 +23,17 @@ use tokio::time::sleep;
 pub use super::api_token::Token;
 pub use super::api_token::{BearerToken, TOKENS_MAX};
 use super::api_token::{GENERATED_PREFIX, SecretKind};
+pub use super::caller::Caller;
 use super::configured_tokens::ConfiguredTokens;
 use super::error::ApiError;
 use super::issuers::refusal::Refusal;
 use super::issuers::{Issuers, RECHECK_INTERVAL};
 use super::managed_token;
+use super::prefix_access::Reader;
 use super::scopes::{Grant, Need};
 pub use super::scopes::{SECRET_BYTES_MAX, Scope, Scopes, TokenRule};
 
 const INVALID_TOKEN: &str = "Bearer realm=\"plimsoll\", error=\"invalid_token\"";
-
-/// The sender of a request, for limits: a tenant's clients with a token share one part of each limit, anonymous clients another.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Caller {
-    /// The tenant that the request speaks for.
-    pub tenant: TenantId,
-    pub has_token: bool,
-}
-
-impl Caller {
-    pub(crate) fn with_token(tenant: &TenantId) -> Self {
-        Self { tenant: tenant.clone(), has_token: true }
-    }
-
-    pub fn without_token(tenant: &TenantId) -> Self {
-        Self { tenant: tenant.clone(), has_token: false }
-    }
-}
-
-impl From<Grant> for Caller {
-    fn from(grant: Grant) -> Self {
-        Self { tenant: grant.tenant, has_token: true }
-    }
-}
 
 /// The API tokens and issuers of a node, and the tenants that allow anonymous reads. Clones share the tokens.
 #[derive(Clone)]
@@ -63,6 +43,8 @@ pub struct Access {
     issuers: Arc<Issuers>,
     anonymous: Option<TenantId>,
     anonymous_projections: Option<TenantId>,
+    /// The artifacts that `anonymous_projections` opens.
+    anonymous_prefixes: Prefixes,
     /// The kind of secrets that it takes.
     secrets: SecretKind,
 }
@@ -76,6 +58,7 @@ impl Access {
             issuers: Arc::default(),
             anonymous,
             anonymous_projections: None,
+            anonymous_prefixes: Prefixes::ALL,
             secrets: SecretKind::Token,
         };
         access.set_tokens(tokens);
@@ -85,6 +68,11 @@ impl Access {
     /// The same, where reads of projections without a token see this tenant, if no tenant is open as a whole.
     pub fn with_open_projections(self, tenant: Option<TenantId>) -> Self {
         Self { anonymous_projections: tenant, ..self }
+    }
+
+    /// The same, where those reads see only these artifacts.
+    pub fn with_open_prefixes(self, prefixes: Prefixes) -> Self {
+        Self { anonymous_prefixes: prefixes, ..self }
     }
 
     /// The same, where the JWTs of these issuers count as tokens.
@@ -150,17 +138,19 @@ impl Access {
         // A clone would keep the whole read buffer of the connection for as long as the stream lasts.
         let credentials = headers.get(header::AUTHORIZATION).map(|value| Bytes::copy_from_slice(value.as_bytes()));
         let credentials = credentials.and_then(|copy| HeaderValue::from_maybe_shared(copy).ok());
-        let admitted = self.grant(headers, need).map(|grant| grant.tenant);
+        let admitted = self.grant(headers, need).map(|grant| (grant.tenant, grant.limits)).ok();
         async move {
             // The settings that let in a request without a token do not change while the node runs.
             let Some(credentials) = credentials else { return std::future::pending().await };
             let headers = HeaderMap::from_iter([(header::AUTHORIZATION, credentials.clone())]);
             let check = || {
                 let grant = access.grant(&headers, need)?;
-                if admitted.as_ref().is_ok_and(|tenant| *tenant == grant.tenant) {
-                    Ok(())
-                } else {
-                    Err(unauthenticated("the token now belongs to another tenant", INVALID_TOKEN))
+                match &admitted {
+                    Some((tenant, limits)) if *tenant == grant.tenant && *limits == grant.limits => Ok(()),
+                    Some((tenant, _)) if *tenant == grant.tenant => {
+                        Err(ApiError::not_ready("the prefixes of the token have changed: send the request again"))
+                    }
+                    _ => Err(unauthenticated("the token now belongs to another tenant", INVALID_TOKEN)),
                 }
             };
             access.until_refused(&credentials, check).await
@@ -229,25 +219,67 @@ impl Access {
             .map(|token| token.grant.clone())
     }
 
-    /// Authorizes a request on the data of its tenant.
+    /// Authorizes a request on the data of its tenant. A request with a token is always judged by that.
     pub fn authorize(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<Caller, ApiError> {
         let need = need.into();
-        let anonymous = if need.is_read() { self.anonymous.as_ref() } else { None };
-        self.unless_open(anonymous, headers, need)
+        match &self.anonymous {
+            Some(tenant) if need.is_read() && !headers.contains_key(header::AUTHORIZATION) => {
+                Ok(Caller::without_token(tenant))
+            }
+            _ => self.grant(headers, need).map(Caller::from),
+        }
     }
 
     /// Authorizes a request that reads only projections.
-    pub fn authorize_projections(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
-        let open = self.anonymous.as_ref().or(self.anonymous_projections.as_ref());
-        self.unless_open(open, headers, Need::READ_PROJECTIONS)
+    pub fn authorize_projections(&self, headers: &HeaderMap) -> Result<Reader, ApiError> {
+        if let Some(reader) = self.anonymous_reader(headers) {
+            return Ok(reader);
+        }
+        let Grant { tenant, limits: PrefixLimits { read, .. }, .. } = self.grant(headers, Need::READ_PROJECTIONS)?;
+        Ok(Reader { caller: Caller { tenant, has_token: true }, readable: read })
     }
 
-    /// A request with a token is always judged by that.
-    fn unless_open(&self, open: Option<&TenantId>, headers: &HeaderMap, need: Need) -> Result<Caller, ApiError> {
-        match open {
-            Some(tenant) if !headers.contains_key(header::AUTHORIZATION) => Ok(Caller::without_token(tenant)),
-            _ => self.grant(headers, need).map(Caller::from),
+    /// `None` if the request has a token, or needs one.
+    fn anonymous_reader(&self, headers: &HeaderMap) -> Option<Reader> {
+        let (tenant, readable) = match (&self.anonymous, &self.anonymous_projections) {
+            _ if headers.contains_key(header::AUTHORIZATION) => return None,
+            (Some(tenant), _) => (tenant, Prefixes::ALL),
+            (None, tenant) => (tenant.as_ref()?, self.anonymous_prefixes.clone()),
+        };
+        Some(Reader { caller: Caller::without_token(tenant), readable })
+    }
+
+    /// Authorizes a download of the program. A limited token is the usual one of a CI job, which needs the program.
+    pub fn authorize_download(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+        match self.any_grant(headers)? {
+            grant if grant.limits.is_limited() => Ok(grant.into()),
+            _ => self.grant(headers, Need::DOWNLOAD_CLIENT).map(Caller::from),
         }
+    }
+
+    /// The sender of a request, and what it may do.
+    pub fn rights(&self, headers: &HeaderMap) -> Result<(Caller, Rights), ApiError> {
+        let texts = |artifacts: Prefixes| artifacts.to_texts().unwrap_or_else(|| vec![String::new()]);
+        if let Some(Reader { caller, readable }) = self.anonymous_reader(headers) {
+            let scopes = if self.anonymous.is_some() { Scopes::READ } else { Scopes::READ_PROJECTIONS };
+            let rights = Rights {
+                tenant: caller.tenant.to_string(),
+                author: None,
+                scopes: scopes.names(),
+                read_prefixes: texts(readable),
+                write_prefixes: Vec::new(),
+            };
+            return Ok((caller, rights));
+        }
+        let grant = self.any_grant(headers)?;
+        let rights = Rights {
+            tenant: grant.tenant.to_string(),
+            author: Some(grant.actor.to_string()),
+            scopes: grant.scopes.names(),
+            read_prefixes: texts(grant.readable()),
+            write_prefixes: texts(grant.writable()),
+        };
+        Ok((grant.into(), rights))
     }
 
     /// Returns the tenant and the holder of the request's token, if the token has a scope that is needed.
@@ -287,13 +319,13 @@ impl Access {
         !scopes.chain([of_managed]).any(|scopes| scopes.allow(Need::METRICS))
     }
 
-    fn grant(&self, headers: &HeaderMap, need: Need) -> Result<Grant, ApiError> {
+    pub(crate) fn grant(&self, headers: &HeaderMap, need: Need) -> Result<Grant, ApiError> {
         let grant = self.any_grant(headers)?;
         let scopes = match self.secrets {
             SecretKind::Token => grant.scopes,
             SecretKind::Session => grant.scopes.in_console(),
         };
-        if scopes.allow(need) { Ok(grant) } else { Err(forbidden(need)) }
+        if scopes.allow(need) { Ok(grant) } else { Err(forbidden(need, &grant)) }
     }
 
     fn any_grant(&self, headers: &HeaderMap) -> Result<Grant, ApiError> {
@@ -343,7 +375,9 @@ fn bearer(authorization: &HeaderValue) -> Option<&[u8]> {
 impl From<Refusal> for ApiError {
     fn from(refusal: Refusal) -> Self {
         let error = match refusal {
-            Refusal::NoRule { .. } | Refusal::NoAuthor(_) => Self::new(Kind::Forbidden, refusal.to_string()),
+            Refusal::NoRule { .. } | Refusal::NoAuthor(_) | Refusal::NoPrefix { .. } => {
+                Self::new(Kind::Forbidden, refusal.to_string())
+            }
             // The token may be valid, and another node may know that.
             Refusal::KeysPending(_) | Refusal::KeysUnavailable(_) | Refusal::TokensPending => {
                 Self::not_ready(refusal.to_string())
@@ -360,12 +394,15 @@ fn unauthenticated(detail: impl Into<String>, challenge: &'static str) -> ApiErr
     ApiError::new(Kind::Unauthenticated, detail).header(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge))
 }
 
-fn forbidden(need: Need) -> ApiError {
+fn forbidden(need: Need, grant: &Grant) -> ApiError {
     let names: Vec<_> = need.names().collect();
     // The scopes of a challenge are needed all together, so it names only the first.
     let challenge = format!("Bearer realm=\"plimsoll\", error=\"insufficient_scope\", scope=\"{}\"", names[0]);
-    ApiError::new(Kind::Forbidden, format!("the token lacks the scope `{}`", names.join("` or `")))
-        .header(header::WWW_AUTHENTICATE, HeaderValue::try_from(challenge).expect("the names of scopes are ASCII"))
+    ApiError::new(
+        Kind::Forbidden,
+        format!("the token lacks the scope `{}`{}", names.join("` or `"), grant.note_on_rules()),
+    )
+    .header(header::WWW_AUTHENTICATE, HeaderValue::try_from(challenge).expect("the names of scopes are ASCII"))
 }
 
 #[cfg(test)]
@@ -436,11 +473,14 @@ mod tests {
         assert_eq!(ask(&access, None, Scope::Read), Err(401));
         let ask = |authorization: &'static str| {
             let headers = HeaderMap::from_iter([(header::AUTHORIZATION, HeaderValue::from_static(authorization))]);
-            access.authorize_projections(&headers).map(|caller| (caller.tenant.into(), caller.has_token)).ok()
+            access
+                .authorize_projections(&headers)
+                .map(|Reader { caller, .. }| (caller.tenant.into(), caller.has_token))
+                .ok()
         };
         assert_eq!(ask("Bearer one"), Some(("a".to_owned(), true)));
         assert_eq!(ask("Bearer wrong"), None);
-        let caller = access.authorize_projections(&HeaderMap::new()).unwrap();
+        let caller = access.authorize_projections(&HeaderMap::new()).unwrap().caller;
         assert_eq!((caller.tenant.as_str(), caller.has_token), ("public", false));
     }
 

@@ -8,7 +8,9 @@ use std::str::FromStr;
 use plimsoll_cluster::net::cluster_key::ClusterKey;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::prefixes::PrefixLimits;
 
+use super::prefix_access::{PrefixError, PrefixLists};
 use super::scopes::{Grant, SECRET_BYTES_MAX, Scopes, TokenRule};
 
 /// The most tokens in the settings of a node. A cluster can have many more managed tokens.
@@ -70,7 +72,7 @@ impl BearerToken {
         let safe = secret.len() >= SECRET_BYTES_SAFE;
         let is_generated = secret.starts_with(GENERATED_PREFIX);
         Ok(Self {
-            grant: Grant { tenant, actor, scopes },
+            grant: Grant::new(tenant, actor, scopes, PrefixLimits::NONE),
             digest,
             session_digest,
             safe,
@@ -99,6 +101,18 @@ impl BearerToken {
         Ok(Self { grant: Grant { actor, ..self.grant }, ..self })
     }
 
+    /// Limits it to prefixes.
+    #[doc(hidden)]
+    pub fn limited(self, lists: PrefixLists<String>) -> Result<Self, PrefixError> {
+        let limits = lists.into_limits(self.grant.scopes)?;
+        Ok(Self { grant: Grant { limits, ..self.grant }, ..self })
+    }
+
+    #[doc(hidden)]
+    pub const fn limits(&self) -> &PrefixLimits {
+        &self.grant.limits
+    }
+
     /// The tenant it speaks for.
     #[must_use]
     pub const fn tenant(&self) -> &TenantId {
@@ -125,8 +139,12 @@ impl BearerToken {
     /// A hash of its secret and its rights, with which members compare their tokens. It is the same in all releases.
     #[doc(hidden)]
     pub fn fingerprint(&self) -> [u8; 32] {
-        let Grant { tenant, actor, scopes } = &self.grant;
-        blake3::hash(format!("{}:{tenant}:{}:{actor}", self.digest, scopes.bits()).as_bytes()).into()
+        let Grant { tenant, actor, scopes, limits, .. } = &self.grant;
+        let mut text = format!("{}:{tenant}:{}:{actor}", self.digest, scopes.bits());
+        if limits.is_limited() {
+            text.push_str(&serde_json::json!([limits.read.to_texts(), limits.write.to_texts()]).to_string());
+        }
+        blake3::hash(text.as_bytes()).into()
     }
 
     /// Whether another token has the same secret.

@@ -23,6 +23,7 @@ use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::error::{ApiError, STORE_RETRY};
 use super::https::Https;
+use super::prefix_access::Reader;
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::scopes::Need;
@@ -159,21 +160,24 @@ impl App {
 
     /// Authorizes a request on the data of its tenant, and applies the rate limit.
     pub fn authorize(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<Caller, ApiError> {
-        self.admit(|access| access.authorize(headers, need))
+        let caller = self.access_of_request().authorize(headers, need)?;
+        self.apply_rate_limit(&caller)?;
+        Ok(caller)
     }
 
     /// The same for a request that reads projections, which may be open where nothing else is.
-    pub fn authorize_projections(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
-        self.admit(|access| access.authorize_projections(headers))
+    pub fn authorize_projections(&self, headers: &HeaderMap) -> Result<Reader, ApiError> {
+        let reader = self.access_of_request().authorize_projections(headers)?;
+        self.apply_rate_limit(&reader.caller)?;
+        Ok(reader)
     }
 
-    fn admit(&self, authorize: impl FnOnce(&Access) -> Result<Caller, ApiError>) -> Result<Caller, ApiError> {
-        if let Some(sessions) = &self.sessions {
-            return authorize(sessions);
-        }
-        let caller = authorize(&self.access)?;
-        self.rate_limits.check(&caller)?;
-        Ok(caller)
+    fn access_of_request(&self) -> &Access {
+        self.sessions.as_deref().unwrap_or(&self.access)
+    }
+
+    fn apply_rate_limit(&self, caller: &Caller) -> Result<(), ApiError> {
+        if self.sessions.is_some() { Ok(()) } else { self.rate_limits.check(caller) }
     }
 
     /// Like [`App::authorize`], for a request that needs a token: returns the tenant and the actor.

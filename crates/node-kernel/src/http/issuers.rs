@@ -4,10 +4,12 @@
 //! [`options`] then turn its claims into a tenant, scopes and an author. A signature costs more than a whole read of a cursor, so tokens
 //! that have passed are remembered. Their expiry, and whether the keys have changed, is still checked for each request.
 
+mod claims;
 pub mod fetching;
 mod issuer;
 mod keys;
 pub mod options;
+mod prefix_template;
 pub mod refusal;
 mod refusal_log;
 mod signatures;
@@ -23,8 +25,9 @@ use plimsoll_wire::http::v1::{IssuerStatus, RefusedTokens};
 use quick_cache::sync::Cache;
 use tokio::time::{sleep, timeout};
 
+use self::claims::Claims;
 use self::issuer::{Issuer, Verified};
-use self::options::{Claims, IssuerOptions, Rule};
+use self::options::{IssuerOptions, Rule};
 use self::refusal::Refusal;
 use self::refusal_log::{Disclosure, RefusalLog};
 use super::scopes::Grant;

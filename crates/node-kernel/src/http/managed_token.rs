@@ -65,5 +65,6 @@ pub(super) fn check(
             return Some(Err(Refusal::Expired { at, now }));
         }
     }
-    Some(Ok(Grant { tenant: token.tenant.clone(), actor: token.name.clone(), scopes: Scopes::from_bits(token.scopes) }))
+    let scopes = Scopes::from_bits(token.scopes);
+    Some(Ok(Grant::new(token.tenant.clone(), token.name.clone(), scopes, token.limits.clone())))
 }

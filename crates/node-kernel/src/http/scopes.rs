@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use plimsoll_domain::id::{TenantId, TextRule};
 use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use thiserror::Error;
 
 /// The maximum length of a secret. Longer ones are not hashed.
@@ -73,6 +74,10 @@ impl Scopes {
     /// The default: to read and to write.
     pub const READ_WRITE: Self = Self(READ | WRITE);
 
+    /// What `anon_read` and `anon_projections` give.
+    pub(crate) const READ: Self = Self(READ);
+    pub(crate) const READ_PROJECTIONS: Self = Self(PROJECTIONS_READ);
+
     pub(crate) const OPERATOR: Self = Self(CLUSTER | BACKUP | TOKENS);
 
     #[doc(hidden)]
@@ -100,6 +105,11 @@ impl Scopes {
     #[doc(hidden)]
     pub const fn allow(self, need: Need) -> bool {
         self.0 & need.0 != 0
+    }
+
+    /// Whether all of them can be limited to prefixes.
+    pub(crate) const fn can_be_limited(self) -> bool {
+        self.0 & !(PROJECTIONS_READ | PROJECTIONS_WRITE) == 0
     }
 
     /// Whether one of them is about the token's own tenant.
@@ -144,7 +154,7 @@ impl Need {
     pub(crate) const METRICS: Self = Self(METRICS);
     pub const MANAGE_TOKENS: Self = Self(TOKENS);
     pub(crate) const MANAGE_CLUSTER: Self = Self(ADMIN | CLUSTER);
-    pub const DOWNLOAD_CLIENT: Self = Self(READ | WRITE | ADMIN | BACKUP | METRICS);
+    pub(crate) const DOWNLOAD_CLIENT: Self = Self(READ | WRITE | ADMIN | BACKUP | METRICS);
 
     /// Whether `anon_read` opens the route.
     pub(crate) const fn is_read(self) -> bool {
@@ -169,6 +179,43 @@ pub struct Grant {
     /// The holder, who is recorded as the author of changes.
     pub actor: Actor,
     pub(crate) scopes: Scopes,
+    pub(crate) limits: PrefixLimits,
+    /// Whether it comes from the first rule of an issuer, although later rules match too. Refusals then say so.
+    pub(crate) has_unused_rules: bool,
+}
+
+impl Grant {
+    pub(crate) const fn new(tenant: TenantId, actor: Actor, scopes: Scopes, limits: PrefixLimits) -> Self {
+        Self { tenant, actor, scopes, limits, has_unused_rules: false }
+    }
+
+    /// The artifacts that it can read. Without a scope for that, there are none.
+    pub(crate) fn readable(&self) -> Prefixes {
+        if self.scopes.allow(Need::READ_PROJECTIONS) { self.limits.read.clone() } else { Prefixes::of([]) }
+    }
+
+    pub(crate) fn writable(&self) -> Prefixes {
+        if self.scopes.allow(Need::POST_TRANSITIONS) { self.limits.write.clone() } else { Prefixes::of([]) }
+    }
+
+    /// Adds the rights of another grant of the same tenant, separately for reading and for writing.
+    pub(crate) fn add(&mut self, other: &Self) {
+        let (read, write) = (self.readable().union(&other.readable()), self.writable().union(&other.writable()));
+        let is_limited = self.limits.is_limited() || other.limits.is_limited();
+        self.scopes = Scopes(self.scopes.0 | other.scopes.0);
+        if is_limited {
+            self.limits = PrefixLimits { read, write };
+        }
+    }
+
+    /// The end of the detail of a 403.
+    pub(crate) const fn note_on_rules(&self) -> &'static str {
+        if self.has_unused_rules {
+            ". Several rules of its issuer match, and only the first applies unless the issuer has `combine_rules = true`"
+        } else {
+            ""
+        }
+    }
 }
 
 /// The tenant of some tokens, if they all have the same one. Those only for backups, metrics or tokens count if there is no other.

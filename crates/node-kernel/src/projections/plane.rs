@@ -15,8 +15,10 @@ use super::feed::source::{Sizes, Source};
 use super::metrics::{self, WriteCounters};
 use super::purging;
 use super::shared_scans::SharedScans;
+use crate::http::access::{Caller, Scope};
 use crate::http::app::App;
 use crate::http::error::ApiError;
+use crate::http::prefix_access::Poster;
 use crate::http::scopes::Need;
 use crate::tasks::health::Product;
 use crate::tasks::supervisor::Supervisor;
@@ -86,14 +88,27 @@ impl ProjectionPlane {
 
     /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
     /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
-    pub(super) fn authorize_write(&self, headers: &HeaderMap, need: Need) -> Result<(TenantId, Author), ApiError> {
-        let (tenant, actor) = self.app.identify(headers, need)?;
+    pub(super) fn authorize_write(&self, headers: &HeaderMap, scope: Scope) -> Result<(TenantId, Author), ApiError> {
+        let (tenant, actor) = self.app.identify(headers, scope)?;
+        self.require_members()?;
+        Ok((tenant, actor.into()))
+    }
+
+    /// The same for posts, which a token that is limited to prefixes can make too.
+    pub(super) fn authorize_posts(&self, headers: &HeaderMap) -> Result<Poster, ApiError> {
+        let poster = Poster::from(self.app.access.grant(headers, Need::POST_TRANSITIONS)?);
+        self.app.rate_limits.check(&Caller::with_token(&poster.tenant))?;
+        self.require_members()?;
+        Ok(poster)
+    }
+
+    fn require_members(&self) -> Result<(), ApiError> {
         self.app.require_cluster()?;
         if self.app.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
             let detail = "the node is new, and has not reached the members of its cluster yet";
             return Err(ApiError::not_ready(detail));
         }
-        Ok((tenant, actor.into()))
+        Ok(())
     }
 
     /// Call this before a write of projections: see [`clock_checked`](plimsoll_cluster::cluster::Cluster::clock_checked).

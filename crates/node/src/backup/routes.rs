@@ -15,7 +15,7 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::tokens::TokenId;
+use plimsoll_domain::tokens::{TokenEntry, TokenId};
 use plimsoll_node_kernel::http::access::Caller;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
@@ -28,6 +28,7 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::Position;
 use plimsoll_wire::backup::{PIECE_BYTES, encode_records};
 use plimsoll_wire::http::v1::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
+use plimsoll_wire::peer::management::Tokens;
 use plimsoll_wire::problem::Kind;
 use plimsoll_wire::record::ledger::{Entry, encode_entry};
 use plimsoll_wire::record::token::encode_token_entry;
@@ -247,11 +248,21 @@ async fn get_backup_facts(
         OfBackup,
     ),
 )]
-async fn get_backup_tokens(app: App, _: BackupReader, Query(AfterCursor { after }): Query<AfterCursor>) -> Response {
+async fn get_backup_tokens(
+    app: App,
+    _: BackupReader,
+    Query(AfterCursor { after }): Query<AfterCursor>,
+    headers: HeaderMap,
+) -> Response {
     let known = app.managed_tokens.read();
-    let entries = Vec::from_iter(known.set.after(Some(TokenId::new(after))).take(PAGE_ITEMS));
+    let rest = known.set.after(Some(TokenId::new(after)));
+    let Tokens(entries) = if tokens::knows_prefixes(&headers) {
+        Tokens::page_of(rest.cloned())
+    } else {
+        Tokens::page_of(rest.filter_map(TokenEntry::for_earlier_release))
+    };
     let cursor = entries.last().map_or(after, |entry| entry.id.number());
-    page_of(cursor, entries.into_iter().map(encode_token_entry))
+    page_of(cursor, entries.iter().map(encode_token_entry))
 }
 
 /// Read a page of a tenant's events for a backup

@@ -121,7 +121,6 @@ fn text_of(value: &Value) -> Result<String, BrokenRule> {
 }
 
 fn set_tokens(config: &mut Config, tables: &[Value]) -> Result<(), BrokenRule> {
-    let tables = tables.iter().filter_map(Value::as_table);
     let tokens = (1..).zip(tables).map(|(place, table)| token(table).map_err(|rule| rule.at(format!("token {place}"))));
     let tokens = tokens.collect::<Result<_, _>>()?;
     config.set_tokens(tokens)
@@ -129,8 +128,8 @@ fn set_tokens(config: &mut Config, tables: &[Value]) -> Result<(), BrokenRule> {
 
 /// One of `[[tokens]]`. Its fields are read by hand: a derived reader's errors quote what they did not expect, and that
 /// may be the secret, even as the name of a field.
-fn token(table: &Table) -> Result<BearerToken, BrokenRule> {
-    if !table.keys().all(|key| TOKEN_KEYS.contains(&key.as_str())) {
+fn token(table: &Value) -> Result<BearerToken, BrokenRule> {
+    if !table.as_table().into_iter().flat_map(Table::keys).all(|key| TOKEN_KEYS.contains(&key.as_str())) {
         return Err(format!("must have no keys but {}", TOKEN_KEYS.join(", ")).into());
     }
     let [tenant, secret] = ["tenant", "secret"].map(|key| match table.get(key) {
@@ -148,11 +147,11 @@ fn token(table: &Table) -> Result<BearerToken, BrokenRule> {
         Some(Value::String(name)) => token.and_then(|token| token.named(name)),
         Some(_) => return Err("its name must be a text".into()),
     };
-    named.map_err(BrokenRule::new)
+    named.map_err(BrokenRule::new)?.limited(issuers::options::prefix_lists(table)?).map_err(BrokenRule::new)
 }
 
 /// The keys of `[[tokens]]`.
-const TOKEN_KEYS: [&str; 4] = ["tenant", "secret", "scopes", "name"];
+const TOKEN_KEYS: [&str; 6] = ["tenant", "secret", "scopes", "name", "prefixes", "write_prefixes"];
 
 /// Scopes as a line of tokens has them.
 fn scopes_text(value: &Value) -> Result<String, BrokenRule> {

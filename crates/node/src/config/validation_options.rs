@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
 use super::compared::ComparedSettings;
@@ -30,6 +31,8 @@ pub struct ValidationOptions {
     pub(crate) repositories: Vec<RepositoryOptions>,
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) issuers: Vec<IssuerOptions>,
+    /// The artifacts that `anon_projections` opens.
+    pub(crate) anonymous_prefixes: Prefixes,
     pub(crate) bootstrap: Bootstrap,
     /// Whether `bootstrap` was set. Otherwise it depends on the cluster key.
     pub(crate) is_bootstrap_set: bool,

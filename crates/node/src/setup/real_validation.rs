@@ -67,6 +67,7 @@ impl ValidationSetup {
         let options = &config.validation;
         Self {
             issuers: options.issuers.clone(),
+            anonymous_prefixes: options.anonymous_prefixes.clone(),
             bootstrap: options.bootstrap,
             voter_replacement: options.voter_replacement,
             cluster_key_file: options.cluster_key_file.clone(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_cluster::net::Listener;
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 
 use crate::config::compared::ComparedSettings;
@@ -36,6 +37,8 @@ pub struct ValidationSetup {
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,
     pub(crate) issuers: Vec<IssuerOptions>,
+    /// The artifacts that `anon_projections` opens.
+    pub(crate) anonymous_prefixes: Prefixes,
     pub(crate) bootstrap: Bootstrap,
     pub(crate) voter_replacement: VoterReplacement,
     pub(crate) cluster_key_file: Option<PathBuf>,

@@ -1,4 +1,4 @@
-//! The routes below `/tokens`. They need no quorum and no ledger, so they work at a node that is cut off.
+//! The routes below `/tokens`, and `/whoami`. They need no quorum and no ledger, so they work at a node that is cut off.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +19,13 @@ use plimsoll_node_kernel::http::extract::{NoQuery, Query, any_text, from_json, r
 use plimsoll_node_kernel::http::managed_token::NewSecret;
 use plimsoll_node_kernel::http::mounted::Mounted;
 use plimsoll_node_kernel::http::page::{self, List, Paging};
+use plimsoll_node_kernel::http::prefix_access::PrefixLists;
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::http::scopes::{Need, SCOPE_NAMES, Scopes};
 use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::error::Fence;
-use plimsoll_wire::http::v1::{CreatedToken, MemberName, NewToken, RevokedToken, TokenPage};
-use plimsoll_wire::peer::MANAGES_TOKENS;
+use plimsoll_wire::http::v1::{CreatedToken, MemberName, NewToken, RevokedToken, Rights, TokenPage};
+use plimsoll_wire::peer::{HAS_PREFIXES, MANAGES_TOKENS};
 use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -38,12 +39,16 @@ const TOKENS: List = List::with_letter(b'z');
 const LIFETIME_MAX_S: u64 = 36_500 * 86_400;
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<Entropy>> {
-    OpenApiRouter::new().routes(routes!(create_token, list_tokens)).routes(routes!(revoke_token))
+    OpenApiRouter::new()
+        .routes(routes!(create_token, list_tokens))
+        .routes(routes!(revoke_token))
+        .routes(routes!(get_rights))
 }
 
 problems! {
     OfCreation with JSON_BODY: UpgradeNeeded, QuotaExceeded, DiskFull;
     OfList: UpgradeNeeded;
+    OfRights;
     OfRevocation: UpgradeNeeded, NotFound, InvalidField, DiskFull;
 }
 
@@ -93,7 +98,7 @@ async fn create_token(
     let now = app.clock.time();
     let entry = TokenEntry::created(secret.id, parse(request, &secret, manager.name.clone(), now)?);
 
-    app.require_protocol(MANAGES_TOKENS)?;
+    app.require_protocol(if entry.is_limited() { HAS_PREFIXES } else { MANAGES_TOKENS })?;
     require_replication(&app, "no token was created")?;
     if app.managed_tokens.read().set.valid(now).count() >= VALID_TOKENS_MAX {
         let detail = format!("the cluster has its limit of {VALID_TOKENS_MAX} valid tokens: revoke some first");
@@ -120,10 +125,13 @@ fn parse(request: NewToken, secret: &NewSecret, created_by: Actor, now: UnixNano
             return Err(invalid("expires_in_s", format!("must be from 1 to {LIFETIME_MAX_S}, which is 100 years")));
         }
     };
+    let lists = PrefixLists { both: request.prefixes, write: request.write_prefixes };
+    let limits = lists.into_limits(scopes).map_err(|error| invalid(error.field, error.rule))?;
     Ok(ManagedToken {
         name: Actor::parse(request.name).map_err(|rule| invalid("name", rule))?,
         tenant: TenantId::parse(request.tenant).map_err(|rule| invalid("tenant", rule))?,
         scopes: scopes.bits(),
+        limits,
         digest: secret.digest,
         session_digest: secret.session_digest,
         created_by,
@@ -201,6 +209,22 @@ async fn revoke_token(
     tracing::info!(%id, by = manager.name.as_str(), unconfirmed = unconfirmed.len(), "an API token was revoked");
     require_replication(&app, "the token is revoked only here")?;
     Ok(json(&RevokedToken { token: describe(), unconfirmed }))
+}
+
+/// Read the rights of your own token
+///
+/// Any valid token can ask, and so can a request without one if the node allows anonymous reads. A page can use it to hide the buttons that
+/// its user may not use.
+#[utoipa::path(
+    get,
+    path = "/whoami",
+    responses((status = 200, description = "What the request's token may do.", body = Rights), OfRights),
+)]
+async fn get_rights(app: App, head: Parts) -> Result<Response, ApiError> {
+    let (caller, rights) = app.access.rights(&head.headers)?;
+    app.rate_limits.check(&caller)?;
+    NoQuery::of(&head.uri)?;
+    Ok(([(header::CACHE_CONTROL, "no-store")], json(&rights)).into_response())
 }
 
 /// Returns the members that have not confirmed the entry.

@@ -5,12 +5,13 @@
 //! 3 need no rows: the history has them.
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::Fact;
+use plimsoll_domain::projection::{Fact, FactKey};
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_wire::record::v1;
+use plimsoll_wire::record::v1::{self, StoredFact};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
+use crate::projection::commit::losing_contents::without_own_values;
 use crate::projection::layout;
 use crate::projection::projections::Projections;
 use crate::projection::shared::ConflictCounts;
@@ -37,6 +38,22 @@ impl Projections {
         let rows =
             self.engine.scan(Table::Meta, KeyRange::prefix(&layout::reuses(tenant, artifact)), Direction::Forward);
         rows.map(|row| Ok(v1::decode_fact(&row?.1)?.fact)).collect()
+    }
+
+    /// The rows of losing contents that still have values of their own, as releases before 0.1.9 wrote them, without those values.
+    pub(super) async fn scrubbed_losing_contents(&self) -> Result<Vec<(Vec<u8>, Option<Vec<u8>>)>, ReadError> {
+        let mut rows = Vec::new();
+        for row in self.engine.scan(Table::Meta, KeyRange::prefix(layout::REUSE_PREFIX), Direction::Forward) {
+            let (key, value) = row?;
+            let StoredFact { tenant, fact: lost } = v1::decode_fact(&value)?;
+            let standing = self.facts_by_key(&[FactKey::of(&tenant, &lost)])?.pop().flatten();
+            let scrubbed = standing.map(|standing| without_own_values(&lost, &standing.fact));
+            if scrubbed.as_ref() != Some(&lost) {
+                rows.push((key, scrubbed.map(|fact| v1::encode_fact(&tenant, &fact))));
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(rows)
     }
 
     /// The artifacts of a tenant that have such losing contents, each with the stamp of one. It reads `looked_at_max` rows of all tenants.

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_domain::projection::{AttributeFilter, Metadata, Projection, SearchTerm, Token, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, ScannedHead};
 
-use crate::engine::{Direction, KeyRange, Table};
+use crate::engine::{Direction, EngineError, KeyRange, Row, Table};
 use crate::error::ReadError;
 use crate::projection::commit::committer::token_of;
 use crate::projection::history::Retirement;
@@ -67,6 +68,8 @@ impl Summary {
 pub struct ListFilter<'a> {
     /// What their ids begin with. No other rows are read.
     pub prefix: &'a str,
+    /// The artifacts that the reader may see, if those are not all. No other rows are read either.
+    pub within: Option<&'a Prefixes>,
     pub status: Option<&'a Status>,
     /// The group of their statuses.
     pub group: Option<&'a str>,
@@ -170,7 +173,7 @@ impl Projections {
     /// A page of the latest retirements of artifacts, as far as they are from `since` or later.
     pub async fn retirements(
         &self,
-        tenant: &TenantId,
+        (tenant, within): (&TenantId, &Prefixes),
         since: UnixNanos,
         after: Option<&ArtifactId>,
         limit: usize,
@@ -178,7 +181,7 @@ impl Projections {
         let is_retired = |_: &str, head: &ScannedHead<'_>| {
             Ok(head.base.projection.tombstone.is_some_and(|tombstone| tombstone.time >= since))
         };
-        let all = (tenant, ListFilter::default());
+        let all = (tenant, ListFilter { within: Some(within), ..ListFilter::default() });
         let ListPage { items: artifacts, next, .. } =
             self.page_of_heads(all, |_| true, is_retired, |artifact, _| Some(artifact), after, limit).await?;
         let mut items = Vec::with_capacity(artifacts.len());
@@ -188,10 +191,28 @@ impl Projections {
         Ok(Page { items, next })
     }
 
+    /// The rows of the heads that a list looks at, by id, from the one after `after` on.
+    pub(super) fn heads(
+        &self,
+        tenant: &TenantId,
+        ListFilter { prefix, within, .. }: ListFilter<'_>,
+        after: Option<&ArtifactId>,
+    ) -> impl Iterator<Item = Result<Row, EngineError>> + use<'_> {
+        let mut ranges = Vec::new();
+        for prefix in within.map_or_else(|| vec![prefix], |within| within.below(prefix)) {
+            let after = after.filter(|after| after.as_str() >= prefix);
+            if after.is_none_or(|after| after.as_str().starts_with(prefix)) {
+                let after = after.map(|after| layout::head(tenant, after));
+                ranges.push(KeyRange::prefix_after(&layout::head_of_text(tenant, prefix), after));
+            }
+        }
+        ranges.into_iter().flat_map(|range| self.engine.scan(Table::Head, range, Direction::Forward))
+    }
+
     /// A page of the items that `item` makes of the artifacts whose ids begin with a prefix and match, and whose heads are selected.
     async fn page_of_heads<Item>(
         &self,
-        (tenant, ListFilter { prefix, as_of, .. }): (&TenantId, ListFilter<'_>),
+        (tenant, filter): (&TenantId, ListFilter<'_>),
         matches: impl Fn(&str) -> bool,
         mut selects: impl FnMut(&str, &ScannedHead<'_>) -> Result<bool, RecordError>,
         item: fn(ArtifactId, Projection) -> Option<Item>,
@@ -199,17 +220,10 @@ impl Projections {
         limit: usize,
     ) -> Result<ListPage<Item, ArtifactId>, ReadError> {
         let mut page = ListPage { items: Vec::new(), next: None, unknown: UnknownArtifacts::default() };
-        // The page of another list may begin outside the prefix.
-        let after = after.filter(|after| after.as_str() >= prefix);
-        if after.is_some_and(|after| !after.as_str().starts_with(prefix)) {
-            return Ok(page);
-        }
-        let after = after.map(|after| layout::head(tenant, after));
-        let range = KeyRange::prefix_after(&layout::head_of_text(tenant, prefix), after);
         let mut newest = 0;
         let mut last = None;
         let mut bytes = 0;
-        for (looked_at, row) in self.engine.scan(Table::Head, range, Direction::Forward).enumerate() {
+        for (looked_at, row) in self.heads(tenant, filter, after).enumerate() {
             if page.items.len() == limit || looked_at == PAGE_ROWS_MAX || bytes >= PAGE_ATTRIBUTE_BYTES_MAX {
                 page.next = last;
                 break;
@@ -224,7 +238,9 @@ impl Projections {
             if !matches(name) {
                 continue;
             }
-            let Some(value) = self.row_as_of((tenant, name), value, as_of, &mut page.unknown).await? else { continue };
+            let Some(value) = self.row_as_of((tenant, name), value, filter.as_of, &mut page.unknown).await? else {
+                continue;
+            };
             let head = v2::scan_head(&value)?;
             // Also of what is left out: an item that is hidden by a change not yet durable must not be missing.
             newest = newest.max(head.base.sequence);

@@ -11,7 +11,6 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, ScannedHead};
 
-use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::layout;
 use crate::projection::pages::{ListFilter, ListPage, PAGE_ATTRIBUTE_BYTES_MAX, Selector, Summary, YIELD_ROWS};
@@ -151,20 +150,26 @@ impl Projections {
     async fn scan(
         &self,
         tenant: &TenantId,
-        ListFilter { prefix, as_of, .. }: ListFilter<'_>,
+        filter: ListFilter<'_>,
         mut visit: impl FnMut(&str, UnixNanos, ScannedHead<'_>) -> Result<(), RecordError>,
     ) -> Result<(bool, UnknownArtifacts), ReadError> {
         let mut unknown = UnknownArtifacts::default();
-        let range = KeyRange::prefix(&layout::head_of_text(tenant, prefix));
         let mut projected = 0;
         let mut newest = 0;
-        for (looked_at, row) in self.engine.scan(Table::Head, range, Direction::Forward).enumerate() {
+        for (looked_at, row) in self.heads(tenant, filter, None).enumerate() {
             if looked_at % YIELD_ROWS == YIELD_ROWS - 1 {
                 tokio::task::yield_now().await;
             }
             let (key, value) = row?;
             let id = layout::head_artifact(tenant, &key).unwrap_or_default();
-            let Some(value) = self.row_as_of((tenant, id), value, as_of, &mut unknown).await? else { continue };
+            // An artifact that was absent then has cost a read of its history too.
+            let Some(value) = self.row_as_of((tenant, id), value, filter.as_of, &mut unknown).await? else {
+                projected += 1;
+                if projected > SCANNED_MAX {
+                    break;
+                }
+                continue;
+            };
             let head = v2::scan_head(&value)?;
             newest = newest.max(head.base.sequence);
             let Some(since) = head.base.projection.winner.as_ref().map(Winner::since) else { continue };

@@ -77,6 +77,18 @@ async fn the_past_is_unknown_after_a_purge_and_before_the_last_two_deletions() {
     assert_eq!(statuses_at(&store, times).await, ["unknown", "unknown", "unknown", "unknown", "absent"]);
 }
 
+#[tokio::test]
+async fn a_deletion_that_is_due_for_its_purge_is_not_redone() {
+    let store = Fixture::memory();
+    store.accept(draft("a", "t-1", "kept")).await;
+    store.retire("a").await;
+    store.repair(Repair::Undo, deletion_of("a")).await;
+    store.projections.purge(pause(&store)).await.unwrap();
+    store.repair(Repair::Redo, deletion_of("a")).await;
+    store.projections.purge(pause(&store)).await.unwrap();
+    assert_eq!(statuses_at(&store, [pause(&store)]).await, ["kept"]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(small_or_full(8, 48)))]
 

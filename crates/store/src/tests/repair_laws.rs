@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use plimsoll_domain::projection::{Repair, Selection};
+use plimsoll_domain::projection::{IdScope, Repair, Selection};
 use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1::StoredFact;
 use proptest::prelude::*;
@@ -18,7 +18,7 @@ const ARTIFACTS: [&str; 3] = ["a", "b", "c"];
 #[derive(Debug, Clone)]
 enum Operation {
     /// Each artifact has one content for an id, and all artifacts use the same few ids.
-    Post(&'static str, u8),
+    Post(&'static str, u8, IdScope),
     Delete(&'static str),
     /// Of the transitions with an id, or else of the deletions.
     Repair(Repair, Option<u8>),
@@ -29,7 +29,8 @@ fn operations() -> impl Strategy<Value = Vec<(usize, Operation)>> {
     let artifacts = || prop::sample::select(ARTIFACTS.to_vec());
     let repairs = prop::sample::select(vec![Repair::Undo, Repair::Redo, erasure_of("Title")]);
     let operation = prop_oneof![
-        6 => (artifacts(), 0..4_u8).prop_map(|(artifact, id)| Operation::Post(artifact, id)),
+        5 => (artifacts(), 0..4_u8).prop_map(|(artifact, id)| Operation::Post(artifact, id, IdScope::Tenant)),
+        2 => (artifacts(), 0..4_u8).prop_map(|(artifact, id)| Operation::Post(artifact, id, IdScope::Artifact)),
         1 => artifacts().prop_map(Operation::Delete),
         3 => (repairs, prop::option::weighted(0.8, 0..4_u8)).prop_map(|(repair, id)| Operation::Repair(repair, id)),
         4 => any::<Index>().prop_map(Operation::Receive),
@@ -58,9 +59,15 @@ async fn play(
         }
         let store = &stores[*node];
         match operation {
-            Operation::Post(name, id) => {
+            Operation::Post(name, id, id_scope) => {
                 let posted = titled(draft(name, &format!("t-{id}"), &format!("s-{id}")), &format!("Title {id}"));
-                if store.post(with_refs(posted, vec![pending(&id.to_string())])).await.is_ok() {
+                let posted = Post { id_scope: *id_scope, ..post(with_refs(posted, vec![pending(&id.to_string())])) };
+                let is_accepted = store.projections.submit(&store.tenant, posted).await.is_ok();
+                assert!(
+                    is_accepted || *id_scope == IdScope::Tenant,
+                    "a limited writer meets no id of another artifact"
+                );
+                if is_accepted {
                     acknowledged.insert((*name, *id));
                 }
             }
@@ -97,6 +104,29 @@ async fn state(store: &Fixture) -> Vec<(Option<Whole>, Option<Token>)> {
     state
 }
 
+/// Such a transition claims its id only until its two forms meet. A store that sees another claim before then withdraws that one, which is
+/// a new version of its fact. Readers see no difference, and the other stores get it like any version.
+fn has_post_in_both_scopes(operations: &[(usize, Operation)]) -> bool {
+    let posts_in = |wanted: IdScope| {
+        BTreeSet::from_iter(operations.iter().filter_map(|(_, operation)| match operation {
+            Operation::Post(name, id, scope) if *scope == wanted => Some((*name, *id)),
+            _ => None,
+        }))
+    };
+    !posts_in(IdScope::Tenant).is_disjoint(&posts_in(IdScope::Artifact))
+}
+
+/// One round, in which each store gets what all have had before it.
+async fn exchange(stores: &[Fixture]) {
+    let mut facts = Vec::new();
+    for store in stores {
+        facts.extend(store.all().await);
+    }
+    for store in stores {
+        absorb(store, facts.clone()).await;
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(small_or_full(8, 48)))]
 
@@ -117,10 +147,13 @@ proptest! {
             }
             for store in &stores[..NODES] {
                 absorb(store, versions.clone()).await;
-                assert_eq!(store.projections.fingerprint().unwrap(), stores[NODES].projections.fingerprint().unwrap());
                 assert_eq!(state(store).await, state(&stores[NODES]).await);
             }
+            if has_post_in_both_scopes(&operations) {
+                exchange(&stores).await;
+            }
             for store in &stores {
+                assert_eq!(store.projections.fingerprint().unwrap(), stores[NODES].projections.fingerprint().unwrap());
                 anti_entropy::check(store);
                 packs::check(store, 2).await;
                 for (name, id) in &acknowledged {

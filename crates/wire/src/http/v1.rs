@@ -74,7 +74,7 @@ pub use states::{
     PullRequestState, RefKind, RefReason, RemainderReason, RepositoryState, RequestState, RunnerKind, SideKind,
     SourceKind, StepKind, StepState, Strategy, TokenSource, TokenState, WaitKind,
 };
-pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, TokenPage};
+pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, LOG_PRODUCER, NearestGreen, PostIngest, PutQueue, RenewLease,

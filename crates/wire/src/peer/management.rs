@@ -12,15 +12,22 @@ use plimsoll_domain::tokens::{TokenEntry, TokenId, TokenSummary};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::FrameError;
 use super::v1::Condition;
+use super::{FrameError, HAS_PREFIXES, MANAGES_TOKENS};
 use crate::compact;
+use crate::record::token::{LimitedEntry, StoredEntry};
 
 /// The version that brought these frames.
 const SCHEMA: u8 = 20;
 
-/// The most entries in a page of [`Tokens`]. An entry has less than 400 bytes.
+/// The version that brought pages of [`Tokens`] with prefixes.
+const LIMITED_SCHEMA: u8 = 23;
+
+/// The most entries in a page of [`Tokens`]. An entry has less than 400 bytes, apart from its prefixes.
 pub const TOKENS_PER_PAGE: usize = 1_000;
+
+/// A page also ends with the entry that brings its prefixes to this size.
+const PREFIX_BYTES_PER_PAGE: usize = 256 << 10;
 
 pub trait Frame: Serialize + DeserializeOwned {
     /// Writes the frame with its length.
@@ -36,7 +43,6 @@ pub trait Frame: Serialize + DeserializeOwned {
 impl Frame for AskReport {}
 impl Frame for Report {}
 impl Frame for AskTokens {}
-impl Frame for Tokens {}
 impl Frame for InitRequest {}
 impl Frame for InitPromise {}
 
@@ -67,9 +73,67 @@ pub struct AskTokens {
     pub after: Option<TokenId>,
 }
 
+impl AskTokens {
+    /// Writes the frame for a peer of this version. Its schema tells the peer whether the caller can read limited tokens.
+    pub fn encode_for(&self, version: u16) -> Vec<u8> {
+        super::encode(if version < HAS_PREFIXES { SCHEMA } else { LIMITED_SCHEMA }, self)
+    }
+
+    /// Returns the request, and a version that its caller speaks.
+    pub fn decode_with_version(frame: &[u8]) -> Result<(Self, u16), FrameError> {
+        if let [_, LIMITED_SCHEMA, ..] = frame {
+            return Ok((super::decode(LIMITED_SCHEMA, frame)?, HAS_PREFIXES));
+        }
+        Ok((Self::decode(frame)?, MANAGES_TOKENS))
+    }
+}
+
 /// Entries in the order of their ids. A page that is not full is the last.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tokens(#[serde(with = "compact")] pub Vec<TokenEntry>);
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tokens(pub Vec<TokenEntry>);
+
+impl Tokens {
+    /// The first entries that fit into a page.
+    pub fn page_of(entries: impl Iterator<Item = TokenEntry>) -> Self {
+        let mut page = Vec::new();
+        let mut bytes = 0;
+        for entry in entries.take(TOKENS_PER_PAGE) {
+            bytes += prefix_bytes(&entry);
+            page.push(entry);
+            if bytes >= PREFIX_BYTES_PER_PAGE {
+                break;
+            }
+        }
+        Self(page)
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.0.len() >= TOKENS_PER_PAGE || self.0.iter().map(prefix_bytes).sum::<usize>() >= PREFIX_BYTES_PER_PAGE
+    }
+
+    /// Writes the frame with its length. With a limited token, only peers of version 23 or later can read it.
+    pub fn encode(&self) -> Vec<u8> {
+        if self.0.iter().any(TokenEntry::is_limited) {
+            super::encode(LIMITED_SCHEMA, &Vec::from_iter(self.0.iter().map(LimitedEntry::from)))
+        } else {
+            super::encode(SCHEMA, &Vec::from_iter(self.0.iter().map(StoredEntry::of_unlimited)))
+        }
+    }
+
+    pub fn decode(frame: &[u8]) -> Result<Self, FrameError> {
+        if let [_, LIMITED_SCHEMA, ..] = frame {
+            let entries: Vec<LimitedEntry> = super::decode(LIMITED_SCHEMA, frame)?;
+            return Ok(Self(entries.into_iter().map(TokenEntry::from).collect()));
+        }
+        let entries: Vec<StoredEntry> = super::decode(SCHEMA, frame)?;
+        Ok(Self(entries.into_iter().map(TokenEntry::from).collect()))
+    }
+}
+
+fn prefix_bytes(entry: &TokenEntry) -> usize {
+    let lists = entry.token.iter().flat_map(|token| [&token.limits.read, &token.limits.write]);
+    lists.flat_map(|list| list.listed().unwrap_or_default()).map(|prefix| prefix.as_str().len()).sum()
+}
 
 /// What a member does for `plimsoll cluster init`, besides giving its promise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

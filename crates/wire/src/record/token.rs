@@ -1,16 +1,20 @@
 //! A managed API token or its revocation, as notes, backups and peers have it.
 
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::{ManagedToken, TokenEntry, TokenId};
 use serde::de::Error;
 use serde::{Deserialize, Serialize};
 
-use super::{RecordError, decode, encode};
+use super::{RecordError, decode, encode, schema_of};
 use crate::compact::{self, Compact};
 
 const SCHEMA: u8 = 1;
+
+/// A token with prefixes. Releases before 0.1.9 cannot read it.
+const LIMITED_SCHEMA: u8 = 2;
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "ManagedToken")]
@@ -20,6 +24,8 @@ struct TokenFields {
     #[serde(with = "compact")]
     tenant: TenantId,
     scopes: u16,
+    #[serde(skip)]
+    limits: PrefixLimits,
     #[serde(with = "compact")]
     digest: Digest,
     #[serde(with = "compact")]
@@ -49,22 +55,71 @@ impl From<StoredEntry> for TokenEntry {
     }
 }
 
-impl Compact for TokenEntry {
-    type Packed = StoredEntry;
+/// An entry, and the prefixes of its token.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LimitedEntry {
+    entry: StoredEntry,
+    #[serde(with = "compact")]
+    read: Prefixes,
+    #[serde(with = "compact")]
+    write: Prefixes,
+}
 
-    fn pack(&self) -> StoredEntry {
-        StoredEntry { id: self.id, token: self.token.clone().map(StoredToken), is_revoked: self.is_revoked }
+impl StoredEntry {
+    /// It has no place for prefixes, so a limited token would come out unlimited.
+    ///
+    /// # Panics
+    /// If the token is limited.
+    pub(crate) fn of_unlimited(entry: &TokenEntry) -> Self {
+        assert!(!entry.is_limited(), "a limited token is never written without its prefixes");
+        LimitedEntry::from(entry).entry
+    }
+}
+
+impl From<&TokenEntry> for LimitedEntry {
+    fn from(TokenEntry { id, token, is_revoked }: &TokenEntry) -> Self {
+        let PrefixLimits { read, write } = token.as_ref().map(|token| token.limits.clone()).unwrap_or_default();
+        let entry = StoredEntry { id: *id, token: token.clone().map(StoredToken), is_revoked: *is_revoked };
+        Self { entry, read, write }
+    }
+}
+
+impl From<LimitedEntry> for TokenEntry {
+    fn from(LimitedEntry { entry, read, write }: LimitedEntry) -> Self {
+        let entry = Self::from(entry);
+        let token = entry.token.map(|token| ManagedToken { limits: PrefixLimits { read, write }, ..token });
+        Self { token, ..entry }
+    }
+}
+
+impl Compact for Prefixes {
+    type Packed = Option<Vec<String>>;
+
+    fn pack(&self) -> Self::Packed {
+        self.to_texts()
     }
 
-    fn unpack<E: Error>(stored: StoredEntry) -> Result<Self, E> {
-        Ok(stored.into())
+    fn unpack<E: Error>(texts: Self::Packed) -> Result<Self, E> {
+        Ok(Option::<Vec<ArtifactId>>::unpack(texts)?.map_or(Self::ALL, Self::of))
     }
 }
 
 pub fn encode_token_entry(entry: &TokenEntry) -> Vec<u8> {
-    encode(SCHEMA, &entry.pack())
+    if entry.is_limited() {
+        encode(LIMITED_SCHEMA, &LimitedEntry::from(entry))
+    } else {
+        encode(SCHEMA, &StoredEntry::of_unlimited(entry))
+    }
 }
 
 pub fn decode_token_entry(record: &[u8]) -> Result<TokenEntry, RecordError> {
-    decode::<StoredEntry>(SCHEMA, record).map(TokenEntry::from)
+    if is_of_limited_token(record) {
+        decode::<LimitedEntry>(LIMITED_SCHEMA, record).map(TokenEntry::from)
+    } else {
+        decode::<StoredEntry>(SCHEMA, record).map(TokenEntry::from)
+    }
+}
+
+pub(crate) fn is_of_limited_token(record: &[u8]) -> bool {
+    schema_of(record) == Some(LIMITED_SCHEMA)
 }

@@ -50,3 +50,18 @@ fn an_erased_title_is_not_posted_again_but_its_correction_is() {
     project.track_all(&["*.md"]);
     assert_eq!(get()["title"], "Version 1");
 }
+
+#[test]
+fn an_erased_title_stays_away_even_if_its_transition_is_hidden_or_undone() {
+    for removal in ["artifacts delete a", "artifacts undo --artifact a --yes"] {
+        let project = Project::new();
+        let command = |line: &str| run(&project.node.url, &Vec::from_iter(line.split(' ')));
+        project.commit(&[("a.md", "draft")]);
+        project.track_all(&["*.md"]);
+        assert_eq!(command(removal).code, 0);
+        repair(&project, "erase --artifact a --field title");
+        assert_eq!(command("set a draft").code, 0);
+        assert_eq!(project.track(&["*.md"]).json()["titles"], 0, "{removal}");
+        assert!(command("get a").json()["title"].is_null(), "{removal}");
+    }
+}

@@ -85,6 +85,10 @@ fn a_follower_gets_every_status_and_misses_none_from_any_printed_position() {
         let is_all = delivered.ends_with(&Vec::from_iter(statuses[index + 1..].iter().map(ToString::to_string)));
         assert!(is_all && !delivered.contains(&"t-0".to_owned()), "after line {index}: {delivered:?}");
     }
+    // The missed writes are older than the duration by now.
+    std::thread::sleep(std::time::Duration::from_millis(1_100));
+    let mut late = follow(&["--since", "1s", "--from", lines[0]["position"].as_str().unwrap()]);
+    assert!(next(&mut late)["transition_id"].is_string());
     assert!(next(&mut follower)["transition_id"].is_null());
     assert_eq!(store.run("artifacts undo --transition merged --yes").code, 0);
     let again = next(&mut follower);

@@ -10,6 +10,7 @@ use plimsoll_node::config::Sources;
 use tokio::time::sleep;
 
 use super::distance::Distance;
+use super::issuer::Issuer;
 use super::node_setup::{Port, Setup};
 use super::settling;
 use crate::dev::node_control::NodeControl;
@@ -31,6 +32,7 @@ pub(super) struct Cluster {
     regions: Vec<Region>,
     /// A node has the index of its region.
     control: NodeControl,
+    issuer: Issuer,
 }
 
 pub(super) struct Region {
@@ -45,7 +47,12 @@ pub(super) struct Region {
 
 impl Cluster {
     /// All nodes are stopped at first.
-    pub(super) fn prepare(folder: &Path, cors_origins: Option<&str>) -> Result<Self, Failure> {
+    pub(super) fn prepare(
+        folder: &Path,
+        cors_origins: Option<&str>,
+        issuer: Issuer,
+        settings: &(PathBuf, String),
+    ) -> Result<Self, Failure> {
         let mut regions = Vec::new();
         let mut control = NodeControl::default();
         let mut seed: Option<String> = None;
@@ -57,7 +64,7 @@ impl Cluster {
             flags.extend(nodes::flags_of_member(name, seed.as_deref().unwrap_or_default()));
             flags.push(("engine", ENGINE.to_string()));
             add_read_token(&mut flags);
-            let config = nodes::load(&Sources { flags, ..Sources::default() })?;
+            let config = nodes::load(&Sources { flags, file: Some(settings.clone()), ..Sources::default() })?;
             seed.get_or_insert_with(|| peer_port.address.to_string());
             let url = format!("http://{}", client_port.address);
             let direct_url = format!("http://{}", direct_port.address);
@@ -67,7 +74,7 @@ impl Cluster {
             control.add(name, None, move |link| setup.start(link))?;
             regions.push(Region { name, url, direct_url, data_dir, distance, condition: Condition::Stopped });
         }
-        Ok(Self { regions, control })
+        Ok(Self { regions, control, issuer })
     }
 
     pub(super) fn regions(&self) -> &[Region] {
@@ -98,6 +105,9 @@ impl Cluster {
             Order::Start { region } => self.change(region, Condition::Running).await,
             Order::Delay { region, milliseconds } => self.delay(region, *milliseconds),
             Order::Reset => self.reset().await,
+            Order::Token { user, claim, expires } => {
+                Ok(Done::Token(self.issuer.sign(user, claim.iter().cloned().collect(), *expires)))
+            }
         }
     }
 

@@ -4,34 +4,22 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 use plimsoll_domain::id::TenantId;
 
-use crate::http::access::{Caller, Scope};
+use crate::http::access::Scope;
 use crate::http::error::ApiError;
 use crate::http::mounted::Mounted;
+use crate::http::prefix_access::Reader;
 use crate::http::scopes::Need;
 
-/// A caller who may read projections, which can be open to clients without a token.
-pub(crate) struct ProjectionReader(pub(crate) Caller);
+/// A caller who may read projections, which can be open to clients without a token. The handler must leave out what it may not read.
+pub(crate) struct ProjectionReader(pub(crate) Reader);
 
 impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for ProjectionReader {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        let caller = app.authorize_projections(&head.headers)?;
+        let reader = app.authorize_projections(&head.headers)?;
         app.require_cluster()?;
-        Ok(Self(caller))
-    }
-}
-
-/// A caller who may also read retired artifacts, which `anon_projections` does not open.
-pub(crate) struct RetirementReader(pub(crate) TenantId);
-
-impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for RetirementReader {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        let caller = app.authorize(&head.headers, Need::READ_PROJECTIONS)?;
-        app.require_cluster()?;
-        Ok(Self(caller.tenant))
+        Ok(Self(reader))
     }
 }
 

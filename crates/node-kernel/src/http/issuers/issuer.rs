@@ -11,8 +11,9 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::claims::Claims;
 use super::keys::KeySet;
-use super::options::{Claims, IssuerOptions};
+use super::options::IssuerOptions;
 use super::refusal::{Refusal, quoted};
 use super::{KEYS_WAIT_MAX, signatures, token_kind};
 use crate::http::scopes::Grant;

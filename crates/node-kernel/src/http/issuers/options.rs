@@ -6,10 +6,14 @@ use std::path::PathBuf;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::prefixes::{PrefixLimits, Prefixes, ends_with_separator};
 use serde_json::Value as Json;
 use toml::Value as Toml;
 
+use super::claims::{Claims, claim_at, text_of};
+use super::prefix_template::PrefixTemplate;
 use super::refusal::{Refusal, quoted};
+use crate::http::prefix_access::PrefixLists;
 use crate::http::remote_server::Url;
 use crate::http::scopes::{Grant, Scopes};
 use crate::settings::BrokenRule;
@@ -33,9 +37,6 @@ const COMMON_CLAIMS: [&str; 2] = ["iss", "aud"];
 /// OAuth lists scopes in one text, with spaces between them: `"scope": "openid status:read"` (RFC 9068). Some issuers call it `scp`.
 const CLAIMS_WITH_WORDS: [&str; 2] = ["scope", "scp"];
 
-/// The payload of a JWT.
-pub(super) type Claims = serde_json::Map<String, Json>;
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IssuerOptions {
     /// The claim `iss` of its tokens.
@@ -49,6 +50,8 @@ pub struct IssuerOptions {
     /// Has the bearer token with which the keys are fetched.
     pub(super) token_file: Option<PathBuf>,
     pub rules: Vec<Rule>,
+    /// Whether the matching rules of one tenant add up. Otherwise only the first applies.
+    combines_rules: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +67,7 @@ pub struct Rule {
     conditions: Vec<Condition>,
     pub tenant: TenantId,
     pub scopes: Scopes,
+    prefixes: PrefixLists<PrefixTemplate>,
     author: Author,
 }
 
@@ -81,19 +85,31 @@ enum Author {
 }
 
 impl IssuerOptions {
-    /// The rights that the first matching rule gives.
+    /// The rights that the matching rules give. The first one decides the tenant and the author.
     pub fn grant(&self, claims: &Claims) -> Result<Grant, Refusal> {
-        let matches = |rule: &&Rule| rule.conditions.iter().all(|condition| condition.is_met(claims));
-        let Some(rule) = self.rules.iter().find(matches) else {
+        let mut matching = self.rules.iter().filter(|rule| rule.conditions.iter().all(|one| one.is_met(claims)));
+        let Some(first) = matching.next() else {
             return Err(Refusal::NoRule { issuer: self.url.clone(), claims: self.describe(claims) });
         };
-        let actor = match &rule.author {
+        let actor = match &first.author {
             Author::Name(name) => name.clone(),
             Author::Claim(claim) => {
                 claims.get(claim).and_then(actor).ok_or_else(|| Refusal::NoAuthor(claim.clone()))?
             }
         };
-        Ok(Grant { tenant: rule.tenant.clone(), actor, scopes: rule.scopes })
+        let mut later = matching.filter(|rule| rule.tenant == first.tenant);
+        let mut grant = first.grant(claims, &actor);
+        if self.combines_rules {
+            for added in later.filter_map(|rule| rule.grant(claims, &actor)) {
+                match &mut grant {
+                    Some(grant) => grant.add(&added),
+                    None => grant = Some(added),
+                }
+            }
+        } else if let Some(grant) = &mut grant {
+            grant.has_unused_rules = later.next().is_some();
+        }
+        grant.ok_or_else(|| Refusal::NoPrefix { claims: first.claims_of_prefixes() })
     }
 
     /// The token's values of the claims that the rules compare. The values in the rules stay secret.
@@ -111,13 +127,41 @@ impl IssuerOptions {
 
     /// Warnings about rules that are valid, but hardly do what was meant.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        let has_star = |rule: &Rule| rule.conditions.iter().any(|condition| condition.value.contains('*'));
-        (1..).zip(&self.rules).filter(move |(_, rule)| has_star(rule)).map(|(place, _)| {
-            format!(
-                "rule {place} of the issuer {} has a `*`, which is no wildcard: claims are compared exactly",
-                self.url
-            )
+        (1..).zip(&self.rules).flat_map(move |(place, rule)| {
+            rule.warnings().map(move |warning| format!("rule {place} of the issuer {} has {warning}", self.url))
         })
+    }
+}
+
+impl Rule {
+    /// `None` if it is limited to prefixes, and the claims give none.
+    fn grant(&self, claims: &Claims, actor: &Actor) -> Option<Grant> {
+        let filled = |templates: &Option<Vec<PrefixTemplate>>| {
+            Some(Prefixes::of(templates.as_ref()?.iter().flat_map(|template| template.prefixes(claims))))
+        };
+        let (both, write) = (filled(&self.prefixes.both), filled(&self.prefixes.write));
+        // The prefixes for writing lie within those for both.
+        if both.as_ref().or(write.as_ref()).is_some_and(Prefixes::is_empty) {
+            return None;
+        }
+        Some(Grant::new(self.tenant.clone(), actor.clone(), self.scopes, PrefixLimits::new(both, write)))
+    }
+
+    fn templates(&self) -> impl Iterator<Item = &PrefixTemplate> {
+        self.prefixes.both.iter().chain(&self.prefixes.write).flatten()
+    }
+
+    fn claims_of_prefixes(&self) -> String {
+        Vec::from_iter(BTreeSet::from_iter(self.templates().filter_map(PrefixTemplate::claim))).join(", ")
+    }
+
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        let has_star = self.conditions.iter().any(|condition| condition.value.contains('*'));
+        let of_claims = has_star.then(|| "a `*`, which is no wildcard: claims are compared exactly".to_owned());
+        let open_ends = self.templates().map(PrefixTemplate::end).filter(|end| !ends_with_separator(end));
+        let of_prefixes =
+            open_ends.map(|end| format!("a prefix that ends with {end:?}, and so covers longer names too"));
+        of_claims.into_iter().chain(of_prefixes)
     }
 }
 
@@ -138,20 +182,6 @@ impl Condition {
     fn is_on_words(&self) -> bool {
         let is_of_scopes = matches!(&self.path[..], [name] if CLAIMS_WITH_WORDS.contains(&name.as_str()));
         is_of_scopes && !self.value.trim().is_empty()
-    }
-}
-
-fn claim_at<'a>(claims: &'a Claims, path: &[String]) -> Option<&'a Json> {
-    let (first, rest) = path.split_first()?;
-    rest.iter().try_fold(claims.get(first)?, |claim, key| claim.get(key))
-}
-
-/// Values are compared as text, because issuers differ in their types: GitLab sends `"ref_protected": "true"`.
-fn text_of(claim: &Json) -> Option<String> {
-    match claim {
-        Json::String(text) => Some(text.clone()),
-        Json::Bool(_) | Json::Number(_) => Some(claim.to_string()),
-        Json::Null | Json::Array(_) | Json::Object(_) => None,
     }
 }
 
@@ -180,7 +210,8 @@ pub fn parse(list: &Toml) -> Result<Vec<IssuerOptions>, BrokenRule> {
 }
 
 fn issuer(table: &Toml) -> Result<IssuerOptions, BrokenRule> {
-    let fields = Fields::new(table, &["url", "audience", "token_type", "keys_url", "ca_file", "token_file", "rules"])?;
+    let keys = ["url", "audience", "token_type", "keys_url", "ca_file", "token_file", "combine_rules", "rules"];
+    let fields = Fields::new(table, &keys)?;
     let url = fields.required_text("url", short_text)?;
     let keys = match fields.text("keys_url", secure_url)? {
         Some(keys_url) => KeySource::Direct(keys_url),
@@ -197,7 +228,8 @@ fn issuer(table: &Toml) -> Result<IssuerOptions, BrokenRule> {
     }
     let ca_file = fields.text("ca_file", path)?;
     let token_file = fields.text("token_file", path)?;
-    Ok(IssuerOptions { url, audiences, token_type, keys, ca_file, token_file, rules })
+    let combines_rules = fields.boolean("combine_rules")?.unwrap_or_default();
+    Ok(IssuerOptions { url, audiences, token_type, keys, ca_file, token_file, rules, combines_rules })
 }
 
 fn audiences(value: &Toml) -> Result<Vec<String>, BrokenRule> {
@@ -228,7 +260,8 @@ pub(super) fn secure_url(text: &str) -> Result<Url, &'static str> {
 }
 
 fn rule(table: &Toml) -> Result<Rule, BrokenRule> {
-    let fields = Fields::new(table, &["claims", "tenant", "scopes", "author", "author_claim"]);
+    let fields =
+        Fields::new(table, &["claims", "tenant", "scopes", "prefixes", "write_prefixes", "author", "author_claim"]);
     // In TOML, a line that is appended to the file belongs to its last table.
     let fields = fields.map_err(|rule| format!("{rule}. Settings of the node belong above the first [[issuers]]"))?;
     let conditions = fields.value("claims", |claims| match claims {
@@ -252,7 +285,19 @@ fn rule(table: &Toml) -> Result<Rule, BrokenRule> {
         (None, claim) => Author::Claim(claim.unwrap_or_else(|| "sub".to_owned())),
     };
     let tenant = fields.required_text("tenant", TenantId::parse)?;
-    Ok(Rule { conditions, tenant, scopes: scopes.ok_or("scopes: must be set")?, author })
+    let scopes = scopes.ok_or("scopes: must be set")?;
+    let prefixes = prefix_lists(table)?.parse(scopes, PrefixTemplate::parse).map_err(BrokenRule::new)?;
+    Ok(Rule { conditions, tenant, scopes, prefixes, author })
+}
+
+/// Reads `prefixes` and `write_prefixes` of a rule, or of a token in the settings.
+pub fn prefix_lists(table: &Toml) -> Result<PrefixLists<String>, BrokenRule> {
+    let list = |key| {
+        let Some(list) = table.get(key) else { return Ok(None) };
+        let texts = fields::texts(list, .., |text| Some(text.to_owned()));
+        texts.map(Some).ok_or_else(|| BrokenRule::new(r#"must be a list of texts, such as ["web/"]"#).at(key))
+    };
+    Ok(PrefixLists { both: list("prefixes")?, write: list("write_prefixes")? })
 }
 
 /// A table stands for a claim that is an object, and gives a condition for each of its values.

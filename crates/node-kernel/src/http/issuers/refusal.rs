@@ -55,6 +55,10 @@ pub enum Refusal {
     NoRule { issuer: String, claims: String },
     #[error("the token is valid, but lacks a name in the claim `{0}`, from which its rule takes the author")]
     NoAuthor(String),
+    #[error(
+        "the token is valid, but its rule grants nothing, because these claims give no prefix: {claims}. A value must not be empty or contain a /"
+    )]
+    NoPrefix { claims: String },
 }
 
 impl Refusal {
@@ -74,6 +78,7 @@ impl Refusal {
             Self::NotYetValid { .. } => "not_yet_valid",
             Self::NoRule { .. } => "no_rule",
             Self::NoAuthor(_) => "no_author",
+            Self::NoPrefix { .. } => "no_prefix",
         }
     }
 }

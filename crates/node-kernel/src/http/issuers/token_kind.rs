@@ -2,7 +2,7 @@
 
 use jsonwebtoken::Header;
 
-use super::options::Claims;
+use super::claims::Claims;
 use super::refusal::{Refusal, quoted};
 
 /// Values of `typ` that give no access. Issuers name their access tokens in too many ways for a list of those.

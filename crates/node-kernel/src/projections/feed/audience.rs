@@ -14,7 +14,8 @@ use tokio::time::Instant;
 use super::filter::Filter;
 
 /// The pause between two wake-ups of a channel, for each of its feeds. A write costs less than a tenth of this, and the changes of a pause
-/// share one write. So 500 feeds are woken at most every 150 ms.
+/// share one write. So 500 feeds are woken at most every 150 ms. The pauses of a tenant's channels add up, so 100 busy channels with five feeds
+/// each are paced alike.
 const PAUSE_PER_FEED: Duration = Duration::from_micros(300);
 
 /// The same for each change of the last pause, if that is longer. Sending an event costs less than this, and a longer pause combines more
@@ -27,7 +28,15 @@ pub(super) struct Audience {
     pub(super) channels: BTreeMap<Filter, Arc<Channel>>,
     /// Each channel under each prefix of its filter.
     by_prefix: BTreeMap<Vec<u8>, Vec<Arc<Channel>>>,
-    turns: BTreeMap<TenantId, Arc<tokio::sync::Mutex<()>>>,
+    tenants: BTreeMap<TenantId, OfTenant>,
+}
+
+/// What the channels of a tenant share.
+#[derive(Default)]
+struct OfTenant {
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// The end of the pauses that its wake-ups have added up to.
+    busy_until: Arc<Mutex<Option<Instant>>>,
 }
 
 /// Wakes the feeds that have one filter. It holds no events.
@@ -38,6 +47,7 @@ pub(super) struct Channel {
     pub(super) news: watch::Sender<()>,
     /// The feeds of a tenant that are behind read one at a time. After a restart all are, and posts must not wait behind thousands of reads.
     pub(super) turn: Arc<tokio::sync::Mutex<()>>,
+    tenant_busy_until: Arc<Mutex<Option<Instant>>>,
     pace: Mutex<Pace>,
 }
 
@@ -51,11 +61,13 @@ impl Audience {
     /// The channel of a filter. A new one learns of the changes after `end`.
     pub(super) fn channel(&mut self, filter: Filter, end: u64) -> &Arc<Channel> {
         self.channels.entry(filter).or_insert_with_key(|filter| {
+            let tenant = self.tenants.entry(filter.tenant.clone()).or_default();
             let channel = Arc::new(Channel {
                 filter: filter.clone(),
                 last_change: AtomicU64::new(end),
                 news: watch::Sender::new(()),
-                turn: Arc::clone(self.turns.entry(filter.tenant.clone()).or_default()),
+                turn: Arc::clone(&tenant.turn),
+                tenant_busy_until: Arc::clone(&tenant.busy_until),
                 pace: Mutex::new(Pace { quiet_until: Instant::now(), changes: 0 }),
             });
             for prefix in &filter.prefixes {
@@ -111,7 +123,11 @@ impl Channel {
         let feeds = u32::try_from(self.news.receiver_count()).unwrap_or(u32::MAX);
         let mut pace = self.pace.lock();
         let pause = PAUSE_PER_FEED.max(PAUSE_PER_CHANGE * pace.changes).saturating_mul(feeds).min(PAUSE_MAX);
-        *pace = Pace { quiet_until: Instant::now() + pause, changes: 0 };
+        let now = Instant::now();
+        let mut busy_until = self.tenant_busy_until.lock();
+        let quiet_until = (busy_until.map_or(now, |until| until.max(now)) + pause).min(now + PAUSE_MAX);
+        *busy_until = Some(quiet_until);
+        *pace = Pace { quiet_until, changes: 0 };
         self.news.send_replace(());
     }
 }
@@ -137,7 +153,23 @@ mod tests {
             }
             channel.wake();
             assert_eq!(channel.note_change(0), Some(Instant::now() + Duration::from_millis(pause_ms)), "{changes}");
+            tokio::time::advance(Duration::from_millis(pause_ms)).await;
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_busy_channels_of_one_tenant_are_paced_like_one() {
+        let mut audience = Audience::default();
+        let mut pause_of = |tenant: &str, prefix: String| {
+            let channel = audience.channel(Filter::new(TenantId::parse(tenant).unwrap(), &[&prefix]), 0);
+            let _feeds = Vec::from_iter((0..5).map(|_| channel.news.subscribe()));
+            assert_eq!(channel.note_change(1), Some(Instant::now()), "the first change is sent at once");
+            channel.wake();
+            channel.note_change(2).unwrap() - Instant::now()
+        };
+        let pauses = Vec::from_iter((0..100).map(|team| pause_of("acme", format!("{team}/"))));
+        assert_eq!([pauses[0], pauses[99]], [1_500, 150_000].map(Duration::from_micros));
+        assert_eq!(pause_of("other", String::new()), pauses[0]);
     }
 
     proptest! {

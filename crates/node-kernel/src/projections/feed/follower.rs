@@ -265,6 +265,7 @@ impl Follower {
             self.heartbeat = self.heartbeat.min(Instant::now() + current_for.max(HEARTBEAT_PAUSE_MIN));
         }
         let heartbeat = v1::FeedHeartbeat {
+            time: Some(self.source.app.clock.time().to_text()),
             heartbeat_ms: Some(millis_rounded_up(HEARTBEAT)),
             elapsed_ms: Some(millis_rounded_up(self.lag.opened_at.elapsed())),
             freshness: Some(self.lag.freshness(&node)),

@@ -153,6 +153,7 @@ impl World {
             expectation: Expectation::Any,
             author: author(),
             common_protocol: plimsoll_wire::peer::NEWEST,
+            id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         let posts = drafts.into_iter().map(post).collect();
         let enqueued = self.app.projections.enqueue(&tenant(name), posts, &Series::default()).await.unwrap();

@@ -84,13 +84,13 @@ pub(super) async fn post_batch(
     request: Request,
 ) -> Result<Response, ApiError> {
     let (head, body) = read_ahead(&plane.app, request).await.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers, Need::POST_TRANSITIONS)?;
+    let poster = plane.authorize_posts(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let ack = wanted_ack(&head.headers)?;
     let series = if keeps_order(&head.headers)? { Series::in_order() } else { Series::default() };
     refuse_conditions(&head.headers)?;
     check_media_type(&head.headers, MediaType::Ndjson)?;
-    let mut room = plane.app.requests.body_memory.of_tenant(&tenant);
+    let mut room = plane.app.requests.body_memory.of_tenant(&poster.tenant);
     room.grow_to(lines::BYTES_MAX)?;
     let mut batch = Batch {
         lines: Lines::new(body),
@@ -99,9 +99,9 @@ pub(super) async fn post_batch(
         in_flight: VecDeque::new(),
         stopping: plane.app.stopping.clone(),
         revoked: Box::pin(plane.app.access.revoked(&head.headers, Need::POST_TRANSITIONS)),
-        _permit: plane.app.requests.limits.batches.acquire_for(&tenant)?,
+        _permit: plane.app.requests.limits.batches.acquire_for(&poster.tenant)?,
         _room: room,
-        sender: GroupSender::new(plane, (tenant, author), ack, series),
+        sender: GroupSender::new(plane, poster, ack, series),
     };
     // A body that does not begin to arrive has an answer of its own, with a status of its own.
     batch.await_lines().await?;

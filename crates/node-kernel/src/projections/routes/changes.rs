@@ -17,6 +17,7 @@ use crate::http::app::{App, stopped};
 use crate::http::client_release;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, any_text};
+use crate::http::prefix_access::Reader;
 use crate::http::response::event_stream;
 use crate::http::scopes::Need;
 use crate::parameters;
@@ -69,7 +70,7 @@ problems! {
 )]
 pub(super) async fn get_changes(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(Reader { caller, readable }): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
     Query((resumption, Prefix { prefix })): Query<(Resumption, Prefix)>,
     headers: HeaderMap,
@@ -87,7 +88,7 @@ pub(super) async fn get_changes(
     let permit = app.requests.limits.change_feeds.acquire_as(&caller)?;
     let revoked = app.access.revoked(&headers, Need::READ_PROJECTIONS);
     let mut stopping = app.stopping.clone();
-    let filter = Filter::new(caller.tenant, &[&prefix.unwrap_or_default()]);
+    let filter = Filter::new(caller.tenant, &readable.below(&prefix.unwrap_or_default()));
     let follower = Follower::new(&plane.feed, filter, reader, permit);
     let blocks = follower.blocks().take_until(revoked).take_until(async move { stopped(&mut stopping).await });
     let needs_short_lines = client_release::is_before(FIRST_PATCH_WITH_ATTRIBUTES, &headers);

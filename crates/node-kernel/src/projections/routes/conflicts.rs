@@ -6,12 +6,13 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_domain::projection::{DecidedRef, Decider, FactKey, Resolution, Transition};
+use plimsoll_domain::projection::{DecidedRef, Decider, Fact, FactKey, Resolution, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, PostTransition, ProducedRef};
+use plimsoll_wire::record::v1::StoredFact;
 use tokio::task::yield_now;
 
-use super::artifact_path::ArtifactPath;
+use super::artifact_path::{ArtifactPath, ArtifactReader};
 use super::explanation::{explanation, said, stands};
 use super::projection::produced_refs;
 use crate::http::access::Caller;
@@ -20,6 +21,7 @@ use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, Query, time};
 use crate::http::page::Limit;
+use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::parameters;
 use crate::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
@@ -41,12 +43,11 @@ const REUSES_READ_MAX: usize = 1_000;
 )]
 pub(super) async fn get_conflicts(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
-    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    ArtifactReader(reader, artifact): ArtifactReader,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let items = app.requests.turns.run(&caller, || conflicts_of(&app, &caller, &artifact)).await??;
-    if items.is_empty() && app.projections.cursor(&caller.tenant, &artifact).await?.is_none() {
+    let items = app.requests.turns.run(&reader.caller, || conflicts_of(&app, &reader, &artifact)).await??;
+    if items.is_empty() && app.projections.cursor(&reader.caller.tenant, &artifact).await?.is_none() {
         return Err(ApiError::not_projected());
     }
     Ok(cacheable_json(&Conflicts { items }))
@@ -77,35 +78,35 @@ parameters! {
 pub(super) async fn list_conflicts(
     app: App,
     State(plane): State<Arc<ProjectionPlane>>,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     Query(Recent { since, limit }): Query<Recent>,
 ) -> Result<Response, ApiError> {
     // After a start the index takes a while, and that wait needs no turn.
-    plane.index.read(&app.projections, &caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
-    let read = || recent_conflicts(&app, &plane.index, &caller, since, Limit::or_default(limit));
-    let items = app.requests.turns.run(&caller, read).await??;
+    plane.index.read(&app.projections, &reader.caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
+    let read = || recent_conflicts(&app, &plane.index, &reader, since, Limit::or_default(limit));
+    let items = app.requests.turns.run(&reader.caller, read).await??;
     Ok(cacheable_json(&ConflictList { items }))
 }
 
 async fn recent_conflicts(
     app: &App,
     index: &ArtifactIndex,
-    caller: &Caller,
+    reader: &Reader,
     since: Option<UnixNanos>,
     limit: usize,
 ) -> Result<Vec<ArtifactConflicts>, ApiError> {
-    let tenant = &caller.tenant;
+    let tenant = &reader.caller.tenant;
     let of_refs = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts.clone());
     let mut candidates = of_refs.await?;
     candidates.extend(app.projections.artifacts_with_reuses(tenant, REUSES_READ_MAX)?);
-    candidates.retain(|stamp, _| Some(stamp.time) >= since);
+    candidates.retain(|stamp, artifact| Some(stamp.time) >= since && reader.readable.covers(artifact.as_str()));
     let mut items = Vec::new();
     let mut seen = BTreeSet::new();
     for artifact in candidates.into_values().rev().filter(|artifact| seen.insert(artifact.clone())) {
         if app.projections.cursor(tenant, &artifact).await?.is_none() {
             continue;
         }
-        let conflicts = conflicts_of(app, caller, &artifact).await?;
+        let conflicts = conflicts_of(app, reader, &artifact).await?;
         if !conflicts.is_empty() {
             items.push(ArtifactConflicts { artifact_id: artifact.into(), conflicts });
         }
@@ -117,7 +118,8 @@ async fn recent_conflicts(
     Ok(items)
 }
 
-async fn conflicts_of(app: &App, caller: &Caller, artifact: &ArtifactId) -> Result<Vec<Conflict>, ApiError> {
+async fn conflicts_of(app: &App, reader: &Reader, artifact: &ArtifactId) -> Result<Vec<Conflict>, ApiError> {
+    let Reader { caller, readable } = reader;
     let tenant = &caller.tenant;
     let mut refs =
         explanation(app, tenant, artifact).await?.map(|(_, explanation)| explanation.refs).unwrap_or_default();
@@ -125,7 +127,10 @@ async fn conflicts_of(app: &App, caller: &Caller, artifact: &ArtifactId) -> Resu
     for lost in app.projections.reused(tenant, artifact).await? {
         let (Some(transition), Some(by)) = (lost.transition(), Decider::of(&lost)) else { continue };
         let standing = app.projections.facts_by_key(&[FactKey::of(tenant, &lost)])?.pop().flatten();
-        if standing.as_ref().is_some_and(|stored| stored.fact.is_undone()) {
+        // Beside an earlier release, the two contents of an id can belong to two artifacts.
+        let is_readable = |fact: &Fact| readable.covers(fact.artifact().as_str());
+        let is_hidden = |stored: &StoredFact| stored.fact.is_undone() || !is_readable(&stored.fact);
+        if !is_readable(&lost) || standing.as_ref().is_some_and(is_hidden) {
             continue;
         }
         if standing.is_some_and(|stored| stored.fact.transition().is_some_and(|own| own.merge(transition).is_some())) {

@@ -18,14 +18,15 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::accepted_write::updated_at;
-use super::artifact_path::ArtifactPath;
+use super::artifact_path::{ArtifactPath, ArtifactReader};
 use super::position::AtLeast;
 use crate::http::access::Caller;
 use crate::http::app::{App, stopped};
 use crate::http::error::ApiError;
 use crate::http::extract::{
-    PREFER, ProjectionReader, Query, Wait, check_none_match, matches_none, newer_than, preferred_wait, segment_text,
+    PREFER, Query, Wait, check_none_match, matches_none, newer_than, preferred_wait, segment_text,
 };
+use crate::http::prefix_access::Reader;
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED, entity_tag};
 use crate::parameters;
 use crate::problems;
@@ -78,8 +79,7 @@ problems! {
 )]
 pub(super) async fn get_cursor(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
-    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    ArtifactReader(Reader { caller, .. }, artifact): ArtifactReader,
     Query((Contains { contains }, at_least)): Query<(Contains, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
@@ -198,10 +198,11 @@ pub fn fast_path(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Response> 
     if !is_cursor || uri.query().is_some() || is_more {
         return None;
     }
-    let caller = app.access.authorize_projections(headers).ok()?;
+    let reader = app.access.authorize_projections(headers).ok()?;
     app.require_cluster().ok()?;
-    let cursor = app.projections.cached_cursor(&caller.tenant, &segment_text(segment)?)?;
-    app.rate_limits.check(&caller).ok()?;
+    let cursor = app.projections.cached_cursor(&reader.caller.tenant, &segment_text(segment)?)?;
+    reader.check(&cursor.artifact).ok()?;
+    app.rate_limits.check(&reader.caller).ok()?;
     Some(cursor_response(&cursor))
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use axum::body::Body;
 use axum::response::Response;
 use http::HeaderMap;
-use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::id::ArtifactId;
 use plimsoll_store::projection::CursorEntry;
 use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
@@ -14,6 +14,7 @@ use super::position::{AtLeast, PreferWait};
 use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{ProjectionReader, Query, from_json, read_whole};
+use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::problems;
 
@@ -26,7 +27,7 @@ problems! {
 
 /// Read the versions of many artifacts
 ///
-/// For up to 1,000 artifacts at once. Artifacts that this node does not have are `null`.
+/// For up to 1,000 artifacts at once. Artifacts that this node does not have, or that the token cannot read, are `null`.
 #[utoipa::path(
     post,
     path = "/projections/cursors",
@@ -40,12 +41,12 @@ problems! {
 )]
 pub(super) async fn post_cursors(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     Query(at_least): Query<AtLeast>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let text = read_whole(app.requests.body_memory.of(&caller), &headers, body).await?;
+    let text = read_whole(app.requests.body_memory.of(&reader.caller), &headers, body).await?;
     let CursorsRequest { artifact_ids } = from_json(&text)?;
 
     if artifact_ids.len() > ARTIFACTS_MAX {
@@ -56,13 +57,18 @@ pub(super) async fn post_cursors(
         ArtifactId::parse(text).map_err(|rule| invalid(&format!("artifact_ids[{index}]"), rule))
     };
     let artifacts: Vec<ArtifactId> = artifact_ids.into_iter().enumerate().map(parse).collect::<Result<_, _>>()?;
-    at_least.then(&app, (&caller, &headers), read(&app, &caller.tenant, artifacts)).await
+    at_least.then(&app, (&reader.caller, &headers), read(&app, &reader, artifacts)).await
 }
 
-async fn read(app: &App, tenant: &TenantId, artifacts: Vec<ArtifactId>) -> Result<Response, ApiError> {
+async fn read(
+    app: &App,
+    Reader { caller, readable }: &Reader,
+    artifacts: Vec<ArtifactId>,
+) -> Result<Response, ApiError> {
     let mut answer = CursorsAnswer { cursors: BTreeMap::new(), retired_versions: BTreeMap::new() };
     for artifact in artifacts {
-        let entry = app.projections.version(tenant, &artifact).await?;
+        let is_readable = readable.covers(artifact.as_str());
+        let entry = if is_readable { app.projections.version(&caller.tenant, &artifact).await? } else { None };
         if let Some(version) = entry.and_then(CursorEntry::retired_version) {
             answer.retired_versions.insert(artifact.to_string(), version.to_text());
         }

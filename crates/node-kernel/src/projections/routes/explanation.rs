@@ -8,11 +8,12 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
 
-use super::artifact_path::ArtifactPath;
+use super::artifact_path::{ArtifactPath, ArtifactReader};
 use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, ProjectionReader};
+use crate::http::extract::NoQuery;
+use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::problems;
 
@@ -32,8 +33,7 @@ problems! {
 )]
 pub(super) async fn get_explanation(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
-    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    ArtifactReader(Reader { caller, .. }, artifact): ArtifactReader,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let tenant = &caller.tenant;

@@ -9,7 +9,7 @@ use plimsoll_store::projection::{Past, Undone};
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, RefName, Said};
 
 use super::amendments::amendments;
-use super::artifact_path::ArtifactPath;
+use super::artifact_path::{ArtifactPath, ArtifactReader};
 use super::cursor::not_found;
 use super::explanation::said;
 use super::past::authorize_removed;
@@ -19,8 +19,9 @@ use super::retirement::retirement;
 use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{ProjectionReader, Query, true_or_false};
+use crate::http::extract::{Query, true_or_false};
 use crate::http::page::{self, List, Paging};
+use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::parameters;
 use crate::projections::routes::cursor::OfCursor;
@@ -59,8 +60,7 @@ parameters! {
 )]
 pub(super) async fn get_history(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
-    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    ArtifactReader(Reader { caller, .. }, artifact): ArtifactReader,
     Query(((reach, paging), at_least)): Query<((Reach, Paging), AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use http::{HeaderMap, Uri};
-use plimsoll_domain::id::{ArtifactId, Status};
+use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{AttributeFilter, SearchTerm, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::{AsOf, GroupCount, ListFilter, SinceOrder, Summary};
@@ -20,6 +20,7 @@ use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, Query, any_text};
 use crate::http::page::{self, List, Paging};
+use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::http::search_text::SearchText;
 use crate::parameters;
@@ -131,30 +132,38 @@ problems! {
 )]
 pub(super) async fn list_projections(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
     Query((selection, (past, at_least))): Query<(Selection, (PastTime, AtLeast))>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let as_of = past.authorized(&plane, &app, (&caller, &headers))?;
-    let scan = list(app.clone(), caller.clone(), selection, as_of);
-    let read = plane.scans.respond(&app.projections, (caller.tenant.clone(), question(&uri)), scan);
-    at_least.then(&app, (&caller, &headers), read).await
+    let as_of = past.authorized(&plane, &app, (&reader.caller, &headers))?;
+    let scan = list(app.clone(), reader.clone(), selection, as_of);
+    let read = plane.scans.respond(&app.projections, question(&reader, &uri), scan);
+    at_least.then(&app, (&reader.caller, &headers), read).await
 }
 
-/// The address without the position, which only says when to read.
-fn question(uri: &Uri) -> String {
+/// All that the result depends on. The position only says when to read.
+fn question(Reader { caller, readable }: &Reader, uri: &Uri) -> (TenantId, String) {
     let parameters = uri.query().unwrap_or_default().split('&').filter(|parameter| !parameter.starts_with("position="));
-    format!("{}?{}", uri.path(), Vec::from_iter(parameters).join("&"))
+    let mut text = format!("{}?{}", uri.path(), Vec::from_iter(parameters).join("&"));
+    // Neither an address nor a prefix has a line feed.
+    if let Some(prefixes) = readable.to_texts() {
+        text.push('\n');
+        text.push_str(&prefixes.join("\n"));
+    }
+    (caller.tenant.clone(), text)
 }
 
 type Selection = ((Filters, (Content, Prefix)), Paging);
 
-async fn list(app: App, caller: Caller, selection: Selection, as_of: Option<AsOf>) -> Result<ProjectionPage, ApiError> {
+async fn list(app: App, reader: Reader, selection: Selection, as_of: Option<AsOf>) -> Result<ProjectionPage, ApiError> {
+    let Reader { caller, readable } = reader;
     let ((filters, (Content { text, attribute }, Prefix { prefix })), paging) = selection;
     let filter = ListFilter {
         prefix: prefix.as_deref().unwrap_or_default(),
+        within: Some(&readable),
         status: filters.status.as_ref(),
         group: filters.group.as_deref(),
         except_group: filters.except_group.as_deref(),
@@ -228,27 +237,28 @@ impl Listing<'_> {
 )]
 pub(super) async fn list_status_groups(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
     Query((content, (Prefix { prefix }, past))): Query<(Content, (Prefix, PastTime))>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let as_of = past.authorized(&plane, &app, (&caller, &headers))?;
-    let asked = (caller.tenant.clone(), question(&uri));
-    let scan = count(app.clone(), caller, prefix.unwrap_or_default(), content, as_of);
+    let as_of = past.authorized(&plane, &app, (&reader.caller, &headers))?;
+    let asked = question(&reader, &uri);
+    let scan = count(app.clone(), reader, prefix.unwrap_or_default(), content, as_of);
     plane.scans.respond(&app.projections, asked, scan).await
 }
 
 async fn count(
     app: App,
-    caller: Caller,
+    Reader { caller, readable }: Reader,
     prefix: String,
     content: Content,
     as_of: Option<AsOf>,
 ) -> Result<StatusGroups, ApiError> {
     let filter = ListFilter {
         prefix: &prefix,
+        within: Some(&readable),
         text: content.text.as_ref(),
         attributes: &content.attribute,
         as_of,
@@ -275,7 +285,8 @@ async fn count(
 
 /// List the statuses
 ///
-/// The first 1,000 statuses that the tenant's transitions have set. Some of them may be the current status of no artifact.
+/// The first 1,000 statuses that the tenant's transitions have set. Some of them may be the current status of no artifact. A token that can
+/// read only some prefixes is refused.
 #[utoipa::path(
     get,
     path = "/statuses",
@@ -284,9 +295,10 @@ async fn count(
 )]
 pub(super) async fn list_statuses(
     State(plane): State<Arc<ProjectionPlane>>,
-    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
+    let Caller { tenant, .. } = reader.into_unlimited(", and this list is about all artifacts: use /status-groups")?;
     let statuses = plane.index.read(&plane.app.projections, &tenant, LIST_WAIT_MAX, |index| {
         index.statuses.iter().map(ToString::to_string).collect()
     });

@@ -13,14 +13,15 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::accepted_write::updated_at;
-use super::artifact_path::ArtifactPath;
+use super::artifact_path::{ArtifactPath, ArtifactReader};
 use super::cursor;
 use super::past::PastTime;
 use super::position::{AtLeast, PreferWait};
 use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{ProjectionReader, Query, check_none_match, matches_none};
+use crate::http::extract::{Query, check_none_match, matches_none};
+use crate::http::prefix_access::Reader;
 use crate::http::response::{cacheable_json, entity_tag};
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
@@ -56,9 +57,8 @@ problems! {
 )]
 pub(super) async fn get_projection(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ArtifactReader(Reader { caller, .. }, artifact): ArtifactReader,
     State(plane): State<Arc<ProjectionPlane>>,
-    ArtifactPath { artifact_id: artifact }: ArtifactPath,
     Query((past, at_least)): Query<(PastTime, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use http::StatusCode;
 use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
 use plimsoll_domain::projection::{Expectation, FactKey};
@@ -16,12 +16,14 @@ use plimsoll_wire::http::v1::{self, RetirementPage};
 
 use super::accepted_write::{self, Replication, Written};
 use super::artifact_path::ArtifactPath;
-use crate::http::access::{Caller, Scope};
+use super::past::authorize_removed;
+use crate::http::access::Scope;
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, RetirementReader, expectation, explain_if_match, path, time, wanted_ack};
+use crate::http::extract::{NoQuery, ProjectionReader, Query, expectation, explain_if_match, path, time, wanted_ack};
 use crate::http::page::{self, List, Paging};
+use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::parameters;
 use crate::problems;
@@ -83,7 +85,7 @@ struct Intent {
 }
 
 fn read(plane: &ProjectionPlane, head: &Parts) -> Result<Intent, ApiError> {
-    let (tenant, author) = plane.authorize_write(&head.headers, Scope::Write.into())?;
+    let (tenant, author) = plane.authorize_write(&head.headers, Scope::Write)?;
     let ArtifactPath { artifact_id: artifact } = path(head)?;
     NoQuery::of(&head.uri)?;
     Ok(Intent { tenant, author, artifact, expectation: expectation(&head.headers)?, ack: wanted_ack(&head.headers)? })
@@ -113,12 +115,21 @@ parameters! {
 )]
 pub(super) async fn list_retirements(
     app: App,
-    RetirementReader(tenant): RetirementReader,
+    ProjectionReader(Reader { caller, readable }): ProjectionReader,
     Query((Filters { since, author }, paging)): Query<(Filters, Paging)>,
+    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    authorize_removed(&app, (&caller, &headers))?;
     let after = paging.after(RETIREMENTS_LIST, |name| ArtifactId::parse(name).ok())?;
-    let read = || app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit());
-    let page = app.requests.turns.run(&Caller::with_token(&tenant), read).await??;
+    let read = || {
+        app.projections.retirements(
+            (&caller.tenant, &readable),
+            since.unwrap_or_default(),
+            after.as_ref(),
+            paging.limit(),
+        )
+    };
+    let page = app.requests.turns.run(&caller, read).await??;
     let is_wanted = |one: &&Retirement| author.is_none() || one.tombstone.author() == author.as_ref();
     Ok(cacheable_json(&RetirementPage {
         items: page.items.iter().filter(is_wanted).map(retirement).collect(),

@@ -15,7 +15,6 @@ use super::submitting;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, expectation, explain_if_match, read_whole, submission, wanted_ack};
 use crate::http::response::{entity_tag, json};
-use crate::http::scopes::Need;
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
 
@@ -89,13 +88,14 @@ struct Intent {
 
 async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiError> {
     let (head, body) = request.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers, Need::POST_TRANSITIONS)?;
+    let poster = plane.authorize_posts(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let ack = wanted_ack(&head.headers)?;
     let expectation = expectation(&head.headers)?;
-    let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
+    let text = read_whole(plane.app.requests.body_memory.of_tenant(&poster.tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
-    let author = plane.storable(&author);
+    let id_scope = poster.admit(&submission)?;
+    let author = plane.storable(&poster.author);
     let common_protocol = plane.common_protocol();
-    Ok(Intent { tenant, ack, post: Post { submission, expectation, author, common_protocol } })
+    Ok(Intent { tenant: poster.tenant, ack, post: Post { submission, expectation, author, common_protocol, id_scope } })
 }

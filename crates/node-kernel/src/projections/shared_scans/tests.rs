@@ -37,6 +37,7 @@ impl Node {
             expectation: Expectation::Any,
             author: None,
             common_protocol: plimsoll_wire::peer::NEWEST,
+            id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         self.app.projections.submit(&tenant(name), post).await.unwrap();
     }

@@ -14,7 +14,6 @@ use http::request::Parts;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::{Query, any_text, matches_none};
-use plimsoll_node_kernel::http::scopes::Need;
 use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::problem::Kind;
 
@@ -60,7 +59,7 @@ pub(super) async fn get_client(
     State(overview): State<Arc<Overview>>,
     head: Parts,
 ) -> Result<Response, ApiError> {
-    app.identify(&head.headers, Need::DOWNLOAD_CLIENT)?;
+    app.rate_limits.check(&app.access.authorize_download(&head.headers)?)?;
     let Query(wanted) = Query::<Wanted>::of(&head.uri)?;
     let system = format!("{OS}-{ARCH}");
     if let Some(wanted) = wanted.system.as_deref().map(normalized).filter(|wanted| *wanted != system) {

@@ -29,7 +29,7 @@ use super::members::{ProbeQuery, ledger_state, member, millis};
 )]
 pub(super) async fn list_nodes(app: App, head: Parts) -> Result<Response, ApiError> {
     // Unlike a `ProjectionReader`, this is served while the node waits for its cluster.
-    let caller = app.authorize_projections(&head.headers)?;
+    let caller = app.authorize_projections(&head.headers)?.caller;
     let Query(probe) = Query::<ProbeQuery>::of(&head.uri)?;
     probe.carry_out(&app).await;
     let summary = |ClusterMember { node_id, region, state, http, lag_ms, last_seen, silent_ms, .. }| NodeSummary {

@@ -1,6 +1,7 @@
 //! Settings of API tokens and anonymous access.
 
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::entries;
 
@@ -18,7 +19,8 @@ pub(super) const SETTINGS: &[Setting] = &[
                   `tokens`, `projections:read` and `projections:write`, joined by `+`; the default \
                   is `read+write`. The ledger records the name as the author of a change; the default is the name of the tenant. A \
                   secret has 1 to 256 of the characters A-Z a-z 0-9 - . _ ~ + / and can end in `=` characters. Two tokens cannot have \
-                  the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same. Use the same \
+                  the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same, and \
+                  can limit a token with the lists `prefixes` and `write_prefixes`. Use the same \
                   value on every node, or `plimsoll tokens create` instead.",
         has_flag: false,
         set: |config, text| {
@@ -59,9 +61,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "TENANT",
         default: "false",
         meaning: "The tenant whose projections anyone can read without an API token. The tenant's other data stays private. The values \
-                  are the same as for `anon_read`. If `anon_read` is also set, this setting has no effect.",
+                  are the same as for `anon_read`. To open only some artifacts, list their prefixes: `acme:public/,acme:docs/`. If `anon_read` is also set, this setting has no effect.",
         has_flag: true,
-        set: |config, text| anonymous(text).map(|tenant| config.anon_projections = tenant),
+        set: |config, text| {
+            (config.anon_projections, config.validation.anonymous_prefixes) = anonymous_projections(text)?;
+            Ok(())
+        },
     },
 ];
 
@@ -72,4 +77,16 @@ fn anonymous(text: &str) -> Result<AnonRead, BrokenRule> {
         "true" => Ok(AnonRead::OnlyTenant),
         tenant => TenantId::parse(tenant).map(AnonRead::Tenant).map_err(BrokenRule::new),
     }
+}
+
+/// The prefixes are part of this setting, because an earlier release would ignore a variable of their own, and open all artifacts.
+fn anonymous_projections(text: &str) -> Result<(AnonRead, Prefixes), BrokenRule> {
+    let Some((tenant, _)) = text.trim().split_once(':') else { return Ok((anonymous(text)?, Prefixes::ALL)) };
+    let mut prefixes = Vec::new();
+    for entry in entries(text) {
+        let prefix = entry.split_once(':').filter(|(other, _)| *other == tenant).map(|(_, prefix)| prefix);
+        let prefix = prefix.ok_or("each entry must be tenant:prefix, and all must have the same tenant")?;
+        prefixes.push(ArtifactId::parse(prefix).map_err(|rule| format!("a prefix {rule}"))?);
+    }
+    Ok((AnonRead::Tenant(TenantId::parse(tenant).map_err(BrokenRule::new)?), Prefixes::of(prefixes)))
 }

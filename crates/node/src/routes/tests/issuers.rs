@@ -5,6 +5,8 @@ mod every_route;
 mod kinds;
 mod managed_tokens;
 mod operators;
+mod prefix_rules;
+mod prefixes;
 mod rotation;
 mod rules;
 

@@ -265,6 +265,7 @@ impl History {
             expectation: Expectation::Any,
             author: None,
             common_protocol: plimsoll_wire::peer::NEWEST,
+            id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         drop(self.projections.submit(&self.tenant, post).await);
     }

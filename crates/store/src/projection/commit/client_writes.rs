@@ -2,10 +2,10 @@
 
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
 use plimsoll_domain::projection::{
-    Body, Expectation, Fact, Projection, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
+    Body, Expectation, Fact, IdScope, Projection, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES};
+use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_PREFIXES, HAS_TITLES};
 use plimsoll_wire::record::v5;
 
 use crate::error::{Fence, WriteError};
@@ -18,11 +18,16 @@ pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 impl Group<'_> {
     /// Decides on a transition a client posted.
     pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
-        let Post { submission, expectation, author, common_protocol } = post;
+        let Post { submission, expectation, author, common_protocol, id_scope } = post;
         self.check_fence()?;
         let known =
             self.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
-        let known = known.in_artifact.or(known.elsewhere);
+        let known = match id_scope {
+            IdScope::Tenant => known.in_artifact.or(known.elsewhere),
+            IdScope::Artifact => known.in_artifact,
+        };
+        // A repeat keeps the scope of its transition.
+        let id_scope = known.as_ref().map_or(id_scope, |known| known.fact.id_scope);
         let head = self.head(tenant, &submission.transition.artifact)?;
         let rows = self.rows(tenant, &head, [&submission.transition])?;
         let verdict =
@@ -31,6 +36,9 @@ impl Group<'_> {
             && let Some(known) = &known
         {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
+        }
+        if common_protocol < HAS_PREFIXES && id_scope == IdScope::Artifact {
+            return Err(WriteError::UpgradeNeeded { feature: "a post with a limited token", protocol: HAS_PREFIXES });
         }
         if common_protocol < HAS_ATTRIBUTES
             && let Some(feature) = v5::new_field_of(&submission.transition)
@@ -51,7 +59,7 @@ impl Group<'_> {
         self.observe_times(&submission)?;
         let Submission { transition, occurred_at, .. } = submission;
         let provenance = author.map(|author| Provenance { author, previous_tombstone: None });
-        let fact = Fact { occurred_at, provenance, ..Fact::new(Body::Transition(transition), self.stamp()) };
+        let fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
         let accepted = self.admit(tenant, &fact, known, head, rows)?;
         Ok(Accepted { repeated: verdict == Verdict::Backdate, ..accepted })
     }

@@ -141,7 +141,7 @@ impl Group<'_> {
         Ok((head, rows))
     }
 
-    /// The same while a member has an earlier release, which can keep only one of them. The smaller effective stamp's content
+    /// One id for two artifacts, while a member has an earlier release, which can keep only one of them. The smaller effective stamp's content
     /// stands, and so its artifact; the other artifact is as if it had never had the transition, but for the stamp part
     /// of its token, which does not go back.
     fn keep_earlier(&mut self, tenant: &TenantId, fact: &Fact, known: LocatedFact) -> Result<Accepted, WriteError> {

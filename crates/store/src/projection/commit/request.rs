@@ -64,6 +64,8 @@ pub struct Post {
     pub author: Option<Author>,
     /// A version of the peer protocol that all members speak. A fact that needs a later one is refused.
     pub common_protocol: u16,
+    /// `Artifact` for a writer that is limited to prefixes. It then neither takes an id from other artifacts, nor learns that they have it.
+    pub id_scope: IdScope,
 }
 
 /// A part of a peer's feed.

@@ -30,6 +30,9 @@ pub struct Freshness {
 /// The data of a `position` event in the change feed. Releases before 0.1.7 send an empty object.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FeedHeartbeat {
+    /// The time at the node, RFC 3339. A page dates its edits by it. Nodes before 0.1.9 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<String>,
     /// The longest time until the next `position` event, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -23,13 +23,27 @@ pub struct NewToken {
     /// Its lifetime in seconds, from 1 second to 100 years. Without it, the token does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_s: Option<u64>,
+    /// Limits reading and writing to the artifacts whose ids begin with one of these 1 to 64 texts. Only the scopes `projections:read` and
+    /// `projections:write` can be limited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prefixes: Option<Vec<String>>,
+    /// Limits only writing. Each must begin with one of `prefixes`, if the token has those.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_prefixes: Option<Vec<String>>,
 }
 
 impl NewToken {
     /// A token that does not expire.
     #[must_use]
     pub fn new(name: impl Into<String>, tenant: impl Into<String>, scopes: Vec<String>) -> Self {
-        Self { name: name.into(), tenant: tenant.into(), scopes, expires_in_s: None }
+        Self {
+            name: name.into(),
+            tenant: tenant.into(),
+            scopes,
+            expires_in_s: None,
+            prefixes: None,
+            write_prefixes: None,
+        }
     }
 }
 
@@ -45,6 +59,12 @@ pub struct ApiToken {
     pub tenant: String,
     /// What it may do.
     pub scopes: Vec<String>,
+    /// If present, it can read only the artifacts whose ids begin with one of these.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_prefixes: Option<Vec<String>>,
+    /// The same for writing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_prefixes: Option<Vec<String>>,
     /// `managed` if the cluster stores it, `settings` if it is in the settings of this node, or `local` if the Debian package has
     /// generated it for this node alone.
     #[schema(value_type = TokenSource)]
@@ -61,6 +81,22 @@ pub struct ApiToken {
     /// When it expires, RFC 3339; `null` if it never does.
     #[schema(required = true)]
     pub expires_at: Option<String>,
+}
+
+/// What the sender of a request may do.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Rights {
+    /// The tenant whose data it can access.
+    pub tenant: String,
+    /// The name that its writes get; `null` without a token.
+    #[schema(required = true)]
+    pub author: Option<String>,
+    /// Its scopes.
+    pub scopes: Vec<String>,
+    /// It can read the artifacts whose ids begin with one of these. The list is `[""]` if it can read all, and empty if it can read none.
+    pub read_prefixes: Vec<String>,
+    /// The same for posting transitions.
+    pub write_prefixes: Vec<String>,
 }
 
 /// A new API token.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_cluster::projection::acknowledging::Ack;
-use plimsoll_domain::id::{ArtifactId, Author, TenantId, TransitionId};
+use plimsoll_domain::id::{ArtifactId, TransitionId};
 use plimsoll_domain::projection::{Expectation, FactKey, Transition};
 use plimsoll_store::Accepted;
 use plimsoll_store::error::WriteError;
@@ -19,6 +19,7 @@ use plimsoll_wire::http::v1::{BatchBody, BatchLine};
 
 use super::Line;
 use crate::http::error::ApiError;
+use crate::http::prefix_access::Poster;
 use crate::projections::plane::ProjectionPlane;
 use crate::projections::routes::accepted_write::{self, FeedAcks, Replication, Written};
 use crate::projections::routes::submitting;
@@ -33,8 +34,7 @@ const ANSWER_BYTES: usize = 288;
 #[derive(Clone)]
 pub(super) struct GroupSender {
     plane: Arc<ProjectionPlane>,
-    tenant: TenantId,
-    author: Author,
+    poster: Poster,
     replication: Arc<Replication>,
     series: Series,
 }
@@ -79,21 +79,16 @@ pub(super) struct Answers {
 }
 
 impl GroupSender {
-    pub(super) fn new(
-        plane: Arc<ProjectionPlane>,
-        (tenant, author): (TenantId, Author),
-        ack: Ack,
-        series: Series,
-    ) -> Self {
+    pub(super) fn new(plane: Arc<ProjectionPlane>, poster: Poster, ack: Ack, series: Series) -> Self {
         let replication = Arc::new(Replication::begin(&plane, ack, Written::Transition));
-        Self { plane, tenant, author, replication, series }
+        Self { plane, poster, replication, series }
     }
 
     /// Enqueues as many lines as the rate limit allows, at least one; waits for that, and for room at the writer. If it is cancelled,
     /// nothing was sent.
     pub(super) async fn send(self, mut lines: Vec<Line>) -> Sent {
         let wanted = u32::try_from(lines.len()).ok().and_then(NonZeroU32::new).expect("a group has 1 to 256 lines");
-        match self.plane.app.rate_limits.take_some(&self.tenant, wanted, RATE_PATIENCE).await {
+        match self.plane.app.rate_limits.take_some(&self.poster.tenant, wanted, RATE_PATIENCE).await {
             Ok(granted) => {
                 let granted = usize::try_from(granted.get()).expect("no more than was asked for");
                 let rest = lines.split_off(granted);
@@ -108,14 +103,21 @@ impl GroupSender {
 
     async fn enqueue(&self, lines: Vec<Line>) -> Waiting {
         let mut posts = Vec::with_capacity(lines.len());
-        let author = self.plane.storable(&self.author);
+        let author = self.plane.storable(&self.poster.author);
         let common_protocol = self.plane.common_protocol();
         let lines = lines
             .into_iter()
             .map(|line| {
                 let submission = line?;
+                let id_scope = self.poster.admit(&submission)?;
                 let mut remembered = Remembered::of(&submission.transition);
-                let post = Post { submission, expectation: Expectation::Any, author: author.clone(), common_protocol };
+                let post = Post {
+                    submission,
+                    expectation: Expectation::Any,
+                    author: author.clone(),
+                    common_protocol,
+                    id_scope,
+                };
                 if submitting::may_need_members(&self.plane, &post.submission.transition) {
                     remembered.whole = Some(post.submission.transition.clone());
                 }
@@ -127,7 +129,7 @@ impl GroupSender {
             Fate::Nothing
         } else {
             self.plane.clock_checked().await;
-            match self.plane.app.projections.enqueue(&self.tenant, posts, &self.series).await {
+            match self.plane.app.projections.enqueue(&self.poster.tenant, posts, &self.series).await {
                 Ok(enqueued) => Fate::Enqueued(enqueued),
                 Err(error) => Fate::Refused(error.into()),
             }
@@ -228,7 +230,7 @@ async fn under_replicated(
 ) -> BTreeMap<usize, ApiError> {
     let untold = decided(lines, outcomes).filter_map(|(place, line, outcome)| {
         let accepted = outcome.as_ref().ok().filter(|accepted| !feed.of(accepted))?;
-        Some((place, accepted.key(&sender.tenant, &line.artifact, &line.transition)))
+        Some((place, accepted.key(&sender.poster.tenant, &line.artifact, &line.transition)))
     });
     let (places, keys): (Vec<usize>, Vec<FactKey>) = untold.unzip();
     if keys.is_empty() {
@@ -245,7 +247,7 @@ async fn unverifiable(sender: &GroupSender, lines: &[Named], outcomes: &[Outcome
         let transition = line.whole.as_ref()?;
         let key = submitting::unknown_ref(outcome)?;
         Some(async move {
-            let asked = submitting::ask_about_line(&sender.plane, &sender.tenant, transition, key).await;
+            let asked = submitting::ask_about_line(&sender.plane, &sender.poster.tenant, transition, key).await;
             asked.err().map(|error| (place, error))
         })
     });

@@ -163,7 +163,13 @@ async fn heartbeats_come_between_changes_too() {
     let freshness = json!({"state": "current", "staleness_ms": 0, "regions_missing": []});
     assert_eq!(
         events.heartbeat().await.1,
-        json!({"heartbeat_ms": 4_000, "elapsed_ms": 0, "freshness": freshness, "staleness_max_ms": 13_000})
+        json!({
+            "time": "2026-04-22T18:04:11.000000000+00:00",
+            "heartbeat_ms": 4_000,
+            "elapsed_ms": 0,
+            "freshness": freshness,
+            "staleness_max_ms": 13_000,
+        })
     );
     for number in 0..4 {
         node.accept("a", &number.to_string(), "s").await;

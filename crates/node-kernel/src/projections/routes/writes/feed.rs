@@ -59,12 +59,12 @@ parameters! {
 )]
 pub(super) async fn follow_writes(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     Query((filters, Start { position, limit })): Query<(Filters, Start)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let selection = selection::from_query(filters)?;
-    let reader = Reader::new(&app, caller, &headers, &selection)?;
+    let selection = selection::from_query(filters, &reader)?;
+    let reader = Reader::new(&app, reader.caller, &headers, &selection)?;
     let progress = match (&position, selection.since) {
         (Some(bookmark), _) => ReaderProgress::after(&app, bookmark)?,
         (None, Some(since)) => ReaderProgress::since(&app, since),

@@ -54,12 +54,12 @@ problems! {
 )]
 pub(super) async fn list_writes(
     app: App,
-    ProjectionReader(caller): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     Query((filters, (Order { order }, paging))): Query<(Filters, (Order, Paging))>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let selection = selection::from_query(filters)?;
-    let reader = Reader::new(&app, caller, &headers, &selection)?;
+    let selection = selection::from_query(filters, &reader)?;
+    let reader = Reader::new(&app, reader.caller, &headers, &selection)?;
     let order = order.unwrap_or(LogOrder::OldestFirst);
     let list = match order {
         LogOrder::OldestFirst => OLDEST_WRITES_LIST,

@@ -22,7 +22,6 @@ use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, from_json, read_whole};
 use crate::http::page::{self, List};
 use crate::http::response::json;
-use crate::http::scopes::Need;
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
 use crate::projections::routes::accepted_write;
@@ -113,10 +112,10 @@ async fn read<Body: DeserializeOwned>(
     scope: Scope,
 ) -> Result<(Sender, Body), ApiError> {
     let (head, body) = request.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers, scope.into())?;
+    let (tenant, author) = plane.authorize_write(&head.headers, scope)?;
     NoQuery::of(&head.uri)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
-    let may_read = plane.app.access.identify(&head.headers, Need::READ_PROJECTIONS).is_ok();
+    let may_read = plane.app.access.authorize_projections(&head.headers).is_ok_and(|reader| reader.readable.is_all());
     Ok((Sender { tenant, author, may_read }, from_json(&text)?))
 }
 

@@ -3,12 +3,14 @@
 use std::fmt::Display;
 
 use plimsoll_domain::id::{ArtifactId, Author, TransitionId};
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_domain::projection::Selection;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::WriteSelection;
 
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{any_text, time, true_or_false};
+use crate::http::prefix_access::Reader;
 use crate::parameters;
 
 const UNTIL_BEFORE_SINCE: &str = "must not be before since";
@@ -37,12 +39,16 @@ parameters! {
     }
 }
 
-pub(super) fn from_query(filters: Filters) -> Result<Selection, ApiError> {
+pub(super) fn from_query(filters: Filters, reader: &Reader) -> Result<Selection, ApiError> {
+    if let Some(artifact) = &filters.artifact_id {
+        reader.check(artifact)?;
+    }
     let selection = Selection {
         author: filters.author,
         since: filters.since,
         until: filters.until,
         prefix: filters.prefix.unwrap_or_default(),
+        within: reader.readable.clone(),
         artifact: filters.artifact_id,
         transition: filters.transition_id,
         is_only_deletions: filters.deletions == Some(true),
@@ -64,6 +70,7 @@ pub(super) fn from_body(body: &WriteSelection) -> Result<Selection, ApiError> {
         since: field("since", body.since.as_deref(), rfc3339)?,
         until: field("until", body.until.as_deref(), rfc3339)?,
         prefix: body.prefix.clone().unwrap_or_default(),
+        within: Prefixes::ALL,
         artifact: field("artifact_id", body.artifact_id.as_deref(), ArtifactId::parse)?,
         transition: field("transition_id", body.transition_id.as_deref(), TransitionId::parse)?,
         is_only_deletions: body.deletions,

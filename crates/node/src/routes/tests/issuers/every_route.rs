@@ -19,6 +19,7 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
         }
         ("GET", "writes") => &["read", "projections:read"],
         ("POST", _) if path == "/writes/erase" => &["admin"],
+        (_, "whoami") => &SCOPES,
         (_, "client") => &SCOPES[..5],
         (_, "metrics") => &["metrics"],
         (_, "backup") => &["backup"],
@@ -32,7 +33,7 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
 }
 
 /// Probes need no token, and webhooks have signatures.
-fn routes_with_tokens() -> Vec<(String, String)> {
+pub(super) fn routes_with_tokens() -> Vec<(String, String)> {
     let description: Value = serde_json::from_str(&openapi_json()).unwrap();
     let paths = description["paths"].as_object().unwrap().iter();
     let paths = paths.filter(|(path, _)| !path.ends_with('z') && !path.starts_with("/webhooks/"));
@@ -41,7 +42,7 @@ fn routes_with_tokens() -> Vec<(String, String)> {
     routes.collect()
 }
 
-fn example_of(path: &str) -> String {
+pub(super) fn example_of(path: &str) -> String {
     let query = if path.split('/').nth(1) == Some("projection") { "?artifact_id=1" } else { "" };
     Vec::from_iter(path.split('/').map(|segment| if segment.starts_with('{') { "1" } else { segment })).join("/")
         + query
@@ -70,7 +71,8 @@ async fn each_route_is_open_to_its_scopes_only_with_each_kind_of_token() {
     assert!(routes.len() > 90, "{routes:?}");
     let mut wrong = Vec::new();
     for (method, path) in routes {
-        let is_for_operators = matches!(path.split('/').nth(1), Some("cluster" | "tokens" | "backup" | "client"));
+        let is_for_operators =
+            matches!(path.split('/').nth(1), Some("cluster" | "tokens" | "backup" | "client" | "whoami"));
         let mut tokens = vec![
             ("the operator token", cluster_key.operator_token(), (!is_for_operators).then_some(403)),
             ("the operator token of another key", ClusterKey::new([2; 32]).operator_token(), Some(401)),

@@ -1,0 +1,162 @@
+//! The one place that checks prefixes. Every read of artifacts has a [`Reader`], and every post a [`Poster`].
+//!
+//! A route about one artifact refuses an id outside the prefixes, whether or not the artifact exists. A list passes [`Reader::readable`] to
+//! the store, which looks at no other rows.
+
+use std::fmt::Display;
+
+use http::{HeaderValue, header};
+use plimsoll_domain::id::{ArtifactId, Author, TenantId};
+use plimsoll_domain::prefixes::{PREFIXES_MAX, PrefixLimits, Prefixes};
+use plimsoll_domain::projection::{IdScope, Limits, Submission};
+use plimsoll_wire::problem::Kind;
+use thiserror::Error;
+
+use super::caller::Caller;
+use super::error::ApiError;
+use super::scopes::{Grant, Need, Scopes};
+
+/// A refusal names this many prefixes. A user may have hundreds, and a batch as many refusals.
+const NAMED_MAX: usize = 10;
+
+/// A caller who may read projections, and which.
+#[derive(Debug, Clone)]
+pub struct Reader {
+    pub caller: Caller,
+    pub readable: Prefixes,
+}
+
+impl Reader {
+    /// Refuses a read of an artifact outside the prefixes.
+    pub fn check(&self, artifact: &ArtifactId) -> Result<(), ApiError> {
+        if self.readable.covers(artifact.as_str()) { Ok(()) } else { Err(self.refusal("")) }
+    }
+
+    /// For a route that cannot leave out the other artifacts. `advice` follows the refusal.
+    pub fn into_unlimited(self, advice: &str) -> Result<Caller, ApiError> {
+        if self.readable.is_all() { Ok(self.caller) } else { Err(self.refusal(advice)) }
+    }
+
+    fn refusal(&self, advice: &str) -> ApiError {
+        let artifacts = describe(&self.readable);
+        if self.caller.has_token {
+            return ApiError::new(Kind::Forbidden, format!("the token can read {artifacts}{advice}"));
+        }
+        ApiError::new(Kind::Unauthenticated, format!("a request without a token can read {artifacts}{advice}"))
+            .header(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"plimsoll\""))
+    }
+}
+
+/// A caller who may post transitions, and to which artifacts.
+#[derive(Clone)]
+pub(crate) struct Poster {
+    pub(crate) tenant: TenantId,
+    pub(crate) author: Author,
+    limits: PrefixLimits,
+    note_on_rules: &'static str,
+}
+
+impl From<Grant> for Poster {
+    fn from(grant: Grant) -> Self {
+        let note_on_rules = grant.note_on_rules();
+        Self { tenant: grant.tenant, author: grant.actor.into(), limits: grant.limits, note_on_rules }
+    }
+}
+
+impl Poster {
+    /// Refuses a post that the token may not make. Otherwise it returns where the id of the transition is unique.
+    pub(crate) fn admit(&self, submission: &Submission) -> Result<IdScope, ApiError> {
+        if !self.limits.is_limited() {
+            return Ok(IdScope::Tenant);
+        }
+        if !self.limits.write.covers(submission.transition.artifact.as_str()) {
+            let detail = format!("the token can write {}{}", describe(&self.limits.write), self.note_on_rules);
+            return Err(ApiError::new(Kind::Forbidden, detail).in_field("artifact_id"));
+        }
+        if submission.limits != Limits::Usual && !self.limits.write.is_all() {
+            let detail = "a token that is limited to prefixes cannot use exceed_limits";
+            return Err(ApiError::new(Kind::Forbidden, detail).in_field("exceed_limits"));
+        }
+        Ok(IdScope::Artifact)
+    }
+}
+
+fn describe(artifacts: &Prefixes) -> String {
+    let listed = artifacts.listed().unwrap_or_default();
+    if listed.is_empty() {
+        return "no artifact".to_owned();
+    }
+    let mut names = Vec::from_iter(listed.iter().take(NAMED_MAX).map(|prefix| format!("{:?}", prefix.as_str())));
+    if listed.len() > NAMED_MAX {
+        names.push(format!("one of {} more prefixes", listed.len() - NAMED_MAX));
+    }
+    format!("only artifacts whose ids begin with {}", names.join(" or "))
+}
+
+/// A rule that the prefixes of a token, or of an issuer's rule, break.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{field}: {rule}")]
+pub struct PrefixError {
+    /// `prefixes` or `write_prefixes`.
+    pub field: &'static str,
+    pub rule: String,
+}
+
+/// The two lists of a token or a rule, as an operator has written them.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PrefixLists<Prefix> {
+    /// Limits reading and writing.
+    pub both: Option<Vec<Prefix>>,
+    /// Limits only writing.
+    pub write: Option<Vec<Prefix>>,
+}
+
+impl PrefixLists<String> {
+    /// The limits of a token with these scopes.
+    pub fn into_limits(self, scopes: Scopes) -> Result<PrefixLimits, PrefixError> {
+        let PrefixLists { both, write } = self.parse(scopes, |text| ArtifactId::parse(text))?;
+        Ok(PrefixLimits::new(both.map(Prefixes::of), write.map(Prefixes::of)))
+    }
+
+    /// Checks the lists against each other and against the scopes, and reads each prefix.
+    pub(super) fn parse<Prefix, Rule: Display>(
+        &self,
+        scopes: Scopes,
+        parse: impl Fn(&str) -> Result<Prefix, Rule>,
+    ) -> Result<PrefixLists<Prefix>, PrefixError> {
+        let list = |field, texts: &Option<Vec<String>>| {
+            let parsed = texts.as_deref().map(|texts| parse_list(texts, scopes, &parse));
+            parsed.transpose().map_err(|rule| PrefixError { field, rule })
+        };
+        let lists = PrefixLists { both: list("prefixes", &self.both)?, write: list("write_prefixes", &self.write)? };
+        self.check_write(scopes).map_err(|rule| PrefixError { field: "write_prefixes", rule })?;
+        Ok(lists)
+    }
+
+    fn check_write(&self, scopes: Scopes) -> Result<(), String> {
+        let Some(write) = &self.write else { return Ok(()) };
+        if !scopes.allow(Need::POST_TRANSITIONS) {
+            return Err("needs the scope projections:write".to_owned());
+        }
+        let Some(both) = &self.both else { return Ok(()) };
+        match write.iter().find(|prefix| !both.iter().any(|readable| prefix.starts_with(readable))) {
+            Some(prefix) => Err(format!("{prefix:?} must begin with one of the prefixes that the token can read")),
+            None => Ok(()),
+        }
+    }
+}
+
+fn parse_list<Prefix, Rule: Display>(
+    texts: &[String],
+    scopes: Scopes,
+    parse: impl Fn(&str) -> Result<Prefix, Rule>,
+) -> Result<Vec<Prefix>, String> {
+    if !scopes.can_be_limited() {
+        return Err("only the scopes projections:read and projections:write can be limited to prefixes".to_owned());
+    }
+    if !(1..=PREFIXES_MAX).contains(&texts.len()) {
+        return Err(format!("must have 1 to {PREFIXES_MAX} prefixes, and has {}", texts.len()));
+    }
+    let parsed = (1..).zip(texts).map(|(place, text)| parse(text).map_err(|rule| format!("prefix {place} {rule}")));
+    parsed.collect()
+}

@@ -1,0 +1,81 @@
+//! Rules of issuers with prefixes, alone and added up.
+
+use super::*;
+
+const READ: &str = "scopes = ['projections:read']";
+const BOTH: &str = "scopes = ['projections:read', 'projections:write']";
+
+fn rule(group: &str, tenant: &str, rights: &str) -> String {
+    format!("[[rules]]\nclaims.roles = '{group}'\ntenant = '{tenant}'\n{rights}\n")
+}
+
+struct Issuer {
+    node: Node,
+    key: Key,
+}
+
+impl Issuer {
+    fn with(settings: &str) -> Self {
+        let key = Key::new("one");
+        Self { node: Node::with(&Server::with(&[key.jwk()]), settings, &[]), key }
+    }
+
+    async fn ask(&self, request: http::request::Builder, claims: &Value) -> Value {
+        let response = self.node.begin(request, &self.key.token(claims), Body::empty()).await;
+        serde_json::from_str(&text_of(response).await).unwrap()
+    }
+
+    /// The prefixes for reading and for writing, or the status of the refusal.
+    async fn rights(&self, claims: Value) -> Value {
+        let rights = self.ask(Request::get("/whoami"), &claims).await;
+        rights.get("status").cloned().unwrap_or_else(|| json!([rights["read_prefixes"], rights["write_prefixes"]]))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_that_yields_no_prefix_grants_nothing_and_no_later_rule_applies() {
+    let of_teams = format!("{BOTH}\nwrite_prefixes = ['teams/{{groups}}/']");
+    let issuer = Issuer::with(&(rule("staff", "acme", &of_teams) + &rule("staff", "acme", BOTH)));
+    let rights = async |groups| issuer.rights(json!({"roles": "staff", "groups": groups})).await;
+    assert_eq!(rights(json!(["web", "api"])).await, json!([[""], ["teams/api/", "teams/web/"]]));
+    for groups in [json!([]), json!(["/web"]), json!(""), Value::Null] {
+        assert_eq!(rights(groups).await, 403);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rules_add_up_only_if_the_issuer_says_so_and_only_in_one_tenant() {
+    let rules = [
+        rule("staff", "acme", &format!("{READ}\nprefixes = ['docs/']")),
+        rule("guests", "other", "scopes = ['read', 'write']"),
+        rule("editors", "acme", &format!("{BOTH}\nprefixes = ['teams/{{groups}}/']")),
+        rule("auditors", "acme", READ),
+    ];
+    let claims = |roles: &[&str]| json!({"roles": roles, "groups": ["web"]});
+    let first_only = Issuer::with(&rules.concat());
+    assert_eq!(first_only.rights(claims(&["staff", "editors"])).await, json!([["docs/"], []]));
+    let refusal = first_only.ask(Request::post("/projections/transitions"), &claims(&["staff", "editors"])).await;
+    assert!(refusal["detail"].as_str().unwrap().contains("only the first applies"), "{refusal}");
+
+    let combined = Issuer::with(&format!("combine_rules = true\n{}", rules.concat()));
+    let of_both = json!([["docs/", "teams/web/"], ["teams/web/"]]);
+    assert_eq!(combined.rights(claims(&["staff", "guests", "editors"])).await, of_both);
+    assert_eq!(combined.rights(claims(&["editors", "auditors"])).await, json!([[""], ["teams/web/"]]));
+    assert_eq!(combined.rights(json!({"roles": ["editors", "auditors"]})).await, json!([[""], []]));
+}
+
+#[test]
+fn wrong_prefixes_in_a_rule_are_refused_and_doubtful_ones_get_a_warning() {
+    let with = |rights: &str| parse(&format!("url = '{ISSUER}'\naudience = 'a'\n{}", rule("staff", "acme", rights)));
+    for (rights, words) in [
+        (format!("{BOTH}\nprefixes = 'web/'"), "prefixes: must be a list"),
+        (format!("{BOTH}\nprefixes = ['teams/{{groups}}']"), "prefix 1 must have a / directly after {groups}"),
+        (format!("{BOTH}\nprefixes = ['a/{{groups}}/']\nwrite_prefixes = ['a/{{sub}}/']"), "write_prefixes: "),
+        ("scopes = ['write']\nprefixes = ['web/']".to_owned(), "only the scopes projections:read and"),
+    ] {
+        let error = with(&rights).unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
+    let warnings = |prefix: &str| with(&format!("{BOTH}\nprefixes = ['{prefix}']")).unwrap()[0].warnings().count();
+    assert_eq!(["web", "{groups}/spec", "web/", "{groups}/"].map(warnings), [1, 1, 0, 0]);
+}

@@ -1,0 +1,203 @@
+//! Tokens that are limited to prefixes: the commands, the settings, signed-in users, and the previous release.
+
+use std::fs;
+use std::path::Path;
+
+use plimsoll_tests::cli::{Background, Run, command, finish, run, run_with, text};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::machine::{self, free_address};
+use plimsoll_tests::node::{Node, Start, TOKEN, binary, old_binary};
+use plimsoll_tests::trace::transition;
+
+use super::dev_run::Regions;
+
+const OPERATOR: &str = "secret-of-the-operator";
+
+fn start(program: &Path, data: &Path, arguments: &[&str]) -> Node {
+    let tokens = format!("acme:{TOKEN}:read+write+admin,operators:{OPERATOR}:tokens+backup");
+    Start::of_program(program, data).variable("PLIMSOLL_TOKENS", &tokens).arguments(arguments).start().unwrap()
+}
+
+fn run_as(token: &str, url: &str, line: &str) -> Run {
+    run(url, &Vec::from_iter(line.split(' ').chain(["--token", token])))
+}
+
+fn create(node: &Node, limits: &str) -> Run {
+    run_as(
+        OPERATOR,
+        &node.url,
+        &format!("tokens create web --tenant acme --scope projections:read,projections:write {limits}"),
+    )
+}
+
+fn secret(node: &Node, limits: &str) -> String {
+    create(node, limits).json()["secret"].as_str().unwrap().to_owned()
+}
+
+fn status_of(node: &Node, token: &str, path: &str) -> u16 {
+    node.send("GET", path, &[("authorization", &format!("Bearer {token}"))], b"").status
+}
+
+#[test]
+fn the_commands_of_a_team_work_within_its_prefix_and_nowhere_else() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = start(binary(), &folder.path().join("data"), &[]);
+    assert_eq!(node.post(&transition("api/secret", "t-1", "secret", &[])).status, 201);
+    let token = secret(&node, "--prefix web/");
+    let team = |line: &str| run_as(&token, &node.url, line);
+    let mut watching = Background::start(command(&node.url, &["artifacts", "watch", "--token", &token]));
+    until("the feed is open", || node.metric("plimsoll_change_feeds") > 0.0);
+    assert_eq!(node.post(&transition("api/secret", "t-2", "more secret", &[])).status, 201);
+    assert_eq!(team("set web/login draft").code, 0);
+    while let Some(line) = watching.line().filter(|line| !line.contains("web/login")) {
+        assert!(!line.contains("secret"), "{line}");
+    }
+    let refused = team("set api/secret draft");
+    assert!(refused.code != 0 && refused.remarks.contains(r#"\"web/\""#), "{refused:?}");
+
+    let lines = ["web/a", "api/b", "web/c"].map(|artifact| transition(artifact, "t-1", "open", &[]).to_string());
+    let imported = run_with(&node.url, &["artifacts", "import", "-", "--token", &token], &lines.join("\n"));
+    assert!(
+        imported.code != 0 && imported.remarks.contains(r#""line":2,"transition_id":"t-1","status":403"#),
+        "{imported:?}"
+    );
+
+    let repository = folder.path().join("web");
+    let commit = "git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm add";
+    let script = format!(
+        "git init -q '{0}' && cd '{0}' && printf '# Search\\n\\nStatus: draft\\n' > search.md && git add . && {commit}",
+        text(&repository)
+    );
+    machine::command("sh", &["-c", &script]).unwrap();
+    let mut track = command(&node.url, &["track", "*.md", "--prefix", "web/", "--token", &token]);
+    track.current_dir(&repository);
+    assert_eq!(finish(track, "").json()["titles"], 1);
+
+    let ids =
+        |run: Run| Vec::from_iter(run.lines().iter().map(|line| line["artifact_id"].as_str().unwrap().to_owned()));
+    assert_eq!(ids(team("list --all")), ["web/a", "web/c", "web/login", "web/search"]);
+    assert_eq!(ids(team("artifacts log")), ["web/login", "web/a", "web/c", "web/search", "web/search"]);
+    let file = folder.path().join("mirror.db");
+    assert_eq!(team(&format!("artifacts mirror {} --once", text(&file))).code, 0);
+    let mirrored = String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned();
+    assert!(mirrored.contains("web/search") && !mirrored.contains("secret"));
+    assert_eq!(status_of(&node, &token, "/client?system=none"), 404, "it may ask for the program");
+}
+
+/// etcd's users took `*` for a wildcard (etcd-io/etcd#5896), and a prefix without its slash for a folder (api7/aisix#452).
+#[test]
+fn a_doubtful_prefix_gets_a_warning_and_the_list_shows_prefixes() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = start(binary(), folder.path(), &[]);
+    for (limits, warning) in [("--prefix web", "website/"), ("--write-prefix web/*", "no wildcard")] {
+        assert!(create(&node, limits).remarks.contains(warning), "{limits}");
+    }
+    assert!(!create(&node, "--prefix a/ --prefix b/ --write-prefix a/x/").remarks.contains("warning"));
+    let list = super::order::in_words(&node, &["tokens", "list", "--token", OPERATOR], "").answers;
+    assert!(list.contains("projections:read(a/ b/),projections:write(a/x/)"), "{list}");
+}
+
+#[test]
+fn the_settings_limit_tokens_and_anonymous_readers_even_in_the_console() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("plimsoll.toml");
+    let limited = |prefix: &str| {
+        let all = format!("[[tokens]]\ntenant = 'acme'\nsecret = '{TOKEN}'\n");
+        let web = format!(
+            "[[tokens]]\ntenant = 'acme'\nsecret = 'web'\nscopes = ['projections:read']\nprefixes = ['{prefix}']\n"
+        );
+        fs::write(&file, format!("anon_projections = ['acme:public/', 'acme:docs/']\n{all}{web}")).unwrap();
+    };
+    limited("web/");
+    let node =
+        Start::on(&folder.path().join("data")).without_tokens().arguments(&["--config", text(&file)]).start().unwrap();
+    for (artifact, status) in [("public/a", "shown"), ("web/b", "private")] {
+        assert_eq!(node.post(&transition(artifact, artifact, status, &[])).status, 201);
+    }
+    assert_eq!(["web%2Fb", "public%2Fa"].map(|id| status_of(&node, "web", &format!("/projections/{id}"))), [200, 403]);
+    let anonymous =
+        |path: &str| machine::command("curl", &["-s", "--noproxy", "*", &format!("{}{path}", node.url)]).unwrap();
+    for path in ["/projections", "/console/", "/console/artifacts", "/console/activity"] {
+        let page = anonymous(path);
+        assert!(!page.contains("private") && !page.contains("web/b"), "{path}: {page}");
+    }
+    assert!(anonymous("/console/artifacts?prefix=public/").contains("shown"));
+    assert!(!anonymous("/console/artifact?id=web/b").contains("data-version"));
+    assert!(anonymous("/whoami").contains(r#""read_prefixes":["docs/","public/"]"#));
+
+    let mut watching = Background::start(command(&node.url, &["artifacts", "watch", "--token", "web"]));
+    until("the feed is open", || node.metric("plimsoll_change_feeds") > 0.0);
+    limited("other/");
+    node.signal("HUP");
+    until("the token has its new prefix", || status_of(&node, "web", "/projections/web%2Fb") == 403);
+    for artifact in ["web/late", "other/late"] {
+        assert_eq!(node.post(&transition(artifact, artifact, "late", &[])).status, 201);
+    }
+    while let Some(line) = watching.line().filter(|line| !line.contains("other/late")) {
+        assert!(!line.contains("web/late"), "{line}");
+    }
+}
+
+#[test]
+fn a_signed_in_user_of_dev_run_writes_only_for_their_teams() {
+    let dev = Regions::start();
+    let token = |order: &str| dev.order(order)["token"].as_str().unwrap().to_owned();
+    let (ann, guest) = (token(r#"token ann --claim groups=["web","api"]"#), token("token guest"));
+    let set = |token: &str, artifact: &str| run_as(token, &dev.urls[2], &format!("set {artifact} draft")).code == 0;
+    assert_eq!([set(&ann, "teams/web/a"), set(&ann, "teams/ops/a"), set(&guest, "teams/web/b")], [true, false, false]);
+    assert_eq!(run_as(&guest, &dev.urls[2], "artifacts log").json()["author"], "ann");
+    let brief = token("token ann --expires 1s");
+    until("it has expired", || run_as(&brief, &dev.urls[0], "list").remarks.contains("expired"));
+}
+
+/// Without `PLIMSOLL_TEST_OLD_BINARY`, it checks that a limited token keeps its limits at another member and after a restore.
+#[test]
+fn no_member_and_no_restore_widens_a_limited_token() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    let peers = [free_address(), free_address()];
+    let member = |program: &Path, index: usize| {
+        let arguments = ["--only", "projections", "--peer-listen", &peers[index], "--seed", &peers.join(",")];
+        start(program, &path(&index.to_string()), &arguments)
+    };
+    let (first, second) = std::thread::scope(|scope| {
+        let first = scope.spawn(|| member(binary(), 0));
+        let second = member(binary(), 1);
+        (first.join().unwrap(), second)
+    });
+    until("they have met", || first.get("/cluster").json()["members"][0]["connected"] == true);
+    let token = secret(&first, "--prefix web/");
+    let is_limited =
+        |node: &Node| ["/projections", "/projections/other"].map(|path| status_of(node, &token, path)) == [200, 403];
+    until("the other member has it", || is_limited(&second));
+    let with = |program: &Path, arguments: &[&str]| {
+        let mut command = std::process::Command::new(program);
+        command.args(arguments).env("PLIMSOLL_URL", &first.url).env("PLIMSOLL_TOKEN", OPERATOR);
+        finish(command, "")
+    };
+    let restore = |program: &Path, backup: &str, data: &str| {
+        with(program, &["restore", text(&path(backup)), "--data-dir", text(&path(data))])
+    };
+    assert_eq!(with(binary(), &["backup", text(&path("backup"))]).code, 0);
+    assert_eq!(restore(binary(), "backup", "restored").code, 0);
+    assert!(is_limited(&start(binary(), &path("restored"), &[])));
+
+    let Some(old) = old_binary() else { return };
+    assert!(second.stop().success());
+    let second = member(&old, 1);
+    until("the old member is known", || create(&first, "--prefix api/").remarks.contains("upgrade-needed"));
+    let post = transition("web/a", "t-1", "draft", &[]);
+    assert_eq!(first.post_with(&post, &[("authorization", &format!("Bearer {token}"))]).problem(), "upgrade-needed");
+    let plain = run_as(OPERATOR, &first.url, "tokens create plain --tenant acme --scope read").json();
+    until("it gets other tokens", || status_of(&second, plain["secret"].as_str().unwrap(), "/projections") == 200);
+    assert_eq!(status_of(&second, &token, "/projections"), 401);
+    assert_ne!(restore(&old, "backup", "refused").code, 0);
+    let by_old = with(&old, &["backup", text(&path("old-backup"))]);
+    assert!(by_old.code == 0 && by_old.remarks.contains("leaves out the API tokens with prefixes"), "{by_old:?}");
+    assert_eq!(restore(&old, "old-backup", "old-restored").code, 0);
+    let restored = start(&old, &path("old-restored"), &[]);
+    assert_eq!(
+        [&token, plain["secret"].as_str().unwrap()].map(|token| status_of(&restored, token, "/projections")),
+        [401, 200]
+    );
+}

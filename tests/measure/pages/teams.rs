@@ -1,0 +1,91 @@
+//! What tokens that are limited to prefixes cost: for cursors, and for the feeds of many teams.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use plimsoll_tests::cli::{self, text};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::node::{Node, Start, TOKEN};
+use plimsoll_tests::trace::transition;
+
+use super::readers::Readers;
+use super::{MANY, raise_limit_of_files};
+use crate::load::{Found, prepare};
+use crate::median;
+use crate::process::processor_of_threads;
+use crate::table::{Table, digits};
+
+const TEAMS: u64 = 100;
+const CURSOR_ROUNDS: usize = 21;
+const POSTING_SECONDS: u64 = 5;
+
+/// Posts a second to each team.
+const RATES: [u64; 2] = [2, 10];
+
+pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
+    raise_limit_of_files()?;
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let config = folder.path().join("plimsoll.toml");
+    fs::write(&config, settings()).map_err(|error| error.to_string())?;
+    let node =
+        Start::on(&folder.path().join("node")).without_tokens().arguments(&["--config", text(&config)]).start()?;
+    cursors(table, &node);
+    for rate in RATES {
+        let [one, control, all] = [1, 1, TEAMS].map(|teams| cost_of_a_delivery(&node, teams, rate));
+        table.row(&format!("10,000 feeds of one team, {rate} posts a second: a delivery, µs"), digits(one * 1e6));
+        table.row("control: the same again, against that", digits(control / one));
+        table.at_most("100 teams with that rate each, against that", 2.0, all / one, "");
+    }
+    Ok(())
+}
+
+/// A token for each team, and one with ten prefixes for the artifacts of `bench`. Its secret is as long as that of the unlimited one.
+fn settings() -> String {
+    let token = |secret: &str, prefixes: &str| {
+        format!(
+            "[[tokens]]\ntenant = 'acme'\nsecret = '{secret}'\nscopes = ['projections:read']\nprefixes = [{prefixes}]\n"
+        )
+    };
+    let mut text = format!("[[tokens]]\ntenant = 'acme'\nsecret = '{TOKEN}'\n");
+    let others = (1..10).fold(String::new(), |list, number| list + &format!(", '{number}/'"));
+    text.push_str(&token("limited-to-ten-", &format!("'bench'{others}")));
+    for team in 0..TEAMS {
+        write!(text, "{}", token(&format!("team-{team}"), &format!("'teams/{team}/'"))).expect("a text takes all");
+    }
+    text
+}
+
+fn cursors(table: &mut Table, node: &Node) {
+    prepare(node, 1_000, 1);
+    let rate = |token: &str| {
+        let bench = format!("--token {token} bench cursor --max --seconds 1 --warmup 0.2 --artifacts 1000");
+        Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "cursor").per_second
+    };
+    let rounds = Vec::from_iter((0..CURSOR_ROUNDS).map(|_| [TOKEN, "limited-to-ten-", TOKEN].map(rate)));
+    let ratio = |column: usize| median(rounds.iter().map(|round| round[column] / round[0]).collect());
+    table.row("cursors a second without limits", digits(median(rounds.iter().map(|round| round[0]).collect())));
+    table.row("control: the same again, against that", digits(ratio(2)));
+    table.at_least("with a token for ten prefixes, against that", 0.95, ratio(1), "");
+}
+
+/// The node's processor seconds, including those for the posts. Each feed gets as many changes, whatever the number of teams.
+fn cost_of_a_delivery(node: &Node, teams: u64, rate: u64) -> f64 {
+    let readers = Readers::of_tokens(node, |number| format!("team-{}", number % teams), MANY);
+    let run = node.metric("plimsoll_tenant_transitions{tenant=\"acme\"}");
+    let before = processor_of_threads(node.process_id());
+    let began = Instant::now();
+    let posts = rate * POSTING_SECONDS * teams;
+    for number in 0..posts {
+        sleep(Duration::from_micros(1_000_000 * number / (rate * teams)).saturating_sub(began.elapsed()));
+        let id = format!("teams/{}/{run}-{number}", number % teams);
+        assert_eq!(node.post(&transition(&id, &id, "open", &[])).status, 201);
+    }
+    let deliveries = MANY * rate * POSTING_SECONDS;
+    until("all is delivered", || readers.changes() == deliveries);
+    let cost = processor_of_threads(node.process_id()).saturating_sub(before);
+    drop(readers);
+    until("the feeds are closed", || node.get("/metrics").text.contains("\nplimsoll_change_feeds 0\n"));
+    cost.as_secs_f64() / deliveries as f64
+}
