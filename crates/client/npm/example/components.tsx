@@ -1,57 +1,44 @@
-import { type AttributeValue, describeFreshness } from "@plimsoll/client";
+import { type AttributeValue, mayPost } from "@plimsoll/client";
 import type { ListFilter } from "@plimsoll/client/query";
 import { useMutation, useQuery } from "@tanstack/react-query";
-import { type ReactNode, type SyntheticEvent, useEffect, useState, useSyncExternalStore } from "react";
-import { live } from "./store.js";
+import { type ReactNode, type SyntheticEvent, useSyncExternalStore } from "react";
+import { live, plimsoll } from "./store.js";
+
+const COLUMNS = ["draft", "in_review", "approved", "rejected"];
 
 const text = (value: AttributeValue = "") => [value].flat().join(", ");
 
-export function FreshnessNotice(): ReactNode {
-  const freshness = useSyncExternalStore(live.subscribeFreshness, live.freshness, live.serverFreshness);
-  const isConnecting = freshness.state === "connecting";
-  // Each load begins with a moment of connecting, which is not worth a notice.
-  const [isSlow, setSlow] = useState(false);
-  useEffect(() => {
-    const timer = setTimeout(() => setSlow(isConnecting), isConnecting ? 2_000 : 0);
-    return () => clearTimeout(timer);
-  }, [isConnecting]);
-  const reason = isConnecting && !isSlow ? null : describeFreshness(freshness);
-  return <p role="status">{reason && `${reason}. This page may be out of date.`}</p>;
+export function Notice(): ReactNode {
+  const notice = useSyncExternalStore(live.subscribeNotice, live.notice, live.notice);
+  return <p role="status">{notice && `${notice}. This page may be out of date.`}</p>;
 }
 
-export function ArtifactList({ filter }: { filter: ListFilter }): ReactNode {
+export function Board({ filter }: { filter: ListFilter }): ReactNode {
   const { data, error } = useQuery(live.listQuery(filter));
   if (data === undefined) return <p>{error?.message ?? "Loading…"}</p>;
-  const rows = data.slice(0, 200);
+  const cards = data.slice(0, 200);
+  const columns = new Set([...COLUMNS, ...cards.map(({ status }) => status)]);
   return (
-    <table>
-      <caption>{`${rows.length} of ${data.length} artifacts`}</caption>
-      <thead>
-        <tr>
-          <th>Artifact</th>
-          <th>Status</th>
-          <th>Owner</th>
-          <th>Since</th>
-        </tr>
-      </thead>
-      <tbody>
-        {rows.map(({ artifact_id, title, status, since, attributes }) => (
-          <tr key={artifact_id}>
-            <th scope="row">
-              <a href={`#${encodeURIComponent(artifact_id)}`}>{title ?? artifact_id}</a>
-            </th>
-            <td>{status}</td>
-            <td>{text(attributes?.owner)}</td>
-            <td>{since?.slice(0, 10)}</td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
+    <section>
+      <h2>{`${filter.prefix} (${cards.length} of ${data.length})`}</h2>
+      {[...columns].map((column) => (
+        <ul key={column} aria-label={column}>
+          {cards
+            .filter(({ status }) => status === column)
+            .map(({ artifact_id, title, attributes }) => (
+              <li key={artifact_id}>
+                <a href={`#${encodeURIComponent(artifact_id)}`}>{title ?? artifact_id}</a> {text(attributes?.owner)}
+              </li>
+            ))}
+        </ul>
+      ))}
+    </section>
   );
 }
 
-export function ArtifactDetail({ artifact }: { artifact: string }): ReactNode {
+export function Card({ artifact }: { artifact: string }): ReactNode {
   const { data, error } = useQuery(live.projectionQuery(artifact));
+  const rights = useQuery({ queryKey: ["rights"], queryFn: () => plimsoll.rights() });
   const post = useMutation({ mutationFn: live.post });
   const assign = (event: SyntheticEvent<HTMLFormElement>) => {
     event.preventDefault();
@@ -64,22 +51,39 @@ export function ArtifactDetail({ artifact }: { artifact: string }): ReactNode {
     <article>
       <h2>{data.title ?? artifact}</h2>
       <p>{`Status: ${data.status}${data.optimistic ? " (saving)" : ""}`}</p>
-      <button type="button" onClick={() => post.mutate({ artifact_id: artifact, status: "approved" })}>
-        Approve
-      </button>
       {Object.entries(data.attributes ?? {}).map(([name, value]) => (
         <p key={name}>{`${name}: ${text(value)}`}</p>
       ))}
-      <form onSubmit={assign}>
-        <input name="owner" aria-label="New owner" placeholder="New owner" />
-        <button type="submit">Assign</button>
-      </form>
-      {post.error && <p role="alert">{post.error.message}</p>}
-      {data.produced_refs.map((ref) => (
-        <p key={`${ref.target_repo} ${ref.idempotency_key}`}>
-          {ref.target_repo} {ref.kind === "resolved" ? `#${ref.number}` : "(pending)"}
+      <fieldset disabled={rights.isSuccess && !mayPost(rights.data, artifact)}>
+        <button type="button" onClick={() => post.mutate({ artifact_id: artifact, status: "approved" })}>
+          Approve
+        </button>
+        <button type="button" onClick={() => post.mutate({ artifact_id: artifact, status: "rejected" })}>
+          Reject
+        </button>
+        <form onSubmit={assign}>
+          <input name="owner" aria-label="New owner" placeholder="New owner" />
+          <button type="submit">Assign</button>
+        </form>
+      </fieldset>
+    </article>
+  );
+}
+
+export function Edits(): ReactNode {
+  const edits = useSyncExternalStore(live.subscribeEdits, live.edits, live.edits);
+  const ended = edits.filter(({ state }) => state !== "pending");
+  return (
+    <footer>
+      {edits.length > ended.length && <p>Edits that are not saved yet: {edits.length - ended.length}</p>}
+      {ended.map(({ id, post, state, reason }) => (
+        <p key={id} role="alert">
+          {`Your edit of ${post.artifact_id} has ${state}: ${reason} `}
+          <button type="button" onClick={() => live.dismiss(id)}>
+            Dismiss
+          </button>
         </p>
       ))}
-    </article>
+    </footer>
   );
 }

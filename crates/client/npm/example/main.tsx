@@ -1,26 +1,57 @@
-// A live list, a detail view and a freshness notice. The README says how to start this page.
+// A board for two teams, with signed-in users. The README says how to start this page.
 
 import { QueryClientProvider } from "@tanstack/react-query";
-import { type ReactNode, StrictMode, useSyncExternalStore } from "react";
+import { type ReactNode, StrictMode, useState, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";
-import { ArtifactDetail, ArtifactList, FreshnessNotice } from "./components.js";
-import { attribute, prefix } from "./settings.js";
-import { queries } from "./store.js";
+import { Board, Card, Edits, Notice } from "./components.js";
+import { presentUser, signIn } from "./session.js";
+import { attribute, prefixes, token } from "./settings.js";
+import { live, queries } from "./store.js";
+import TEAMS from "./users.json" with { type: "json" };
 
 function subscribeToHash(listener: () => void): () => void {
   addEventListener("hashchange", listener);
   return () => removeEventListener("hashchange", listener);
 }
 
+function Users(): ReactNode {
+  const [user, setUser] = useState(presentUser);
+  const { isSignedOut } = useSyncExternalStore(live.subscribeFreshness, live.freshness);
+  const choose = (name: string) => {
+    signIn(name);
+    setUser(name);
+    // Live queries would notice within five seconds. The rights are an ordinary query.
+    void queries.resetQueries();
+  };
+  return (
+    <nav>
+      {isSignedOut || user === null ? "Sign in as" : `Signed in as ${user}. Switch to`}
+      {Object.entries(TEAMS).map(([name, teams]) => (
+        <button key={name} type="button" onClick={() => choose(name)}>
+          {`${name} (${teams.join(" and ")})`}
+        </button>
+      ))}
+    </nav>
+  );
+}
+
 function App(): ReactNode {
   const selected = useSyncExternalStore(subscribeToHash, () => decodeURIComponent(location.hash.slice(1)));
   return (
     <QueryClientProvider client={queries}>
-      <h1>Artifacts{attribute.length > 0 && ` with ${attribute.join(" and ")}`}</h1>
-      <FreshnessNotice />
+      <h1>Board{attribute.length > 0 && ` with ${attribute.join(" and ")}`}</h1>
+      {typeof token === "function" && <Users />}
+      <Notice />
       <main>
-        <ArtifactList filter={{ prefix, attribute }} />
-        <aside>{selected ? <ArtifactDetail key={selected} artifact={selected} /> : <p>Select an artifact.</p>}</aside>
+        <div>
+          {prefixes.map((prefix) => (
+            <Board key={prefix} filter={{ prefix, attribute }} />
+          ))}
+        </div>
+        <aside>
+          {selected ? <Card key={selected} artifact={selected} /> : <p>Select a card.</p>}
+          <Edits />
+        </aside>
       </main>
     </QueryClientProvider>
   );

@@ -57,6 +57,8 @@ export interface Call {
   body?: unknown;
   /** The parameters of the query that are left out if a node refuses them, as an earlier release does. */
   dispensable?: readonly string[];
+  /** Whether the request goes on when its page is closed. */
+  keepalive?: boolean;
   signal?: AbortSignal;
 }
 

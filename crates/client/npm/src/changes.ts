@@ -51,6 +51,8 @@ export interface FollowOptions {
   onExpiry?: (expiresAt: number) => void;
   /** @internal */
   onPosition?: (position: string) => void;
+  /** @internal */
+  onTime?: (time: string, delayMs: number) => void;
 }
 
 /** The pause before the next connection, which doubles up to the longest. */
@@ -61,6 +63,14 @@ const RETURN_PAUSE_MS = { first: 60_000, longest: 3_600_000 };
 
 /** How often a portable position is offered to a single URL before it counts as gone: each time may reach another member. */
 const OFFERS_MIN = 3;
+
+/** A node that ends a feed after more than this many milliseconds has not failed: the token has expired, or the node stops. */
+const HEALTHY_FEED_MS = 1_000;
+
+/** The longest pause after such a feed, in milliseconds. The pages of a node that stops must not all return at once. */
+const RENEWAL_PAUSE_MS = 300;
+
+class FeedEndedError extends Error {}
 
 /** Whether there is no use in asking for the feed again. A `token` function has had its second try already. */
 const isRefused = (error: unknown) => isFinal(error) || isProblem(error, "unauthenticated");
@@ -80,16 +90,17 @@ export async function* followChanges(nodes: Nodes, options: FollowOptions): Asyn
         continue;
       }
       if (!hasFailed) onFreshness?.(unreported("connecting"));
+      const startedAt = performance.now();
       try {
         yield* follower.connection(interrupted);
         hasFailed = false;
       } catch (error) {
         if (signal?.aborted) return;
-        hasFailed = true;
-        onFreshness?.(unreported(page.isActive ? "disconnected" : "paused"));
+        hasFailed = !(error instanceof FeedEndedError && performance.now() - startedAt > HEALTHY_FEED_MS);
+        if (hasFailed) onFreshness?.(unreported(page.isActive ? "disconnected" : "paused"));
         if (isRefused(error)) throw error;
         yield { type: "broken", error };
-        await sleep(follower.nextPause(), interrupted).catch(() => {});
+        await sleep(hasFailed ? follower.nextPause() : RENEWAL_PAUSE_MS * Math.random(), interrupted).catch(() => {});
       }
     }
   } finally {
@@ -175,7 +186,7 @@ class Follower {
         return;
       }
     }
-    throw new Error("the node has ended the feed");
+    throw new FeedEndedError("the node has ended the feed");
   }
 
   #heartbeats({ endpoint, response }: Answered, signal: AbortSignal): Heartbeats {

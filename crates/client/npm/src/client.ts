@@ -5,7 +5,7 @@ import { checked } from "./attributes.js";
 import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components } from "./generated/api.js";
-import { type Answered, Nodes, type Options, type TokenFunction } from "./nodes.js";
+import { type Answered, Nodes, type Options } from "./nodes.js";
 import { positioned } from "./positions.js";
 import { isJson, isProblem, type ProblemName } from "./problem.js";
 
@@ -22,6 +22,7 @@ export type Projection = Schemas["Projection"];
 export type ProjectionSummary = Schemas["ProjectionSummary"];
 export type Repository = Schemas["Repository"];
 export type Retirement = Schemas["Retirement"];
+export type Rights = Schemas["Rights"];
 export type StatusGroups = Schemas["StatusGroups"];
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
@@ -65,14 +66,17 @@ export class Plimsoll {
     return client;
   }
 
+  /** @internal */
+  get options(): Options {
+    return this.#options;
+  }
+
   /**
-   * A client of the same nodes whose `token` function, if it has one, is wrapped.
+   * A client of the same nodes with other options.
    * @internal
    */
-  wrappingToken(wrap: (token: TokenFunction) => TokenFunction): Plimsoll {
-    const { token } = this.#options;
-    if (typeof token !== "function") return this;
-    const client = new Plimsoll({ ...this.#options, token: wrap(token) });
+  with(options: Pick<Options, "token" | "patienceMs">): Plimsoll {
+    const client = new Plimsoll({ ...this.#options, ...options });
     client.#nodes = new Nodes(client.#options, this.#nodes.endpoints);
     client.#position = this.#position;
     return client;
@@ -175,6 +179,11 @@ export class Plimsoll {
     }
   }
 
+  /** The tenant, the author, the scopes and the prefixes of the client's own token. */
+  rights(signal?: AbortSignal): Promise<Rights> {
+    return this.get("/whoami", { ...(signal && { signal }) });
+  }
+
   /** The cursor of an artifact; `null` if it is not projected. */
   cursor(artifact: string, signal?: AbortSignal): Promise<Cursor | null> {
     const query = { artifact_id: artifact };
@@ -238,6 +247,11 @@ export class Plimsoll {
   followChanges(options: FollowOptions = {}): AsyncGenerator<Followed, void, undefined> {
     return followChanges(this.#nodes, options);
   }
+}
+
+/** Whether a token with these rights may post to an artifact. */
+export function mayPost(rights: Rights | undefined, artifact: string): boolean {
+  return rights?.write_prefixes.some((prefix) => artifact.startsWith(prefix)) ?? false;
 }
 
 /** The artifacts whose cursors each of some requests reads. */

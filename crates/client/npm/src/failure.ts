@@ -1,7 +1,7 @@
 // Why an attempt has failed, and what may be tried next.
 
 import type { Endpoint } from "./endpoints.js";
-import { ProblemError, readProblem, UnansweredError } from "./problem.js";
+import { type Problem, ProblemError, readProblem, UnansweredError } from "./problem.js";
 
 /** The problems after which a write is stored, or may be. */
 const MAY_HAVE_EFFECT = new Set(["internal", "outcome-unknown", "storage-failed", "under-replicated"]);
@@ -50,9 +50,15 @@ export async function refusal(endpoint: Endpoint, response: Response): Promise<F
   }
   const name = problem.type.split(":").pop();
   if (name === "not-ready" || name === "storage-failed") endpoint.noteFailure();
-  const isPassing = [408, 423, 429, 500, 503].includes(status) || name === "outcome-unknown" || name === "disk-full";
+  const isPassing = isPassingProblem(problem);
   const isWithoutEffect = !MAY_HAVE_EFFECT.has(name ?? "");
   return { error: new ProblemError(problem, headers), origin: "node", isPassing, isWithoutEffect, retryAfterMs };
+}
+
+/** Whether the same request may succeed later. */
+export function isPassingProblem({ status, type }: Problem): boolean {
+  const name = type.split(":").pop();
+  return [408, 423, 429, 500, 503].includes(status) || name === "outcome-unknown" || name === "disk-full";
 }
 
 /** Whether `fetch` has failed before it had a connection. A browser does not say. */

@@ -1,12 +1,13 @@
 // The one feed that all live queries of a page share.
 
 import type { Followed } from "./changes.js";
-import type { Plimsoll } from "./client.js";
+import type { NodeClock } from "./clock.js";
 import { type Freshness, unreported } from "./freshness.js";
+import { isProblem } from "./problem.js";
 import { type FeedProgress, Reader } from "./reader.js";
 import type { Change } from "./subjects.js";
-import { watchingUser } from "./user.js";
-import { atMost, Period, sleep } from "./waiting.js";
+import type { Session } from "./user.js";
+import { anyOf, atMost, Period, sleep } from "./waiting.js";
 
 /** How long reads wait for a feed that is being opened, in milliseconds. One that goes ahead has to be repeated. */
 const OPENING_WAIT_MS = 1_500;
@@ -27,22 +28,21 @@ export interface FeedListener {
   onChange(change: Change): void;
   /** Changes may have been missed. */
   onGap(): void;
-  onOtherUser(): void;
   onFreshness(): void;
 }
 
 export class Feed implements FeedProgress {
   readonly reader: Reader;
-  /** Notices when its token is that of another user. */
-  readonly plimsoll: Plimsoll;
+  readonly #session: Session;
+  readonly #clock: NodeClock;
   readonly #listener: FeedListener;
   readonly #whileHidden: boolean;
-  #checkUser: (() => Promise<unknown>) | undefined;
   #running: AbortController | undefined;
   #connection: AbortController | undefined;
   readonly #restarts = new Period();
   readonly #gaps = new Period();
   readonly #users = new Period();
+  readonly #tokens = new Period();
   #opened: Promise<void> | undefined;
   /** Heartbeats move this too, so that a quiet feed has little to replay. */
   #resumeAt: string | undefined;
@@ -53,16 +53,15 @@ export class Feed implements FeedProgress {
   #isConnected = false;
   #freshness = unreported("connecting");
   #expiresAt = Number.POSITIVE_INFINITY;
+  /** Reports that the feed is connecting, unless it has caught up by then. */
+  #warning: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(plimsoll: Plimsoll, listener: FeedListener, { whileHidden = false }: { whileHidden?: boolean }) {
-    this.plimsoll = plimsoll.wrappingToken((token) => {
-      const watched = watchingUser(token, () => this.#switchUser());
-      this.#checkUser = watched;
-      return watched;
-    });
+  constructor(session: Session, clock: NodeClock, listener: FeedListener, whileHidden: boolean) {
+    this.#session = session;
+    this.#clock = clock;
     this.#listener = listener;
     this.#whileHidden = whileHidden;
-    this.reader = new Reader(this.plimsoll, this);
+    this.reader = new Reader(session.plimsoll, this);
   }
 
   get freshness(): Freshness {
@@ -103,13 +102,6 @@ export class Feed implements FeedProgress {
     return this.#users.signal;
   }
 
-  /** Returns `userChanged` for the user of the current token, who may have changed. */
-  async presentUser(): Promise<AbortSignal> {
-    // A function that fails or hangs will do so in the request too.
-    if (this.#checkUser !== undefined) await atMost(USER_CHECK_MS, this.#checkUser()).catch(() => {});
-    return this.userChanged;
-  }
-
   /** Returns once a feed that was just started has connected or failed, or takes too long. */
   async opened(): Promise<void> {
     let opened: Promise<void> | undefined;
@@ -143,34 +135,47 @@ export class Feed implements FeedProgress {
     this.#setFreshness(unreported("disconnected"));
   }
 
+  /** A feed that was refused is asked for again at once. */
+  noteNewToken(): void {
+    this.#tokens.end();
+  }
+
+  /** Begins anew for another user, after `forget` has dropped the former one's data. */
+  switchUser(forget: () => void): void {
+    const wasRunning = this.isRunning;
+    this.stop();
+    this.#resumeAt = this.#readAt = undefined;
+    for (const period of [this.#restarts, this.#gaps, this.#users]) period.end();
+    forget();
+    if (wasRunning) this.start();
+  }
+
   /**
    * Resumes at the same position, even with another prefix. Queries within the former prefix miss nothing, and the others
    * are read at the new connection's position.
    */
   #connect(prefix: string): void {
-    const isQuiet = this.isCaughtUp;
     this.#disconnect();
     this.#prefix = prefix;
     this.#connection = new AbortController();
     const { signal } = this.#connection;
-    let hasOpened = false;
     const opened = new Promise<void>((resolve) => {
-      const onFreshness = (freshness: Freshness): void => {
+      const onFreshness = (freshness: Freshness, expiresAt: number): void => {
         if (signal.aborted) return;
         const isOpening = freshness.state === "connecting";
-        hasOpened ||= !isOpening;
-        if (hasOpened) resolve();
-        if (hasOpened || !isQuiet) this.#setFreshness(freshness);
+        if (!isOpening) resolve();
+        if (isOpening && this.isCaughtUp) this.#warnLater(freshness);
+        else this.#setFreshness(freshness, expiresAt);
       };
       void this.#run(signal, onFreshness);
     });
     this.#opened = atMost(OPENING_WAIT_MS, opened, signal).catch(() => {});
-    if (!isQuiet) return;
-    // A change of the prefix is no reason for a warning, unless it takes long.
-    const warn = (): void => {
-      if (!hasOpened) this.#setFreshness(unreported("connecting"));
-    };
-    atMost(Math.min(OPENING_WAIT_MS, this.expiresAt - performance.now()), opened, signal).then(warn, () => {});
+  }
+
+  /** A new connection for another prefix, token or node is no reason for a warning, unless it takes long. */
+  #warnLater(freshness: Freshness): void {
+    const delayMs = Math.min(OPENING_WAIT_MS, this.expiresAt - performance.now());
+    this.#warning ??= setTimeout(() => this.#setFreshness(freshness), delayMs);
   }
 
   #disconnect(): void {
@@ -184,9 +189,14 @@ export class Feed implements FeedProgress {
     this.#narrowing = undefined;
   }
 
-  async #run(signal: AbortSignal, onFreshness: (freshness: Freshness) => void): Promise<void> {
-    const onExpiry = (expiresAt: number): void => {
-      this.#expiresAt = expiresAt;
+  async #run(signal: AbortSignal, report: (freshness: Freshness, expiresAt: number) => void): Promise<void> {
+    let expiresAt = Number.POSITIVE_INFINITY;
+    const onExpiry = (time: number): void => {
+      expiresAt = time;
+    };
+    const onFreshness = (freshness: Freshness): void => {
+      report(freshness, expiresAt);
+      expiresAt = Number.POSITIVE_INFINITY;
     };
     const onPosition = (position: string): void => {
       this.#resumeAt = position;
@@ -200,11 +210,12 @@ export class Feed implements FeedProgress {
         onFreshness,
         onExpiry,
         onPosition,
+        onTime: (time: string, delayMs: number) => this.#clock.note(time, delayMs),
         signal,
       };
       try {
         let count = 0;
-        for await (const event of this.plimsoll.followChanges(options)) {
+        for await (const event of this.#session.plimsoll.followChanges(options)) {
           if (signal.aborted) return;
           this.#handle(event);
           count += 1;
@@ -214,8 +225,11 @@ export class Feed implements FeedProgress {
         if (signal.aborted) return;
         console.error("plimsoll: changes cannot be followed now", error);
         this.#handle({ type: "gap" });
+        this.#isConnected = false;
+        if (isProblem(error, "unauthenticated")) this.#session.noteVerdict("refused");
+        this.#listener.onFreshness();
       }
-      await sleep(REFUSED_PAUSE_MS, signal).catch(() => {});
+      await sleep(REFUSED_PAUSE_MS, anyOf(signal, this.#tokens.signal)).catch(() => {});
     }
   }
 
@@ -228,6 +242,7 @@ export class Feed implements FeedProgress {
       case "ready":
         this.#resumeAt = this.#readAt = event.position;
         this.#isConnected = true;
+        this.#session.noteVerdict("accepted");
         this.#restarts.end();
         if (event.isResumed) break;
         this.#gaps.end();
@@ -243,32 +258,23 @@ export class Feed implements FeedProgress {
 
   /** An open feed needs no new token, so without this a page that fetches nothing would keep the former user's. */
   async #watchUser(signal: AbortSignal): Promise<void> {
-    while (this.#checkUser !== undefined) {
+    while (this.#session.isRenewable) {
       await sleep(USER_CHECK_MS, signal);
-      if (!this.#isConnected) continue;
-      const checking = this.#checkUser().then(
-        () => true,
-        () => false,
-      );
-      if (await atMost(USER_CHECK_MS, checking, signal)) continue;
+      if (!this.#isConnected && !this.#session.isSignedOut) continue;
+      const hasToken = await this.#session.check();
+      signal.throwIfAborted();
+      if (hasToken || !this.#isConnected) continue;
       // The user may have signed out. A new connection needs a token.
       this.stop();
       this.start();
     }
   }
 
-  #switchUser(): void {
-    const wasRunning = this.isRunning;
-    this.stop();
-    this.#resumeAt = this.#readAt = undefined;
-    for (const period of [this.#restarts, this.#gaps, this.#users]) period.end();
-    this.#listener.onOtherUser();
-    if (wasRunning) this.start();
-  }
-
-  #setFreshness(freshness: Freshness): void {
+  #setFreshness(freshness: Freshness, expiresAt = Number.POSITIVE_INFINITY): void {
+    clearTimeout(this.#warning);
+    this.#warning = undefined;
     this.#freshness = freshness;
-    if (!this.isCaughtUp) this.#expiresAt = Number.POSITIVE_INFINITY;
+    this.#expiresAt = expiresAt;
     this.#listener.onFreshness();
   }
 }

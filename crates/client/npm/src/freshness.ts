@@ -28,6 +28,8 @@ export interface Freshness {
   readonly noContactMs: number | null;
   /** The regions that are still there, although a member of each is down or far behind. Absent if there are none. */
   readonly regionsDegraded?: readonly string[];
+  /** Present if live queries have no feed because the token is refused, or the `token` function fails. */
+  readonly isSignedOut?: true;
 }
 
 /** A state that the client has found by itself, without a report of the node. */
@@ -74,6 +76,7 @@ function stateOf(reported: string): FreshnessState {
 /** Why the data may be out of date, in English, such as "No contact with eu and us for 40 s"; `null` if it is current. */
 export function describeFreshness(freshness: Freshness): string | null {
   const { state, stalenessMs, regionsMissing, regionsDegraded = [], noContactMs } = freshness;
+  if (freshness.isSignedOut) return "Not signed in";
   if (regionsMissing.length > 0) {
     const regions = listed(regionsMissing);
     return noContactMs === null ? `No contact with ${regions}` : `No contact with ${regions} for ${span(noContactMs)}`;

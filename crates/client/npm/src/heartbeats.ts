@@ -34,6 +34,8 @@ export interface Listener {
   onFreshness?: ((freshness: Freshness) => void) | undefined;
   /** Is told before `onFreshness` until when a report of `current` holds, as a time of `performance.now()`. */
   onExpiry?: ((expiresAt: number) => void) | undefined;
+  /** Is told the node's time, and how long ago that was at least. */
+  onTime?: ((time: string, delayMs: number) => void) | undefined;
 }
 
 export class Heartbeats {
@@ -68,6 +70,7 @@ export class Heartbeats {
       else this.#pollOlderNode();
     } else if (heartbeat.freshness !== undefined) {
       const delayMs = this.#measureDelay(heartbeat.elapsed_ms ?? 0);
+      if (heartbeat.time) this.#listener.onTime?.(heartbeat.time, delayMs);
       this.#judge(freshnessOfHeartbeat(heartbeat.freshness), delayMs, this.#intervalMs, heartbeat.staleness_max_ms);
     }
   }

@@ -5,8 +5,9 @@
 
 import { matches } from "./attributes.js";
 import type { ProjectionSummary } from "./client.js";
+import { type Optimistic, optimistic } from "./fields.js";
 import { type Coverage, Newest } from "./newest.js";
-import { type Optimistic, optimistic, type Posts } from "./posts.js";
+import type { Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
 import type { Change, Subject } from "./subjects.js";
 import { isOlderState, type Versioned } from "./versions.js";
@@ -27,6 +28,14 @@ export type ListRow = Optimistic<Pick<ProjectionSummary, (typeof ROW_FIELDS)[num
 
 /** For each list that a query has shown, the same without the page's pending posts. */
 const CONFIRMED = new WeakMap<readonly ListRow[], readonly ListRow[]>();
+
+/** For each list that was searched, the place of each artifact and the group of each status. */
+const INDEXES = new WeakMap<readonly ListRow[], Index>();
+
+interface Index {
+  places: Map<string, number>;
+  groups: Map<string, ListRow["group"]>;
+}
 
 /** A retired artifact keeps its entry, so that a node that lags cannot bring it back. */
 interface Entry {
@@ -77,6 +86,11 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     return edited.size === 0 ? rows : rows.map((row) => edited.get(row.artifact_id) ?? row);
   }
 
+  knownVersion(artifact: string): string | undefined {
+    const newest = this.#entries.get(artifact)?.newest;
+    return newest?.version ?? newest?.retiredVersion;
+  }
+
   poll(reader: Reader, signal: AbortSignal): Promise<void> {
     return this.#read(reader, signal);
   }
@@ -84,21 +98,24 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   withPosts(data: readonly ListRow[], posts: Posts, shown: readonly ListRow[] = []): readonly ListRow[] {
     const artifacts = this.#postedArtifacts(posts);
     if (artifacts.length === 0) return data;
-    const rows = byId(data);
+    const { places, groups } = indexOf(data);
     const shownRows = byId(shown.filter((row) => row.optimistic !== undefined));
+    const rows: (ListRow | undefined)[] = [...data];
     for (const artifact_id of artifacts) {
-      const listed = rows.get(artifact_id);
+      const place = places.get(artifact_id) ?? rows.length;
+      const listed = data[place];
       const confirmed = listed ?? this.#unlistedRow(artifact_id, posts);
       const version = listed?.committed_version ?? this.#unlistedVersion(artifact_id);
-      const pending = posts.pendingFields(artifact_id, version);
+      const isRetired = listed === undefined && this.#entries.get(artifact_id)?.newest.version === null;
+      const pending = posts.pendingFields(artifact_id, version, isRetired ? null : confirmed);
       if (pending === undefined) continue;
       // Only the node knows the rules for groups.
-      const group = pending.status && { group: data.find(({ status }) => status === pending.status)?.group };
+      const group = pending.status && { group: groups.get(pending.status) };
       const row = optimistic(confirmed, { artifact_id }, { ...pending, ...group }, shownRows.get(artifact_id));
-      if (this.#matches(row)) rows.set(artifact_id, row);
-      else rows.delete(artifact_id);
+      rows[place] = this.#matches(row) ? row : undefined;
     }
-    const all = [...rows.values()].sort(compareIds);
+    const all = rows.filter((row) => row !== undefined);
+    if (rows.length > data.length) all.sort(compareIds);
     const isSame = (other: readonly ListRow[]) =>
       other.length === all.length && all.every((row, index) => row === other[index]);
     if (isSame(shown) && areSameRows(this.withoutPosts(shown), data)) return shown;
@@ -171,9 +188,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
 
   /** The version with which an artifact was retired, or does not match. */
   #unlistedVersion(artifact: string): string | undefined {
-    const entry = this.#entries.get(artifact);
-    if (entry === undefined || entry.isListed) return undefined;
-    return entry.newest.version ?? entry.newest.retiredVersion;
+    return this.#entries.get(artifact)?.isListed ? undefined : this.knownVersion(artifact);
   }
 
   #doubt(): void {
@@ -265,6 +280,23 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     };
     return this.#summary;
   }
+}
+
+export function findListRow(rows: readonly ListRow[], artifact: string): ListRow | undefined {
+  return rows[indexOf(rows).places.get(artifact) ?? rows.length];
+}
+
+function indexOf(rows: readonly ListRow[]): Index {
+  let index = INDEXES.get(rows);
+  if (index === undefined) {
+    index = { places: new Map(), groups: new Map() };
+    for (const [place, { artifact_id, status, group }] of rows.entries()) {
+      index.places.set(artifact_id, place);
+      index.groups.set(status, group);
+    }
+    INDEXES.set(rows, index);
+  }
+  return index;
 }
 
 function byId(rows: readonly ListRow[]): Map<string, ListRow> {

@@ -69,6 +69,7 @@ interface Prepared {
   body: BodyInit | undefined;
   /** How long a node may take to begin its answer. The duration of an upload cannot be predicted. */
   timeoutMs: number | undefined;
+  keepalive: boolean;
   signal: AbortSignal | undefined;
 }
 
@@ -100,7 +101,7 @@ export class Nodes {
   }
 
   async #retry(method: string, path: string, call: Call, which: () => readonly Endpoint[]): Promise<Answered> {
-    const { signal } = call;
+    const { signal, keepalive = false } = call;
     const where = address(path, call);
     const headers = new Headers();
     for (const [name, value] of Object.entries(call.header ?? {})) {
@@ -115,7 +116,7 @@ export class Nodes {
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
     const isUpload = isBytes(call.body) || body instanceof FormData;
     const timeoutMs = isUpload ? undefined : this.#patience(path, headers);
-    const request = { method, where, headers, body, timeoutMs, signal };
+    const request = { method, where, headers, body, timeoutMs, keepalive, signal };
     // Each node checks the condition of a post by itself, so the next may refuse what the hung one goes on to accept.
     const isConditional = REPEATABLE.has(path) && (headers.has("if-match") || headers.has("if-none-match"));
     const maySkipHung = mayRepeat && !isUpload && !isConditional;
@@ -148,9 +149,9 @@ export class Nodes {
       }
       if (!isWorthWaiting) throw outcome(failure);
       // From the first failure on: one node that hangs behind a load balancer must not use up the time of the others.
-      deadline ??= Date.now() + (this.#options.patienceMs ?? 10_000);
+      deadline ??= performance.now() + (this.#options.patienceMs ?? 10_000);
       const wait = (failure?.retryAfterMs ?? 0) + pause * (0.5 + Math.random() / 2);
-      if (Date.now() + wait > deadline) throw outcome(failure);
+      if (performance.now() + wait > deadline) throw outcome(failure);
       await sleep(wait, signal);
     }
   }
@@ -169,7 +170,7 @@ export class Nodes {
   /** Makes one attempt. It is given up early if the node hangs, and one of the `alternatives` is ready. */
   async #try(
     endpoint: Endpoint,
-    { method, where, headers, body, timeoutMs, signal }: Prepared,
+    { method, where, headers, body, timeoutMs, keepalive, signal }: Prepared,
     alternatives: readonly Endpoint[],
   ): Promise<{ response: Response } | Failure> {
     const { token, attemptMs = ATTEMPT_MS } = this.#options;
@@ -190,6 +191,7 @@ export class Nodes {
         method,
         headers,
         ...(body !== undefined && { body }),
+        ...(keepalive && { keepalive }),
         signal: anyOf(signal, attempt.signal),
       });
       clearTimeout(timer);

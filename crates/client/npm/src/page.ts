@@ -7,6 +7,15 @@ export const isPage = (): boolean => typeof document !== "undefined";
 export const isEdgeRuntime = (): boolean =>
   globalThis.navigator?.userAgent === "Cloudflare-Workers" || "EdgeRuntime" in globalThis;
 
+/** Listens to an event of the page's window until a signal is aborted. Outside a browser it does nothing. */
+export function listenToWindow<Name extends keyof WindowEventMap>(
+  name: Name,
+  listener: (event: WindowEventMap[Name]) => unknown,
+  signal: AbortSignal,
+): void {
+  if (isPage()) document.defaultView?.addEventListener(name, listener, { signal });
+}
+
 export class PageLife {
   readonly #whileHidden: boolean;
   readonly #removers: (() => void)[] = [];

@@ -1,6 +1,6 @@
 // Keeps a page moving while it has no feed: behind a proxy that buffers, or at a node that is full.
 
-import type { Kind } from "./tracker.js";
+import type { Kind } from "./keys.js";
 import { anyOf, Period, sleep } from "./waiting.js";
 
 /** The pause before a poll, in milliseconds. Each is shortened by up to a half, so that pages do not poll together. */

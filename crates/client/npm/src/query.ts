@@ -4,23 +4,36 @@
 
 import type { DataTag } from "@tanstack/query-core";
 import type { Accepted, Cursor, Plimsoll, Projection } from "./client.js";
+import { NodeClock } from "./clock.js";
 import { Demand } from "./demand.js";
+import { conditionOf, type Edit, type LivePost, newEdit } from "./edit.js";
+import { Edits } from "./edits.js";
 import { Feed } from "./feed.js";
+import type { Optimistic } from "./fields.js";
 import { type Freshness, unreported } from "./freshness.js";
+import { clientName, type Key, type KeyFilter, type Kind, newKey } from "./keys.js";
 import type { ListRow } from "./list.js";
+import { Listeners } from "./listeners.js";
+import { type MutationCache, Mutations } from "./mutations.js";
+import { Notice } from "./notice.js";
 import { isEdgeRuntime, isPage } from "./page.js";
 import { Polling } from "./polling.js";
-import { completed, type LivePost, type Optimistic, Posts } from "./posts.js";
+import { Posts } from "./posts.js";
 import { type ListFilter, Reader } from "./reader.js";
+import { EditStorage } from "./storage.js";
+import type { Change } from "./subjects.js";
 import type { CachedQuery } from "./tracked.js";
-import { type Cache, type Key, type KeyFilter, newSubject, Tracker } from "./tracker.js";
+import { type Cache, newSubject, Tracker } from "./tracker.js";
+import { Session } from "./user.js";
 
-export type { ListFilter, ListRow, LivePost, Optimistic };
+export { PostponedError } from "./outbox.js";
+export type { Edit, ListFilter, ListRow, LivePost, Optimistic };
 
 /** What is needed of a `QueryClient`. */
 export interface Queries {
   getQueryData(key: Key): unknown;
   getQueryCache(): Cache;
+  getMutationCache?(): MutationCache;
 }
 
 interface QueryOptions<K extends Key, Data> {
@@ -36,7 +49,7 @@ interface QueryOptions<K extends Key, Data> {
 
 /** The options of a query for one artifact. */
 export interface LiveQuery<Data>
-  extends QueryOptions<readonly ["plimsoll", "cursor" | "projection", string], Data | null> {}
+  extends QueryOptions<readonly ["plimsoll", "cursor" | "projection", string, KeyFilter?], Data | null> {}
 
 /** The options of a query for a list. */
 export interface LiveListQuery
@@ -45,6 +58,10 @@ export interface LiveListQuery
 export interface LiveOptions {
   /** Keep the feed open while the page is hidden. It then holds one of the browser's six connections to the node. */
   whileHidden?: boolean;
+  /** With `false`, pending edits are not kept in `localStorage`. The browser then asks before it closes their page. */
+  storage?: boolean;
+  /** Tells this client's queries from those of others in the same `QueryClient`, even across hydration and reloads. */
+  name?: string;
 }
 
 /** How long the feed stays open after its last use, in milliseconds. */
@@ -59,77 +76,116 @@ const LIVE_FUNCTIONS = new WeakSet<object>();
 export class LiveQueries {
   readonly #plimsoll: Plimsoll;
   readonly #queries: Queries;
+  readonly #session: Session;
   readonly #feed: Feed;
   readonly #tracker: Tracker;
+  readonly #edits: Edits;
+  readonly #mutations: Mutations;
   /** For reads without a feed, as on a server. */
   readonly #plainReader: Reader;
-  readonly #posts = new Posts({
+  readonly #posts: Posts = new Posts({
     confirmedRow: (artifact) => this.#tracker.confirmedRow(artifact),
-    onChange: (artifact) => this.#tracker.showPosts(artifact),
+    knownVersion: (artifact) => this.#tracker.knownVersion(artifact),
+    readVersionWith: (artifact, transition) => this.#feed.reader.versionWith(artifact, transition),
+    isShown: () => this.#isShown(),
+    onChange: (artifacts) => this.#tracker.showPosts(artifacts),
+    onLoss: (edit, fields) => this.#edits.noteLoss(edit, fields),
   });
   readonly #polling = new Polling((kinds, signal) => this.#tracker.poll(kinds, this.#feed.reader, signal));
   readonly #demand = new Demand(() => this.#queueUpdate());
-  readonly #listeners = new Set<() => void>();
-  #freshness = CONNECTING;
+  readonly #notice = new Notice(() => this.#publish());
+  readonly #published = {
+    freshness: new Listeners(CONNECTING),
+    notice: new Listeners<string | null>(null),
+    edits: new Listeners<readonly Edit[]>([]),
+  };
+  /** What the keys of this instance have as their `client`. It is chosen at the first use. */
+  #name: string | undefined;
   #feedState = CONNECTING.state;
+  #isTracking = false;
   #isUpdateQueued = false;
   #isStopped = false;
   #lingering: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(plimsoll: Plimsoll, queries: Queries, options: LiveOptions = {}) {
+  constructor(plimsoll: Plimsoll, queries: Queries, { whileHidden = false, storage = true, name }: LiveOptions = {}) {
     this.#plimsoll = plimsoll;
     this.#queries = queries;
+    this.#name = name;
     this.#plainReader = new Reader(plimsoll);
-    this.#feed = new Feed(
-      plimsoll,
-      {
-        onChange: (change) => this.#tracker.noteChange(change),
-        onGap: () => this.#tracker.noteGap(),
-        onOtherUser: () => this.#forgetUser(),
-        onFreshness: () => this.#noteFreshness(),
-      },
-      options,
-    );
+    const clock = new NodeClock();
+    this.#session = new Session(plimsoll, {
+      onOtherUser: () => this.#feed.switchUser(() => this.#forgetUser()),
+      onNewToken: () => this.#feed.noteNewToken(),
+      onIdentity: () => this.#edits.adoptStored(),
+    });
+    const feedListener = {
+      onChange: (change: Change) => this.#noteChange(change),
+      onGap: () => this.#tracker.noteGap(),
+      onFreshness: () => this.#noteFreshness(),
+    };
+    this.#feed = new Feed(this.#session, clock, feedListener, whileHidden);
     this.#tracker = new Tracker(this.#feed, {
       posts: this.#posts,
       fetch: (key, query) => this.#refetch(key, query),
       onUpdate: () => this.#queueUpdate(),
     });
+    this.#edits = new Edits({
+      session: this.#session,
+      clock,
+      posts: this.#posts,
+      storage: new EditStorage([plimsoll.options.endpoints].flat(), storage),
+      onChange: () => this.#queueUpdate(),
+      onAnswer: () => this.#polling.hurry(),
+    });
+    this.#mutations = new Mutations(this.#edits, this.post);
   }
 
   /** The cursor of an artifact; `null` if it is not projected. */
-  readonly cursorQuery = (artifact: string): LiveQuery<Cursor> => this.#options(["plimsoll", "cursor", artifact]);
+  readonly cursorQuery = (artifact: string): LiveQuery<Cursor> => this.#options(this.#key("cursor", artifact));
 
   /** The projection of an artifact; `null` if it is not projected. */
   readonly projectionQuery = (artifact: string): LiveQuery<Optimistic<Projection>> =>
-    this.#options(["plimsoll", "projection", artifact]);
+    this.#options(this.#key("projection", artifact));
 
   /** The artifacts whose ids begin with a prefix, or that match a filter, sorted by id. */
   readonly listQuery = (filter: string | ListFilter = ""): LiveListQuery => {
     const { prefix = "", attribute = [] } = typeof filter === "string" ? { prefix: filter } : filter;
     const conditions = [attribute].flat().map(String).sort();
-    const key = ["plimsoll", "live-list", prefix] as const;
-    return this.#options(conditions.length === 0 ? key : [...key, { attribute: conditions }]);
+    return this.#options(this.#key("live-list", prefix, conditions));
   };
 
   /**
-   * Posts a transition, and shows its status, title, URL and attributes in the queries at once. They stay until the node's
-   * version has arrived. They are taken back if the call fails or repeats an undone transition, and so is a
-   * status that is superseded.
+   * Posts a transition with the time and the user of this call, and shows its status, title, URL and attributes in the queries
+   * at once. They stay until the node's version includes them. The edit is stored, and sent until a node accepts or refuses it.
    */
   readonly post = async (transition: LivePost): Promise<Accepted> => {
     this.#startTracking();
-    const body = completed(transition);
-    // On a server the next read may be another user's.
-    const isShown = this.#isShown() && typeof body.artifact_id === "string";
-    if (!isShown) return this.#plimsoll.post("/projections/transitions", { body });
-    return this.#posts.send(this.#feed.plimsoll, body, this.#feed.presentUser()).finally(() => this.#polling.hurry());
+    // On a server the next call may be another user's.
+    const hasOneUser = this.#isShown() || (isPage() && !this.#isStopped);
+    if (hasOneUser && typeof transition.artifact_id === "string") return this.#mutations.submit(transition);
+    const edit = newEdit(transition);
+    return this.#plimsoll.post("/projections/transitions", { body: edit.post, header: conditionOf(edit) });
   };
+
+  /** The user's edits that are pending, or have lost or failed, oldest first. It is the same array until it changes. */
+  readonly edits = (): readonly Edit[] => this.#edits.list;
+
+  /** Calls a function whenever `edits` has another value. Returns a function that unsubscribes. */
+  readonly subscribeEdits = (listener: () => void): (() => void) => this.#subscribe(this.#published.edits, listener);
+
+  /** Removes an edit that has lost or failed from `edits`. */
+  readonly dismiss = (id: string): void => this.#edits.dismiss(id);
+
+  /** Why the page may be out of date, in English. It is `null` if it is current, and during short interruptions. */
+  readonly notice = (): string | null => this.#published.notice.value;
+
+  /** Calls a function whenever `notice` has another value. Returns a function that unsubscribes. */
+  readonly subscribeNotice = (listener: () => void): (() => void) => this.#subscribe(this.#published.notice, listener);
 
   /** Whether the queries are current, and if not, why. It is the same object until it changes. */
   readonly freshness = (): Freshness => {
     this.#noteQuestion();
-    return this.#freshness;
+    return this.#published.freshness.value;
   };
 
   /** What a page shows while it is rendered on a server, and hydrated. */
@@ -145,15 +201,8 @@ export class LiveQueries {
   };
 
   /** Calls a function whenever `freshness` has another value. Returns a function that unsubscribes. */
-  readonly subscribeFreshness = (listener: () => void): (() => void) => {
-    this.#startTracking();
-    this.#listeners.add(listener);
-    this.#queueUpdate();
-    return () => {
-      this.#listeners.delete(listener);
-      this.#queueUpdate();
-    };
-  };
+  readonly subscribeFreshness = (listener: () => void): (() => void) =>
+    this.#subscribe(this.#published.freshness, listener);
 
   /** The same for `isLive`. */
   readonly subscribe = (listener: () => void): (() => void) => {
@@ -170,8 +219,20 @@ export class LiveQueries {
     this.#isStopped = true;
     clearTimeout(this.#lingering);
     this.#demand.end();
+    this.#mutations.stop();
+    this.#edits.stop();
     this.#tracker.stop();
     this.#feed.stop();
+  }
+
+  #subscribe<Value>(listeners: Listeners<Value>, listener: () => void): () => void {
+    this.#startTracking();
+    listeners.add(listener);
+    this.#queueUpdate();
+    return () => {
+      listeners.delete(listener);
+      this.#queueUpdate();
+    };
   }
 
   #noteQuestion(): void {
@@ -179,27 +240,45 @@ export class LiveQueries {
   }
 
   #isLive(): boolean {
-    return this.#freshness.state === "current" || this.#freshness.state === "stale";
+    const { state } = this.#published.freshness.value;
+    return state === "current" || state === "stale";
   }
 
   /** Whether the queries have a reader that stays. Otherwise this may be a server, whose cache has the data of many users. */
   #isShown(): boolean {
-    const hasReader = this.#tracker.hasObservers || this.#listeners.size > 0 || (isPage() && this.#tracker.hasQueries);
+    const hasListeners = Object.values(this.#published).some(({ isEmpty }) => !isEmpty);
+    const hasReader = this.#tracker.hasObservers || hasListeners || (isPage() && this.#tracker.hasQueries);
     return hasReader && !this.#isStopped && !isEdgeRuntime();
   }
 
   #forgetUser(): void {
-    this.#posts.clear();
     this.#tracker.forgetAll();
+    this.#edits.noteOtherUser();
+  }
+
+  #noteChange(change: Change): void {
+    this.#posts.noteChange(change);
+    this.#tracker.noteChange(change);
   }
 
   /** Not in the constructor: React's strict mode constructs a second instance, and never uses or stops it. */
   #startTracking(): void {
-    if (!this.#isStopped) this.#tracker.start(this.#queries.getQueryCache());
+    if (this.#isTracking) return;
+    this.#isTracking = true;
+    const cache = this.#queries.getQueryCache();
+    this.#name ??= clientName(this.#plimsoll, cache);
+    if (this.#isStopped) return;
+    this.#tracker.start(cache, this.#name);
+    // Not at once: a paused mutation changes the queries, and React may be rendering.
+    queueMicrotask(() => this.#isStopped || this.#mutations.start(this.#queries.getMutationCache?.()));
   }
 
-  #options<K extends Key, Data>(queryKey: K): QueryOptions<K, Data> {
+  #key(kind: Kind, id: string, attribute: readonly string[] = []): Key {
     this.#startTracking();
+    return newKey(kind, id, attribute, this.#name);
+  }
+
+  #options<K extends Key, Data>(queryKey: Key): QueryOptions<K, Data> {
     const [, kind] = queryKey;
     // TanStack Query cancels only fetches that read their signal. Cursors share a request, which goes on anyway.
     const queryFn = (context: { signal: AbortSignal }): Promise<Data> =>
@@ -261,6 +340,7 @@ export class LiveQueries {
       clearTimeout(this.#lingering);
       this.#lingering = undefined;
       this.#feed.start(this.#tracker.prefix);
+      this.#edits.start();
     } else if (this.#feed.isRunning) {
       this.#lingering ??= setTimeout(() => this.#feed.stop(), LINGER_MS);
     }
@@ -273,6 +353,7 @@ export class LiveQueries {
     else this.#polling.stop();
     if (state === "current" && stalenessMs !== null) this.#posts.noteCompleteAsOf(performance.now() - stalenessMs);
     if (state !== this.#feedState) this.#tracker.reconcileAll();
+    if (state !== this.#feedState && isCaughtUp) this.#edits.resume();
     this.#feedState = state;
     this.#publish();
   }
@@ -282,14 +363,12 @@ export class LiveQueries {
     if (this.#feed.isCaughtUp && freshness.state !== "cut_off" && this.#tracker.isOverdue) {
       freshness = { ...freshness, state: "behind", stalenessMs: null };
     }
-    if (JSON.stringify(freshness) === JSON.stringify(this.#freshness)) return;
-    this.#freshness = freshness;
-    for (const listener of this.#listeners) {
-      try {
-        listener();
-      } catch (error) {
-        console.error("plimsoll: a listener has failed", error);
-      }
-    }
+    if (!this.#feed.isCaughtUp && this.#session.isSignedOut) freshness = { ...freshness, isSignedOut: true };
+    this.#notice.update(this.#feed.isRunning ? freshness : undefined, this.#feed.expiresAt);
+    const published = this.#published;
+    const isNew = JSON.stringify(freshness) !== JSON.stringify(published.freshness.value);
+    if (isNew) published.freshness.publish(freshness);
+    published.notice.publish(this.#notice.text);
+    if (!published.edits.isEmpty) published.edits.publish(this.#edits.list);
   }
 }

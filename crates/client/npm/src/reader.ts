@@ -111,6 +111,14 @@ export class Reader {
     }
   }
 
+  /** A version that includes a transition, and all that the feed has reported. It fails if the node lacks either. */
+  async versionWith(artifact_id: string, contains: string): Promise<string> {
+    const plimsoll = this.#at(this.#feed?.position);
+    const call = { query: { artifact_id, contains }, signal: anyOf(this.#feed?.userChanged) };
+    const cursor = await this.#limit.run(() => plimsoll.get("/projection/cursor", call));
+    return cursor.committed_version;
+  }
+
   #at(position: string | undefined): Plimsoll {
     return position === undefined ? this.#plimsoll : this.#plimsoll.atLeast(position);
   }

@@ -1,16 +1,15 @@
 // What live queries are about: the cursor or the projection of an artifact. `list.ts` has the third kind.
 
 import type { Cursor, Projection } from "./client.js";
+import { TIME_LENGTH } from "./clock.js";
+import { type Optimistic, optimistic } from "./fields.js";
 import type { components } from "./generated/api.js";
 import { Newest } from "./newest.js";
-import { type Optimistic, optimistic, type Posts } from "./posts.js";
+import type { Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
 import { isOlder } from "./versions.js";
 
 export type Change = components["schemas"]["Change"];
-
-/** The length of `updated_at`, with which a version begins. */
-const TIME_LENGTH = 35;
 
 /** Knows the newest version of what a query shows. It keeps nothing about fetches, so a lost fetch cannot mislead it. */
 export interface Subject<Data> {
@@ -20,6 +19,8 @@ export interface Subject<Data> {
   isSuperseded(data: Data): boolean;
   /** The newest data, if that is known without a request. What is unchanged in `shown` stays the same object. */
   latest(shown?: Data): Data | undefined;
+  /** The newest known version of an artifact, which may be that of its deletion. */
+  knownVersion(artifact: string): string | undefined;
   /** Looks for a new version, while there is no feed. */
   poll(reader: Reader, signal: AbortSignal): Promise<void>;
   /** Data as the page's own posts will leave it. Where `shown` has that already, it stays the same object. */
@@ -49,6 +50,10 @@ abstract class ArtifactSubject {
 
   isSuperseded(data: Cursor | Projection | null): boolean {
     return this.newest.version !== undefined && !this.isNewest(data);
+  }
+
+  knownVersion(): string | undefined {
+    return this.newest.version ?? this.newest.retiredVersion;
   }
 
   poll(reader: Reader): Promise<void> {
@@ -116,7 +121,7 @@ export class ProjectionSubject extends ArtifactSubject implements Subject<Projec
   }
 
   withPosts(data: Projection | null, posts: Posts, shown: Projection | null | undefined): Projection | null {
-    const pending = posts.pendingFields(this.artifact, data?.committed_version ?? this.newest.retiredVersion);
+    const pending = posts.pendingFields(this.artifact, data?.committed_version ?? this.newest.retiredVersion, data);
     if (pending === undefined) return data;
     const blank = { artifact_id: this.artifact, transition_id: "", produced_refs: [], updated_at: "" };
     return optimistic(data, blank, pending, shown) ?? data;

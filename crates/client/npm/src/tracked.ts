@@ -3,7 +3,7 @@
 // The rule looks only at the present: if the data is not the newest known, it is replaced or fetched. It does not matter
 // how that came about, so cancelled fetches, `initialData` and hydration need no code of their own.
 
-import type { ListRow } from "./list.js";
+import { findListRow, type ListRow } from "./list.js";
 import type { Posts } from "./posts.js";
 import { isFinal } from "./problem.js";
 import type { Subject } from "./subjects.js";
@@ -197,6 +197,7 @@ export class TrackedQuery {
 
 /** A cursor is no row: it has no status. */
 function findRow(data: unknown, artifact: string): ListRow | undefined {
-  const rows: (ListRow | undefined)[] = Array.isArray(data) ? data : [data];
-  return rows.find((row) => row?.artifact_id === artifact && row.status !== undefined);
+  if (Array.isArray(data)) return findListRow(data, artifact);
+  const row = data as ListRow | null | undefined;
+  return row?.artifact_id === artifact && row.status !== undefined ? row : undefined;
 }

@@ -1,5 +1,7 @@
 // Finds the live queries in TanStack Query's cache, and reconciles each one whenever it or its subject has changed.
 
+import { latest } from "./clock.js";
+import { isKeyOf, type Key, type Kind } from "./keys.js";
 import { type ListRow, ListSubject, rowOf } from "./list.js";
 import type { Posts } from "./posts.js";
 import { commonPrefix } from "./prefix.js";
@@ -7,15 +9,6 @@ import type { Reader } from "./reader.js";
 import { type Change, CursorSubject, ProjectionSubject, type Subject } from "./subjects.js";
 import { type CachedQuery, type FeedState, TrackedQuery } from "./tracked.js";
 import { isOlderState } from "./versions.js";
-
-export type Kind = "cursor" | "projection" | "live-list";
-
-/** Ends the key of a list that is filtered by attributes. */
-export interface KeyFilter {
-  readonly attribute: readonly string[];
-}
-
-export type Key = readonly ["plimsoll", Kind, string, KeyFilter?];
 
 /** The shortest time between two rounds, in milliseconds. A burst of changes causes few renders. */
 const ROUND_PAUSE_MS = 50;
@@ -66,6 +59,7 @@ export class Tracker {
   readonly #observed = new Set<TrackedQuery>();
   readonly #changed = new Set<TrackedQuery>();
   readonly #waiting = new Set<TrackedQuery>();
+  #client: string | undefined;
   #unsubscribe: (() => void) | undefined;
   #nextRound: { at: number; timer: ReturnType<typeof setTimeout> } | undefined;
   #isOverdue = false;
@@ -113,8 +107,15 @@ export class Tracker {
     return rowOf(rows.reduce((newest, row) => (isOlderState(row, newest) ? newest : row)));
   }
 
-  start(cache: Cache): void {
+  /** The newest version of an artifact that any query knows, which may be that of its deletion. */
+  knownVersion(artifact: string): string | undefined {
+    return latest(...this.#groupsOf(artifact).map(({ subject }) => subject.knownVersion(artifact)));
+  }
+
+  /** Tracks the queries whose keys have the name of a client. */
+  start(cache: Cache, client: string | undefined): void {
     if (this.#unsubscribe !== undefined) return;
+    this.#client = client;
     this.#unsubscribe = cache.subscribe((event) => this.#handle(event));
     for (const query of cache.getAll()) this.#handle({ type: "added", query });
   }
@@ -136,9 +137,9 @@ export class Tracker {
     }
   }
 
-  /** The pending posts of an artifact have changed. The page sees that at once. */
-  showPosts(artifact: string): void {
-    for (const { queries } of this.#groupsOf(artifact)) {
+  /** The pending posts of some artifacts have changed. The page sees that at once. */
+  showPosts(artifacts: readonly string[]): void {
+    for (const { queries } of new Set(artifacts.flatMap((artifact) => this.#groupsOf(artifact)))) {
       for (const tracked of queries.values()) logFailure(() => tracked.showPosts());
     }
     this.#scheduleRound(this.#lastRoundAt + ROUND_PAUSE_MS);
@@ -210,7 +211,7 @@ export class Tracker {
 
   #handle({ type, query, action }: CacheEvent): void {
     const key = query.queryKey;
-    if (!isLiveKey(key)) return;
+    if (!isKeyOf(this.#client, key)) return;
     const tracked = this.#track(key, query);
     if (type === "added") tracked.isCached = true;
     if (type === "removed") tracked.isCached = false;
@@ -299,11 +300,4 @@ function logFailure<Value>(update: () => Value): Value | undefined {
 /** Tells the groups of one kind apart. */
 function groupName([, kind, id, filter]: Key): string {
   return kind === "live-list" ? JSON.stringify([id, filter]) : id;
-}
-
-function isLiveKey(key: readonly unknown[]): key is Key {
-  const [name, kind, id, filter] = key;
-  const isKnownKind = kind === "cursor" || kind === "projection" || kind === "live-list";
-  const hasFilter = kind === "live-list" && Array.isArray((filter as KeyFilter | undefined)?.attribute);
-  return key.length === (hasFilter ? 4 : 3) && name === "plimsoll" && isKnownKind && typeof id === "string";
 }

@@ -1,5 +1,6 @@
 // Chromium, and servers of this package's files and of the example for it.
 
+import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
@@ -23,9 +24,27 @@ export async function startBrowser() {
   return { browser, url: `http://localhost:${port}`, end };
 }
 
-export async function serveExample() {
-  const env = { ...process.env, PORT: await freePort() };
+/** With the environment of a `dev run`, it signs users in. */
+export async function serveExample(environment = process.env) {
+  const env = { PORT: await freePort(), ...environment };
   const server = spawn(process.execPath, [`${PACKAGE}example/serve.js`], { env, stdio: ["ignore", "pipe", 2] });
   const [url] = await once(createInterface({ input: server.stdout }), "line");
   return { url, end: () => server.kill() };
 }
+
+/** A profile of the browser, whose tabs share six connections to a node. No page in it may throw. */
+export async function newProfile(t, { browser }) {
+  const profile = await browser.newContext();
+  profile.setDefaultTimeout(60_000);
+  const errors = [];
+  profile.on("weberror", (error) => errors.push(error.error()));
+  t.after(async () => {
+    await profile.close();
+    assert.deepEqual(errors, []);
+  });
+  return profile;
+}
+
+export const shows = (page, selector, text) => page.locator(selector).filter({ hasText: text }).waitFor();
+export const hasCard = (page, status, text = "") => shows(page, `[aria-label=${status}] li`, text);
+export const isCurrent = (page) => page.locator("[role=status]:empty").waitFor();

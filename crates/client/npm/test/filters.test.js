@@ -159,16 +159,18 @@ test("the attributes of a post stay when its status is superseded", async (t) =>
 });
 
 test("a post shows the earlier of its since and its time", async (t) => {
-  const { world, live, detail } = await openPage(t);
+  const { world, live, mount } = await openPage(t);
+  const detail = mount(live.projectionQuery("new"));
+  await world.pass(100);
   silenceFeed(world);
   const shown = async (post) => {
-    await world.settle(live.post({ artifact_id: "a", ...post }));
+    await world.settle(live.post({ artifact_id: "new", ...post }));
     return detail.data().since;
   };
   const [early, late] = ["2026-01-01T12:00:00+09:00", "2026-01-01T08:00:00Z"];
-  assert.equal(await shown({ status: "draft", since: late }), late);
   assert.equal(await shown({ status: "draft", since: late, occurred_at: early }), early);
   assert.equal(await shown({ attributes: { rank: 1 } }), early);
+  assert.equal(await shown({ status: "draft", since: late }), late);
 });
 
 test("a value that JSON would change is neither shown nor sent", async (t) => {

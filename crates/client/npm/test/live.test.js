@@ -6,9 +6,7 @@ import { test } from "node:test";
 import { describeFreshness } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { dehydrate, hydrate, onlineManager } from "@tanstack/query-core";
-import { openPage, statuses, World } from "./model.js";
-
-const jwt = (tenant, claims) => `${tenant}.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.signature`;
+import { jwt, openPage, statuses, World } from "./model.js";
 
 test("a change during the first fetch is not lost", async (t) => {
   const { world, live, mount } = await openPage(t);

@@ -16,6 +16,28 @@ export const CUT_NOTICED_MS = 13_500;
 /** So that short lists have several pages. */
 const PAGE_ROWS = 3;
 
+const START = new Date("2026-04-22");
+
+/** The time that `performance.now()` has not counted. */
+let sleptMs = 0;
+
+/** The true time, which the nodes have. `Date` is the browser's clock, and can be wrong. */
+export const now = () => START.getTime() + performance.now() + sleptMs;
+
+/** In the form of a node, which sorts as text. */
+const timeOf = (ms, nanos = 0) => `${new Date(ms).toISOString().slice(0, 23)}${String(nanos).padStart(6, "0")}+00:00`;
+
+/** A JWT whose first part names its tenant, as a model node needs it. */
+export const jwt = (tenant, claims) => `${tenant}.${btoa(JSON.stringify(claims))}.signature`;
+
+function claimsOf(token) {
+  try {
+    return JSON.parse(atob(token.split(".")[1]));
+  } catch {
+    return {};
+  }
+}
+
 /** Waits for ever if `ms` is infinite. */
 function delay(ms, signal) {
   return new Promise((resolve, reject) => {
@@ -25,13 +47,14 @@ function delay(ms, signal) {
   });
 }
 
-function stateOf({ artifact_id, status, version, attributes }) {
+function stateOf({ artifact_id, status, version, title, attributes }) {
   if (status === null) return { artifact_id, committed_version: null, retired_version: version };
   return {
     artifact_id,
     committed_version: version,
     status,
     since: version.slice(0, 35),
+    ...(title && { title }),
     ...(attributes && { attributes }),
   };
 }
@@ -51,6 +74,10 @@ class ModelNode {
   /** How long a request takes at the node, unless it is a probe. */
   workMs = 0;
   clockRate = 1;
+  /** How old the time in a heartbeat is when it arrives. */
+  heartbeatAgeMs = 0;
+  /** The fields of a post that its release does not have. */
+  unknownFields = [];
   log = [];
   /** How many facts of the log it has read again for feeds that resumed. */
   replayed = 0;
@@ -99,11 +126,18 @@ class ModelNode {
     if (typeof this.condition === "number") return new Response("proxy", { status: this.condition });
     if (pathname === "/readyz") return Response.json({ ready: true });
     // A token is the name of its tenant, and may go on like a JWT.
-    const [tenant] = headers.get("authorization").slice("Bearer ".length).split(".");
+    const token = headers.get("authorization").slice("Bearer ".length);
+    const [tenant] = token.split(".");
+    const { sub: user = tenant, expires = Number.POSITIVE_INFINITY } = claimsOf(token);
+    if (expires <= now()) return problem(401, "unauthenticated");
+    if (pathname === "/whoami") {
+      return this.isOlder ? problem(404, "no-route") : Response.json({ tenant, read_prefixes: [""] });
+    }
+    if (pathname === "/nodes") return Response.json({ time: timeOf(now()) });
     const query = { ...Object.fromEntries(searchParams), attribute: searchParams.getAll("attribute") };
     if (pathname === "/projections/changes") {
       if (this.condition === "full") return problem(429, "rate-limited");
-      return this.#stamped(this.#openFeed(tenant, query, headers.get("last-event-id"), signal));
+      return this.#stamped(this.#openFeed(tenant, query, headers.get("last-event-id"), expires, signal));
     }
     if (this.condition === "failing_reads") return problem(503, "overloaded");
     if (this.condition === "hung_reads") await delay(Number.POSITIVE_INFINITY, signal);
@@ -111,28 +145,53 @@ class ModelNode {
       await delay(5_000, signal);
       return problem(504, "not-yet-replicated");
     }
-    const isWrite = method === "DELETE" || pathname === "/projections/transitions";
-    const response = isWrite ? this.#write(tenant, body) : this.#stamped(this.#read(tenant, pathname, query, body));
+    let response;
+    if (pathname === "/projections/transitions/batch") response = await this.#writeBatch(tenant, user, body);
+    else if (pathname === "/projections/transitions") response = this.#write(tenant, user, body, headers);
+    else if (method === "DELETE") response = Response.json({});
+    else response = this.#stamped(this.#read(tenant, pathname, query, body));
     await delay(this.workMs, signal);
     return response;
   }
 
-  /** The statuses `refused`, `superseded` and `undone` are what they say. */
-  #write(tenant, body) {
-    const { artifact_id, status, transition_id, attributes } = JSON.parse(body ?? "{}");
-    if (status === "refused") return problem(422, "invalid-field");
-    if (status === undefined && attributes === undefined) return Response.json({});
-    const isRepeat = this.world.transitions.has(transition_id) && this.#factOf(tenant, artifact_id) !== undefined;
-    this.world.transitions.add(transition_id);
-    const undone = status === "undone";
-    const superseded = status === undefined || status === "superseded" || undone;
-    const hasEffect = !isRepeat && !undone && (!superseded || attributes !== undefined);
-    if (hasEffect) this.world.post(artifact_id, superseded ? undefined : status, { at: this, tenant, attributes });
-    const committed_version = this.#factOf(tenant, artifact_id)?.version;
-    return Response.json({ committed_version, ...(superseded && { superseded }), ...(undone && { undone }) });
+  async #writeBatch(tenant, user, body) {
+    const lines = [];
+    for (const line of body.split("\n").slice(0, -1)) {
+      const response = this.#write(tenant, user, line, new Headers());
+      lines.push(`${JSON.stringify({ status: response.status, body: await response.json() })}\n`);
+    }
+    return new Response(lines.join(""), { headers: { "content-type": "application/x-ndjson" } });
   }
 
-  #read(tenant, path, { artifact_id, prefix = "", page = "", attribute }, body) {
+  /** The statuses `refused`, `superseded` and `undone` are what they say. */
+  #write(tenant, user, body, headers) {
+    const post = JSON.parse(body ?? "{}");
+    const { artifact_id, status, transition_id, title, attributes, occurred_at: place } = post;
+    if (status === "refused") return problem(422, "invalid-field");
+    if (this.unknownFields.some((field) => field in post)) {
+      return problem(400, "bad-request", { field: this.unknownFields.find((field) => field in post) });
+    }
+    if (Date.parse(place) > now() + 60_000) return problem(422, "invalid-field", { field: "occurred_at" });
+    if ((status ?? title ?? attributes) === undefined) return Response.json({});
+    const before = this.#factOf(tenant, artifact_id);
+    const isRepeat = this.world.transitions.has(transition_id) && before !== undefined;
+    const condition = headers.get("if-match");
+    if (!isRepeat && condition !== null && condition !== `"${before?.version}"`)
+      return problem(412, "projection-moved");
+    this.world.transitions.add(transition_id);
+    this.world.received.push({ ...post, tenant, user });
+    const undone = status === "undone";
+    const superseded = status === undefined || status === "superseded" || undone || place < before?.places.status;
+    if (!isRepeat && !undone && (!superseded || (title ?? attributes) !== undefined)) {
+      const details = { at: this, tenant, title, attributes, place, transition_id };
+      this.world.post(artifact_id, superseded ? undefined : status, details);
+    }
+    const committed_version = this.#factOf(tenant, artifact_id)?.version;
+    const accepted = { committed_version, ...(superseded && { superseded }), ...(undone && { undone }) };
+    return Response.json(accepted, { status: isRepeat ? 200 : 201 });
+  }
+
+  #read(tenant, path, { artifact_id, prefix = "", page = "", attribute, contains }, body) {
     if (path === "/projections") {
       const facts = [...this.#newest.values()].filter((fact) => fact.tenant === tenant && fact.status !== null);
       const rest = facts.filter(
@@ -156,16 +215,19 @@ class ModelNode {
       return Response.json(answer);
     }
     const fact = this.#factOf(tenant, artifact_id);
+    const lacks = (other) => other.transition_id === contains && !this.log.includes(other);
+    if (contains && this.world.facts.some(lacks)) return problem(504, "not-yet-replicated");
     if (!fact?.status) return problem(404, "not-projected", { retired_version: fact?.version });
     return Response.json(stateOf(fact));
   }
 
-  #openFeed(tenant, { prefix = "" }, since, signal) {
+  #openFeed(tenant, { prefix = "" }, since, expires, signal) {
     if (since && this.#factsAt(since) === undefined) return problem(410, "position-gone");
-    const openedAt = Date.now();
+    const openedAt = now();
     let stream;
     const close = () => {
       clearInterval(heartbeats);
+      clearTimeout(expiry);
       this.feeds.delete(feed);
     };
     const body = new ReadableStream({ start: (controller) => (stream = controller), cancel: close });
@@ -184,8 +246,14 @@ class ModelNode {
       beat: (sequence = this.log.length) => {
         const freshness = this.#freshness();
         if (sequence < this.log.length && freshness.state === "current") freshness.state = "catching_up";
-        const elapsed_ms = (Date.now() - openedAt) * this.clockRate;
-        const heartbeat = { heartbeat_ms: 4_000, elapsed_ms, freshness, staleness_max_ms: 13_000 };
+        const elapsed_ms = (now() - openedAt) * this.clockRate;
+        const heartbeat = {
+          time: timeOf(now() - this.heartbeatAgeMs),
+          heartbeat_ms: 4_000,
+          elapsed_ms,
+          freshness,
+          staleness_max_ms: 13_000,
+        };
         send("position", this.isOlder ? {} : heartbeat, sequence);
       },
       fail: (error) => {
@@ -194,6 +262,11 @@ class ModelNode {
       },
     };
     const heartbeats = setInterval(feed.beat, this.isOlder ? 15_000 : 4_000);
+    const end = () => {
+      close();
+      stream.close();
+    };
+    const expiry = Number.isFinite(expires) ? setTimeout(end, expires - now()) : undefined;
     signal.addEventListener("abort", () => feed.fail(signal.reason));
     this.feeds.add(feed);
     const seen = new Set(since ? this.#factsAt(since) : this.log);
@@ -208,7 +281,7 @@ class ModelNode {
   }
 
   #freshness() {
-    const staleness_ms = Date.now() - (this.world.cutAt ?? Date.now() - this.world.usualStalenessMs);
+    const staleness_ms = now() - (this.world.cutAt ?? now() - this.world.usualStalenessMs);
     if (staleness_ms < CUT_NOTICED_MS) return { state: "current", staleness_ms, regions_missing: [] };
     const regions_missing = this.world.nodes.filter((node) => node !== this).map(({ name }) => name);
     return { state: "cut_off", staleness_ms, regions_missing, no_contact_ms: staleness_ms };
@@ -234,11 +307,15 @@ class ModelNode {
 
 export class World {
   clock = FakeTimers.install({
-    now: new Date("2026-04-22"),
+    now: START,
     toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
   });
   facts = [];
   transitions = new Set();
+  /** The posts that the nodes have accepted, with their repeats. */
+  received = [];
+  /** What `localStorage` has. */
+  stored = new Map();
   requests = [];
   usualStalenessMs = 0;
   /** Positions of an earlier epoch are gone. */
@@ -260,44 +337,64 @@ export class World {
     return world;
   }
 
-  client(options = {}) {
+  client(options = {}, tab = {}) {
     const fetch = async (address, request) => {
       const url = new URL(address);
       const node = this.nodes.find((node) => node.url === url.origin);
+      if (tab.isClosed) return new Promise(() => {});
       if (url.pathname !== "/readyz") this.requests.push(`${node.name} ${url.pathname}`);
       if (!this.isOnline) throw new TypeError("offline");
-      return node.respond(url, request);
+      const response = await node.respond(url, request);
+      return tab.isClosed ? new Promise(() => {}) : response;
     };
     return new Plimsoll({ endpoints: this.nodes.map(({ url }) => url), token: "acme", fetch, ...options });
   }
 
-  /** The `store.ts` of the README. `mount` does what `useQuery` does. */
+  /** The `store.ts` of the README. `mount` does what `useQuery` does, and after `crash` it hears from no node again. */
   store(clientOptions, liveOptions) {
     const queries = new QueryClient();
     queries.mount();
-    const live = new LiveQueries(this.client(clientOptions), queries, liveOptions);
+    const tab = { isClosed: false };
+    const live = new LiveQueries(this.client(clientOptions, tab), queries, liveOptions);
+    const crash = () => {
+      tab.isClosed = true;
+      live.stop();
+      queries.unmount();
+    };
     const mount = (options, listener = () => {}) => {
       const observer = new QueryObserver(queries, options);
       const result = () => observer.getCurrentResult();
       return { result, data: () => result().data, unmount: observer.subscribe(listener) };
     };
     this.#stores.push({ queries, live });
-    return { queries, live, mount };
+    return { queries, live, mount, crash };
   }
 
   /** A status of `null` retires the artifact, and `undefined` keeps its status. Each fact has the whole merged state. */
-  post(artifact_id, newStatus, { at = this.nodes[0], tenant = "acme", attributes } = {}) {
+  post(artifact_id, newStatus, { at = this.nodes[0], tenant = "acme", place, transition_id, ...given } = {}) {
     const before = this.facts.findLast((fact) => fact.tenant === tenant && fact.artifact_id === artifact_id);
-    const status = newStatus === undefined ? (before?.status ?? null) : newStatus;
-    const values = Object.entries({ ...before?.attributes, ...attributes }).filter(([, value]) => value !== null);
-    const time = `2026-04-22T00:00:00.${String(this.facts.length).padStart(9, "0")}+00:00`;
+    const time = timeOf(now(), 10 * this.facts.length);
+    const places = { ...before?.places };
+    const wins = (name, value) => {
+      if (value === undefined || place < places[name]) return false;
+      places[name] = place ?? time;
+      return true;
+    };
+    const status = wins("status", newStatus) ? newStatus : (before?.status ?? null);
+    const title = wins("title", given.title) ? given.title : before?.title;
+    const changes = Object.entries(given.attributes ?? {}).filter(([name, value]) => wins(`.${name}`, value));
+    const merged = { ...before?.attributes, ...Object.fromEntries(changes) };
+    const values = Object.entries(merged).filter(([, value]) => value !== null);
     const fact = {
       tenant,
       artifact_id,
+      transition_id,
       status,
+      title,
+      places,
       ...(status !== null && values.length > 0 && { attributes: Object.fromEntries(values) }),
       version: `${time}/${"0".repeat(16)}/${"0".repeat(16)}`,
-      at: Date.now(),
+      at: now(),
     };
     this.facts.push(fact);
     for (const node of this.cutAt === undefined ? this.nodes : [at]) node.apply(fact);
@@ -306,7 +403,7 @@ export class World {
 
   /** Cuts all nodes off from each other. */
   cut() {
-    this.cutAt ??= Date.now();
+    this.cutAt ??= now();
     setTimeout(() => this.#beat(), CUT_NOTICED_MS);
   }
 
@@ -337,6 +434,17 @@ export class World {
       visibilityState: "visible",
       defaultView: new EventTarget(),
     });
+    const { stored } = this;
+    const value = {
+      get length() {
+        return stored.size;
+      },
+      key: (index) => [...stored.keys()][index],
+      getItem: (key) => stored.get(key) ?? null,
+      setItem: (key, text) => stored.set(key, text),
+      removeItem: (key) => stored.delete(key),
+    };
+    Object.defineProperty(globalThis, "localStorage", { value, configurable: true });
   }
 
   setVisibility(state) {
@@ -352,8 +460,20 @@ export class World {
     onlineManager.setOnline(isOnline);
   }
 
-  dispatch(name) {
-    document.defaultView.dispatchEvent(new Event(name));
+  /** Returns whether a listener has prevented the default. */
+  dispatch(name, details) {
+    return !document.defaultView.dispatchEvent(Object.assign(new Event(name, { cancelable: true }), details));
+  }
+
+  /** Lets time pass as in a computer that sleeps. */
+  sleep(ms) {
+    sleptMs += ms;
+    this.clock.setSystemTime(Date.now() + ms);
+  }
+
+  /** Sets the browser's clock. */
+  skewClock(ms) {
+    this.clock.setSystemTime(now() + ms);
   }
 
   pass(ms) {
@@ -362,14 +482,14 @@ export class World {
 
   /** Lets time pass until a promise is settled. */
   async settle(promise) {
-    const startedAt = Date.now();
+    const startedAt = now();
     let outcome;
     promise.then(
-      (value) => (outcome = { value, ms: Date.now() - startedAt }),
-      (error) => (outcome = { error, ms: Date.now() - startedAt }),
+      (value) => (outcome = { value, ms: now() - startedAt }),
+      (error) => (outcome = { error, ms: now() - startedAt }),
     );
     while (outcome === undefined) {
-      if (Date.now() - startedAt > 120_000) throw new Error("the promise is never settled");
+      if (now() - startedAt > 120_000) throw new Error("the promise is never settled");
       await this.pass(20);
     }
     return outcome;
@@ -383,9 +503,11 @@ export class World {
     }
     await this.pass(0);
     delete globalThis.document;
+    delete globalThis.localStorage;
     onlineManager.setOnline(true);
     focusManager.setFocused(undefined);
     this.clock.uninstall();
+    sleptMs = 0;
   }
 
   #beat() {
@@ -407,7 +529,11 @@ export async function openPage(t, { client, options, isOlder = false } = {}) {
   const detail = store.mount(store.live.projectionQuery("a"));
   const list = store.mount(store.live.listQuery());
   await world.pass(1_000);
-  assert.deepEqual(world.requests.splice(0), ["near /projections/changes", "near /projection", "near /projections"]);
+  const reads = ["near /projections/changes", "near /projection", "near /projections"];
+  const token = typeof client?.token === "function" ? client.token() : client?.token;
+  // The user of an issuer asks for its tenant too.
+  if (claimsOf(token).sub !== undefined) reads.push("near /whoami");
+  assert.deepEqual(world.requests.splice(0).sort(), reads.sort());
   const states = [];
   store.live.subscribeFreshness(() => states.push(store.live.freshness().state));
   return { world, detail, list, states, ...store };

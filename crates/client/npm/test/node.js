@@ -72,6 +72,7 @@ export async function devRun(t, options = []) {
       eu: env.PLIMSOLL_URL_EU,
       us: env.PLIMSOLL_URL_US,
       ap: env.PLIMSOLL_URL_AP,
+      env,
       token: env.PLIMSOLL_TOKEN,
       readToken: env.PLIMSOLL_READ_TOKEN,
       dev: (...order) => promisify(execFile)("plimsoll", ["dev", ...order], { env }),

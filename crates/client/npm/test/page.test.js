@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { after, before, test } from "node:test";
 
 import { Plimsoll } from "@plimsoll/client";
-import { serveExample, startBrowser } from "./browser.js";
+import { hasCard, isCurrent, newProfile, serveExample, shows, startBrowser } from "./browser.js";
 import { Nginx } from "./nginx.js";
 import { devRun, Node, postAll, TOKEN, transition, until } from "./node.js";
 
@@ -23,24 +23,9 @@ before(async () => {
 
 after(() => Promise.all([chromium.end(), example.end(), node.end()]));
 
-/** A profile of the browser, whose tabs share six connections to a node. No page in it may throw. */
-async function newProfile(t) {
-  const profile = await chromium.browser.newContext();
-  profile.setDefaultTimeout(60_000);
-  const errors = [];
-  profile.on("weberror", (error) => errors.push(error.error()));
-  t.after(async () => {
-    await profile.close();
-    assert.deepEqual(errors, []);
-  });
-  return profile;
-}
-
 const address = (settings, artifact = "") =>
-  `${example.url}/?${new URLSearchParams({ endpoints: node.url, token: TOKEN, ...settings })}#${artifact}`;
+  `${example.url}/?${new URLSearchParams({ endpoints: node.url, token: TOKEN, prefix: "", ...settings })}#${artifact}`;
 const post = (client, artifact, status) => client.post("/projections/transitions", transition(artifact, status));
-const shows = (page, selector, text) => page.locator(selector).filter({ hasText: text }).waitFor();
-const isCurrent = (page) => page.locator("[role=status]:empty").waitFor();
 
 /** A headless browser counts all tabs as visible. */
 function setVisibility(page, state) {
@@ -67,11 +52,11 @@ test("a page in a region that is cut off says so, keeps working, and catches up 
   const { body } = transition("specs/login", "draft");
   await eu.post("/projections/transitions", { body: { ...body, title: "Log in <b>fast</b>" } });
   await post(eu, "specs/obsolete", "draft");
-  const page = await (await newProfile(t)).newPage();
+  const page = await (await newProfile(t, chromium)).newPage();
   await page.goto(address({ endpoints: urls.ap, token, prefix: "specs/" }));
   await page.getByRole("link", { name: "Log in <b>fast</b>" }).click();
   await shows(page, "aside", "Status: draft");
-  await shows(page, "tr", "specs/obsolete");
+  await hasCard(page, "draft", "specs/obsolete");
   await isCurrent(page);
 
   await dev("cut", "ap");
@@ -79,13 +64,13 @@ test("a page in a region that is cut off says so, keeps working, and catches up 
   await eu.delete("/projection", { query: { artifact_id: "specs/obsolete" } });
   await page.getByText(/No contact with eu and us for \d+ s/).waitFor({ timeout: 15_000 });
   await post(ap, "specs/search", "in_review");
-  await shows(page, "tr", /specs\/search.*in_review/);
+  await hasCard(page, "in_review", "specs/search");
   await shows(page, "aside", "Status: draft");
 
   await dev("heal");
   await shows(page, "aside", "Status: approved");
-  await shows(page, "tr", /Log in.*approved/);
-  await shows(page, "caption", "2 of 2 artifacts");
+  await hasCard(page, "approved", "Log in");
+  await shows(page, "h2", "2 of 2");
   await isCurrent(page);
 });
 
@@ -94,7 +79,7 @@ test("changes to different attributes on the two sides of a partition both survi
   const eu = new Plimsoll({ endpoints: urls.eu, token });
   const set = (attributes) => eu.post("/projections/transitions", { body: { ...transition("spec").body, attributes } });
   await set({ owner: "bob", priority: 3, labels: ["api", "<b>web</b>"] });
-  const profile = await newProfile(t);
+  const profile = await newProfile(t, chromium);
   const [inAp, inEu] = [await profile.newPage(), await profile.newPage()];
   await inAp.goto(address({ endpoints: urls.ap, token }, "spec"));
   await inEu.goto(address({ endpoints: urls.eu, token, attribute: "owner=ann" }, "spec"));
@@ -103,15 +88,15 @@ test("changes to different attributes on the two sides of a partition both survi
   await dev("cut", "ap");
   await inAp.getByLabel("New owner").fill("ann");
   await inAp.getByRole("button", { name: "Assign" }).click();
-  await shows(inAp, "aside", /in_reviewApprove.*owner: ann.*priority: 3/);
+  await shows(inAp, "aside", /in_reviewlabels.*owner: ann.*priority: 3/);
   await set({ priority: 1 });
   await shows(inEu, "aside", /owner: bob.*priority: 1/);
-  await shows(inEu, "caption", "0 of 0");
+  await shows(inEu, "h2", "0 of 0");
 
   await dev("heal");
   for (const page of [inAp, inEu]) {
     await shows(page, "aside", /owner: ann.*priority: 1/);
-    await shows(page, "tr", /spec.*ann/);
+    await hasCard(page, "in_review", /spec.*ann/);
   }
 });
 
@@ -119,7 +104,7 @@ test("no warning survives a heal in the browser's cache", async (t) => {
   const { dev, token, readToken, eu, ap } = await devRun(t, ["--cors-origins", example.url]);
   await post(new Plimsoll({ endpoints: eu, token }), "spec", "draft");
   await dev("heal");
-  const page = await (await newProfile(t)).newPage();
+  const page = await (await newProfile(t, chromium)).newPage();
   await page.goto(address({ endpoints: ap, token: readToken }));
   const read = async ([url, token]) => {
     const { headers } = await fetch(url, { headers: { authorization: `Bearer ${token}` } });
@@ -136,8 +121,10 @@ test("no warning survives a heal in the browser's cache", async (t) => {
 test("a post shows at once at a distant node, and is taken back if it is refused", async (t) => {
   const { dev, token, readToken, ap } = await devRun(t, ["--cors-origins", example.url]);
   await post(new Plimsoll({ endpoints: ap, token }), "spec", "draft");
-  const profile = await newProfile(t);
+  const profile = await newProfile(t, chromium);
   const [reader, writer] = [await profile.newPage(), await profile.newPage()];
+  // Without its rights, the page leaves its buttons enabled.
+  await reader.route("**/whoami", (route) => route.abort());
   await reader.goto(address({ endpoints: ap, token: readToken }, "spec"));
   await writer.goto(address({ endpoints: ap, token }, "spec"));
   for (const page of [reader, writer]) await shows(page, "aside", "Status: draft");
@@ -150,25 +137,25 @@ test("a post shows at once at a distant node, and is taken back if it is refused
     await shows(page, "aside", "Status: approved (saving)");
     await shows(page, "aside", outcome);
   }
-  await shows(reader, "tr", "approved");
+  await hasCard(reader, "approved");
 });
 
 test("a page behind a proxy that buffers its feed still gets changes, and says that it is not connected", async (t) => {
   const nginx = await Nginx.start([node], { compresses: true });
   t.after(() => nginx.end());
   await post(plimsoll, "buffered", "draft");
-  const page = await (await newProfile(t)).newPage();
+  const page = await (await newProfile(t, chromium)).newPage();
   await page.goto(address({ endpoints: nginx.url, prefix: "buffered" }, "buffered"));
   await shows(page, "aside", "draft");
   await post(plimsoll, "buffered", "merged");
   await shows(page, "aside", "merged");
-  await shows(page, "tr", "merged");
+  await hasCard(page, "merged");
   await shows(page, "[role=status]", "Not connected");
 });
 
 test("the notice does not flash while a page loads", async (t) => {
   await post(plimsoll, "quiet", "draft");
-  const page = await (await newProfile(t)).newPage();
+  const page = await (await newProfile(t, chromium)).newPage();
   // A busy machine can take longer to connect than the notice waits.
   await page.addInitScript(() => {
     const record = () => {
@@ -178,13 +165,13 @@ test("the notice does not flash while a page loads", async (t) => {
     new MutationObserver(record).observe(document, { subtree: true, childList: true });
   });
   await page.goto(address({ prefix: "quiet" }));
-  await shows(page, "tr", "draft");
+  await hasCard(page, "draft");
   assert.equal(await page.evaluate(() => window.firstNotice), "");
 });
 
 test("a page keeps its data while its node or its network is away", async (t) => {
   await post(plimsoll, "away", "draft");
-  const profile = await newProfile(t);
+  const profile = await newProfile(t, chromium);
   const page = await profile.newPage();
   await page.goto(address({ prefix: "away" }, "away"));
   await shows(page, "aside", "draft");
@@ -198,13 +185,13 @@ test("a page keeps its data while its node or its network is away", async (t) =>
   await post(plimsoll, "away", "merged");
   await profile.setOffline(false);
   await shows(page, "aside", "merged");
-  await shows(page, "tr", "merged");
+  await hasCard(page, "merged");
   await isCurrent(page);
 });
 
 test("hidden tabs hold no connection, and catch up when they are shown", async (t) => {
   await post(plimsoll, "tabs", "draft");
-  const profile = await newProfile(t);
+  const profile = await newProfile(t, chromium);
   for (let count = 0; count < 7; count++) {
     const tab = await profile.newPage();
     await tab.goto(address({ prefix: "tabs" }, "tabs"));
@@ -221,7 +208,7 @@ test("hidden tabs hold no connection, and catch up when they are shown", async (
 
 test("pages that were left hold no connection, and catch up when the reader goes back", async (t) => {
   await post(plimsoll, "left", "draft");
-  const tab = await (await newProfile(t)).newPage();
+  const tab = await (await newProfile(t, chromium)).newPage();
   for (let number = 0; number < 7; number++) {
     await tab.goto(address({ prefix: "left", number }, "left"));
     await shows(tab, "aside", "draft");
@@ -241,15 +228,15 @@ test("pages that were left hold no connection, and catch up when the reader goes
 test("a list takes one read, and a burst of changes takes none", async (t) => {
   const ids = Array.from({ length: 10_000 }, (_, number) => `burst/${String(number).padStart(4, "0")}`);
   await postAll(plimsoll, ids.slice(0, 200), "draft");
-  const page = await (await newProfile(t)).newPage();
+  const page = await (await newProfile(t, chromium)).newPage();
   const requests = [];
   page.on("request", (request) => request.url().startsWith(node.url) && requests.push(request.url()));
   await page.goto(address({ prefix: "burst/" }));
-  await shows(page, "caption", "200 of 200");
+  await shows(page, "h2", "200 of 200");
   await isCurrent(page);
   await postAll(plimsoll, ids, "merged");
-  await shows(page, "caption", "200 of 10000");
-  assert.equal(await page.locator("tr").filter({ hasText: "merged" }).count(), 200);
+  await shows(page, "h2", "200 of 10000");
+  assert.equal(await page.locator("[aria-label=merged] li").count(), 200);
   // Each has a preflight too.
   assert.ok(requests.length <= 5, `${requests}`);
 });

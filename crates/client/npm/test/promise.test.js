@@ -1,12 +1,13 @@
-// The promise of live queries, under random steps: what a page shows is current, or it is told within 15 s.
+// The promises of live queries, under random steps. What a page shows is current, or it is told within 15 s. An edit arrives
+// with the time and the user of its click, or its user is told that it has failed.
 //
 // PLIMSOLL_TEST_SEEDS=17 repeats one seed, and PLIMSOLL_TEST_SEEDS=1-5000 tries more.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { dehydrate, hydrate, onlineManager } from "@tanstack/query-core";
-import { CUT_NOTICED_MS, satisfies, World } from "./model.js";
+import { dehydrate, hydrate, MutationObserver, onlineManager } from "@tanstack/query-core";
+import { CUT_NOTICED_MS, jwt, now, satisfies, World } from "./model.js";
 
 const PROMISE_MS = 15_000;
 const STEPS = 80;
@@ -51,10 +52,67 @@ class Run {
   /** The posts of the page, each with the time at which its call ended. */
   posts = [];
 
+  /** Whether the `token` function returns a token that has expired. */
+  isSessionOver = false;
+  /** The clients of the other tabs. */
+  tabs = [];
+
   constructor() {
     this.world.openTab();
-    const token = () => (this.hungTokens-- > 0 ? new Promise(() => {}) : this.user.tenant);
-    Object.assign(this, this.world.store({ token }));
+    Object.assign(this, this.openStore());
+  }
+
+  /** Its tokens last a minute, and have a claim that changes with each. */
+  openStore() {
+    const token = () => {
+      if (this.hungTokens-- > 0) {
+        this.lastHangAt = now();
+        return new Promise(() => {});
+      }
+      const minute = Math.floor(now() / 60_000);
+      const expires = this.isSessionOver ? 0 : (minute + 1) * 60_000;
+      return jwt(this.user.tenant, { sub: `user of ${this.user.tenant}`, expires, minute });
+    };
+    return this.world.store({ token });
+  }
+
+  /** Each edit is recognized by its title. */
+  click(post, send) {
+    const click = { ...post, title: `edit ${this.posts.length}` };
+    const noted = { ...click, clickedAt: now(), tenants: [this.user.tenant] };
+    // If the `token` function hangs, the page takes the click for that of the user whom it knows.
+    if (this.hungTokens > 0 || now() - this.lastHangAt < 10_000) noted.tenants = TENANTS;
+    const noteEnd = (error) => Object.assign(noted, { endedAt: now(), error });
+    send(click).then(() => noteEnd(), noteEnd);
+    this.posts.push(noted);
+    return noted;
+  }
+
+  /** Signs each user in, so that the edits that have waited for them are sent. */
+  async checkEdits() {
+    const failed = [];
+    for (const tenant of TENANTS) {
+      this.user = { tenant, since: now() };
+      await this.pass(30_000);
+      assert.deepEqual(
+        this.live.edits().filter(({ state }) => state === "pending"),
+        [],
+      );
+      failed.push(...this.live.edits().map(({ post }) => post.title));
+    }
+    for (const { title, tenants, clickedAt, wasShown, error, status } of this.posts) {
+      const arrived = this.world.received.filter((post) => post.title === title);
+      const isReported = failed.includes(title) || (error !== undefined && error.name !== "PostponedError");
+      assert.ok(arrived.length > 0 || isReported || !wasShown, `${title} is lost`);
+      assert.ok(arrived.length > 0 || status === "refused" || !wasShown, `${title} has failed: ${error}`);
+      assert.ok(new Set(arrived.map((post) => post.transition_id)).size <= 1, `${title} is two transitions`);
+      for (const { tenant, occurred_at } of arrived) {
+        assert.ok(tenants.includes(tenant), `${title} was sent as ${tenant}`);
+        assert.ok(!(Date.parse(occurred_at) > clickedAt + 1), `${title} is dated ${occurred_at}, after its click`);
+        const isEarly = Date.parse(occurred_at) < clickedAt - 4_000;
+        assert.ok(!isEarly || this.hasSkewedClock, `${title} is dated ${occurred_at}, long before its click`);
+      }
+    }
   }
 
   show(optionsFor = () => ({})) {
@@ -64,7 +122,7 @@ class Run {
     const name = [kind, id, ...attribute].join(" ");
     const query = this.live[`${kind}Query`](kind === "list" ? { prefix: id, attribute } : id);
     const view = this.mount({ ...query, ...optionsFor(name) });
-    this.views.push({ ...view, kind, id, attribute, name, untoldSince: Date.now() });
+    this.views.push({ ...view, kind, id, attribute, name, untoldSince: now() });
     return name;
   }
 
@@ -95,24 +153,24 @@ class Run {
   /** Until when a post of the page was on its way that takes an artifact out of a filtered list. */
   hiddenUntil(artifact, conditions) {
     const hiding = this.posts.filter((post) => post.artifact_id === artifact && contradicts(post, conditions));
-    return Math.max(0, ...hiding.map(({ endedAt }) => endedAt ?? Date.now()));
+    return Math.max(0, ...hiding.map(({ endedAt }) => endedAt ?? now()));
   }
 
   check() {
     for (const view of this.views) {
       if (view.data() === undefined || this.live.freshness().state !== "current") {
-        view.untoldSince = Date.now();
+        view.untoldSince = now();
         continue;
       }
       this.earlier.set(view.name, (this.earlier.get(view.name) ?? new Set()).add(view.data()));
-      const silentMs = Date.now() - Math.max(view.untoldSince, this.wrongSince(view));
+      const silentMs = now() - Math.max(view.untoldSince, this.wrongSince(view));
       assert.ok(silentMs <= PROMISE_MS, `${view.name} is silently stale: ${JSON.stringify(view.data())}`);
     }
   }
 
   /** The page itself puts old data in, which counts as a new mount. */
   noteOldData() {
-    for (const view of this.views) view.untoldSince = Date.now();
+    for (const view of this.views) view.untoldSince = now();
   }
 
   async pass(ms) {
@@ -124,6 +182,7 @@ class Run {
 
   repair() {
     for (const node of this.world.nodes) Object.assign(node, { condition: "up", workMs: 0 });
+    this.isSessionOver = false;
     this.world.heal();
     if (!this.world.isOnline) this.world.setOnline(true);
     onlineManager.setOnline(true);
@@ -134,8 +193,10 @@ class Run {
   /** A client that always warns would keep the promise too. So without faults it must become current, and quiet. */
   async checkRecovery() {
     this.repair();
+    for (const tab of this.tabs.splice(0)) tab.crash();
     this.show();
     await this.pass(90_000);
+    await this.checkEdits();
     assert.equal(this.live.freshness().state, "current");
     for (const view of this.views) {
       assert.equal(view.result().status, "success", view.name);
@@ -144,6 +205,8 @@ class Run {
     }
     // A nearer node that has refused the feed several times is tried again only after minutes.
     for (let minutes = 0; minutes < 60 && this.world.openFeeds[0] !== "near"; minutes++) await this.pass(60_000);
+    // Between two renewals of the token.
+    await this.pass(70_000 - (now() % 60_000));
     this.world.requests.length = 0;
     await this.pass(35_000);
     assert.deepEqual([this.world.requests, this.world.openFeeds], [[], ["near"]]);
@@ -173,13 +236,15 @@ const ACTIONS = {
   ],
   postFromPage: [
     5,
-    ({ live, views, posts }) => {
+    (run) => {
+      const { live, queries, views } = run;
       const artifact_id = pick(ARTIFACTS);
       const status = pick(["mine", "mine too", "refused"]);
       const post = { artifact_id, status, attributes: pick(ATTRIBUTES) };
-      const noteEnd = () => (post.endedAt = Date.now());
-      live.post(post).then(noteEnd, noteEnd);
-      posts.push(post);
+      const mutate = (variables) => new MutationObserver(queries, { mutationFn: live.post }).mutate(variables);
+      const isPaused = !onlineManager.isOnline();
+      const click = run.click(post, isPaused ? mutate : live.post);
+      click.wasShown = views.some(({ data }) => data() !== undefined);
       for (const { kind, id, attribute, data, name } of views.filter(({ data }) => data() !== undefined)) {
         const row = kind === "list" ? data().find((row) => row.artifact_id === artifact_id) : data();
         const isAffected = kind === "list" ? artifact_id.startsWith(id) : kind === "projection" && id === artifact_id;
@@ -240,10 +305,37 @@ const ACTIONS = {
   changeTab: [2, ({ world }) => world.setVisibility(pick(["hidden", "visible"]))],
   leavePage: [1, ({ world }) => world.dispatch("pagehide")],
   hangToken: [1, (run) => (run.hungTokens = 1)],
+  endSession: [1, (run) => (run.isSessionOver = true)],
+  skewClock: [
+    1,
+    (run) => {
+      run.hasSkewedClock = true;
+      run.world.skewClock(pick([-1, 1]) * pick([3_600_000, 365 * 24 * 3_600_000]));
+    },
+  ],
+  reload: [
+    2,
+    async (run) => {
+      for (const { unmount } of run.views.splice(0)) unmount();
+      run.crash();
+      await run.world.pass(0);
+      Object.assign(run, run.openStore());
+      return run.show();
+    },
+  ],
+  openOtherTab: [
+    1,
+    (run) => {
+      const tab = run.openStore();
+      tab.live.subscribeEdits(() => {});
+      run.tabs.push(tab);
+    },
+  ],
+  closeOtherTab: [2, ({ tabs }) => tabs.pop()?.crash()],
   changeUser: [
     1,
     (run) => {
-      run.user = { tenant: pick(TENANTS), since: Date.now() };
+      run.user = { tenant: pick(TENANTS), since: now() };
       return run.user.tenant;
     },
   ],

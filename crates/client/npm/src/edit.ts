@@ -1,0 +1,100 @@
+// One edit of a page: what the user has changed, who that was, and when.
+
+import { checked } from "./attributes.js";
+import type { NewTransition } from "./client.js";
+import { latest, millisOf, type NodeClock, timeOf } from "./clock.js";
+import { uuidV7 } from "./nodes.js";
+import type { Identity } from "./user.js";
+
+/** An older edit is not sent, in milliseconds. Nodes forget a deletion after this long, so it could undo one. */
+const AGE_MS_MAX = 7 * 24 * 3_600_000;
+
+/** A time that is further ahead of the node's clock than this many milliseconds comes from a clock that runs fast. */
+const AHEAD_MS_MAX = 1_000;
+
+/** A transition whose `transition_id` and `produced_refs` may be left out. */
+export type LivePost = Omit<NewTransition, "transition_id" | "produced_refs"> &
+  Partial<NewTransition> & {
+    /** Refuse the edit unless the artifact still has this `committed_version`. If it is empty, the artifact must be new. */
+    if_match?: string;
+  };
+
+/** An edit that is on its way, or that the user should be told about. */
+export interface Edit {
+  readonly id: string;
+  /**
+   * - `pending`: no node has accepted it yet. It is sent again until one answers.
+   * - `lost`: a node has accepted it, but a later change wins over some of it.
+   * - `failed`: it was refused, or is too old to be sent.
+   */
+  readonly state: "pending" | "lost" | "failed";
+  readonly post: NewTransition;
+  /** Why it has lost or failed, or why the last attempt of a pending one did not succeed. In English. */
+  readonly reason?: string;
+}
+
+/** An edit with all that is needed to send it. This is the stored format, so later releases have to read it. */
+export interface EditRecord {
+  readonly id: string;
+  /** As the page has given it. */
+  readonly post: NewTransition;
+  state: Edit["state"];
+  reason?: string | undefined;
+  /** Absent until the `token` function has returned a token. */
+  author?: Identity | undefined;
+  ifMatch?: string | undefined;
+  /** The `since` of a status that the edit repeats. */
+  keptSince?: string | undefined;
+  /** The time of the click by the node's clock. Absent while the page cannot tell. */
+  time?: string | undefined;
+  /** The time is later than all that the user saw. */
+  notBefore?: string | undefined;
+  /** `Date.now()` at the click. */
+  readonly wallMs: number;
+  /** `performance.now()` at the click. Absent in any other page. */
+  steadyMs?: number | undefined;
+}
+
+/** Throws a `TypeError` if the attributes cannot be sent as they are. */
+export function newEdit({ if_match, attributes: given, ...rest }: LivePost, wallMs = Date.now()): EditRecord {
+  const id = uuidV7();
+  const attributes = checked(given);
+  const post = {
+    ...rest,
+    ...(Object.keys(attributes).length > 0 && { attributes }),
+    transition_id: rest.transition_id ?? id,
+    produced_refs: rest.produced_refs ?? [],
+  };
+  // A copy, because the page may change its lists before the edit is sent.
+  return { id, post: JSON.parse(JSON.stringify(post)), state: "pending", ifMatch: if_match, wallMs };
+}
+
+export function conditionOf({ ifMatch }: EditRecord): { "If-Match"?: string; "If-None-Match"?: string } {
+  if (ifMatch === undefined) return {};
+  return ifMatch === "" ? { "If-None-Match": "*" } : { "If-Match": `"${ifMatch}"` };
+}
+
+/** The time since the click. If the browser's clocks disagree the longer counts, so that no later change is overwritten. */
+export function elapsedMs({ wallMs, steadyMs }: EditRecord): number {
+  const byWall = Date.now() - wallMs;
+  if (steadyMs !== undefined) return Math.max(byWall, performance.now() - steadyMs);
+  // The clock was set back since another page stored the edit.
+  return byWall < 0 ? Number.POSITIVE_INFINITY : byWall;
+}
+
+/** Gives an edit the time of its click, if it has none that can be right. Returns whether the time has changed. */
+export function dateEdit(edit: EditRecord, clock: NodeClock): boolean {
+  const { nowMs } = clock;
+  const before = edit.time;
+  if (nowMs === undefined) return false;
+  if (before !== undefined && millisOf(before) <= nowMs + AHEAD_MS_MAX) return false;
+  edit.time = latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore);
+  return edit.time !== before;
+}
+
+export function isExpired(edit: EditRecord, clock: NodeClock): boolean {
+  const { nowMs } = clock;
+  if (nowMs === undefined) return false;
+  const time = edit.time ?? latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore) ?? "";
+  return nowMs - millisOf(time) > AGE_MS_MAX;
+}

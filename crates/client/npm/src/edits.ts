@@ -1,0 +1,282 @@
+// The life of a page's edits. Each is shown and stored at its click, sent as its user, and reported if it does not take effect.
+
+import type { Accepted } from "./client.js";
+import { justAfter, latest, type NodeClock, timeOf } from "./clock.js";
+import { dateEdit, type Edit, type EditRecord, isExpired, type LivePost, newEdit } from "./edit.js";
+import { Outbox, PostponedError, type Receipt } from "./outbox.js";
+import { listenToWindow } from "./page.js";
+import type { Posts } from "./posts.js";
+import { EDITS_MAX, EditStorage } from "./storage.js";
+import type { Session } from "./user.js";
+
+/** How long an edit of another tab is left to that tab, in milliseconds. */
+const OTHER_TAB_MS = 3_000;
+
+/** A click that is older than this many milliseconds was made in an earlier page, which saw other versions. */
+const CLICK_MS_MAX = 1_000;
+
+interface Surroundings {
+  session: Session;
+  clock: NodeClock;
+  posts: Posts;
+  storage: EditStorage;
+  /** `list` has changed. */
+  onChange(): void;
+  /** A node has accepted or refused an edit. */
+  onAnswer(): void;
+}
+
+export class Edits {
+  readonly #session: Session;
+  readonly #clock: NodeClock;
+  readonly #posts: Posts;
+  readonly #storage: EditStorage;
+  readonly #onChange: () => void;
+  readonly #onAnswer: () => void;
+  readonly #outbox: Outbox;
+  /** The edits of the present user that are pending, or have lost or failed. */
+  readonly #listed = new Map<string, EditRecord>();
+  readonly #outcomes = new Map<string, Promise<Accepted>>();
+  /** The edits for which the `token` function is being asked who has clicked. */
+  readonly #attributions = new Map<EditRecord, Promise<void>>();
+  #list: readonly Edit[] | undefined;
+  #running: AbortController | undefined;
+  #closingGuard: AbortController | undefined;
+  #adoption: ReturnType<typeof setTimeout> | undefined;
+
+  constructor({ session, clock, posts, storage, onChange, onAnswer }: Surroundings) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#posts = posts;
+    this.#storage = storage;
+    this.#onChange = onChange;
+    this.#onAnswer = onAnswer;
+    this.#outbox = new Outbox(session, clock, {
+      onChange: (edit) => this.#keep(edit),
+      onReceipt: (edit, receipt) => this.#noteReceipt(edit, receipt),
+    });
+  }
+
+  /** It is the same array until it changes. */
+  get list(): readonly Edit[] {
+    this.#list ??= [...this.#listed.values()].map(({ id, state, post, reason }) => ({
+      id,
+      state,
+      post,
+      ...(reason !== undefined && { reason }),
+    }));
+    return this.#list;
+  }
+
+  /** Begins to send what earlier pages have left, and to watch the page. */
+  start(): void {
+    if (this.#running !== undefined) return;
+    this.#running = new AbortController();
+    const { signal } = this.#running;
+    listenToWindow("pagehide", () => this.#outbox.flush(), signal);
+    listenToWindow("storage", ({ key }) => EditStorage.isKey(key) && this.#adoptLater(), signal);
+    const onOnline = (): void => {
+      this.#outbox.interrupt();
+      this.resume();
+    };
+    listenToWindow("online", onOnline, signal);
+    // No request tells the session of a token that is fixed.
+    if (!this.#session.isRenewable) void this.#session.check();
+    this.adoptStored();
+  }
+
+  stop(): void {
+    this.#running ??= new AbortController();
+    this.#running.abort();
+    clearTimeout(this.#adoption);
+    this.#outbox.stop();
+    this.#guardClosing();
+  }
+
+  /** Fixes the id, the time and the user of an edit. `clickedAt` is a time of `Date.now()`. */
+  create(post: LivePost, clickedAt = Date.now()): EditRecord {
+    const edit = newEdit(post, clickedAt);
+    if (Date.now() - clickedAt < CLICK_MS_MAX) {
+      const { earliestMs } = this.#clock;
+      const seen = this.#posts.seenBefore(edit);
+      edit.steadyMs = performance.now();
+      edit.notBefore = latest(
+        seen.time && justAfter(seen.time),
+        earliestMs === undefined ? undefined : timeOf(earliestMs),
+      );
+      edit.ifMatch = seen.ifMatch;
+      // A page that names its transitions may repeat one, and the repeat must have the same content.
+      if (post.transition_id === undefined && !post.since) edit.keptSince = seen.since;
+      dateEdit(edit, this.#clock);
+    }
+    // If the `token` function fails, as it may offline, the click is that of the user whose data the page shows.
+    edit.author = this.#session.identity;
+    const attribute = (): void => {
+      edit.author = this.#session.identity;
+      this.#attributions.delete(edit);
+    };
+    this.#attributions.set(edit, this.#session.check().then(attribute));
+    return edit;
+  }
+
+  /** Shows, stores and sends an edit. Submitting it again is a retry of the same transition. */
+  submit(edit: EditRecord): Promise<Accepted> {
+    const outcome = this.#outcomes.get(edit.id) ?? this.#deliver(edit).finally(() => this.#outcomes.delete(edit.id));
+    this.#outcomes.set(edit.id, outcome);
+    return outcome;
+  }
+
+  /** Removes an edit that has lost or failed from the list. */
+  dismiss(id: string): void {
+    const edit = this.#listed.get(id);
+    if (edit !== undefined && edit.state !== "pending") this.#forget(edit);
+  }
+
+  /** A later change wins over some fields of an accepted edit. */
+  noteLoss(edit: EditRecord, fields: readonly string[]): void {
+    this.#report(edit, "lost", `a later change has replaced its ${new Intl.ListFormat("en").format(fields)}`);
+  }
+
+  /** A node may be reachable again. */
+  resume(): void {
+    this.#session.learnTenant();
+    this.adoptStored();
+    this.#outbox.hurry();
+  }
+
+  /** The former user's edits leave the page, and stay in the storage. */
+  noteOtherUser(): void {
+    this.#outbox.postponeAll();
+    for (const edit of this.#listed.values()) {
+      if (!this.#attributions.has(edit)) this.#listed.delete(edit.id);
+    }
+    this.#posts.keepOnly((edit) => this.#attributions.has(edit));
+    this.#noteChange();
+  }
+
+  /** Takes over the present user's edits from earlier pages and other tabs. */
+  adoptStored(): void {
+    if (this.#running === undefined || this.#running.signal.aborted) return;
+    const { identity } = this.#session;
+    const isOwn = ({ author }: EditRecord): boolean => author !== undefined && this.#session.isPresent(author);
+    for (const edit of this.#listed.values()) {
+      if (!isOwn(edit) || edit.author?.tenant === identity?.tenant) continue;
+      edit.author = identity;
+      this.#keep(edit);
+    }
+    // The user's own pending edits expire in the outbox, which reports that.
+    const isKept = (edit: EditRecord): boolean => edit.state === "pending" && edit.author?.user === identity?.user;
+    const stored = this.#storage.load((edit) => isExpired(edit, this.#clock), isKept);
+    if (identity === undefined && stored.length > 0) void this.#session.check();
+    this.#posts.together(() => {
+      for (const edit of stored.filter((edit) => isOwn(edit) && !this.#listed.has(edit.id))) this.#adopt(edit);
+    });
+  }
+
+  #adopt(edit: EditRecord): void {
+    if (edit.state !== "pending") {
+      this.#listed.set(edit.id, edit);
+      this.#noteChange();
+      return;
+    }
+    // An attempt of this page may just have been postponed. The list reports a failure.
+    const earlier = this.#outcomes.get(edit.id)?.catch(() => {});
+    const outcome = earlier === undefined ? this.submit(edit) : earlier.then(() => this.submit(edit));
+    outcome.catch(() => {});
+  }
+
+  #adoptLater(): void {
+    // Each write of the other tab postpones this, so its usual edits are done by then.
+    clearTimeout(this.#adoption);
+    this.#adoption = setTimeout(() => this.adoptStored(), OTHER_TAB_MS);
+  }
+
+  async #deliver(edit: EditRecord): Promise<Accepted> {
+    this.start();
+    const attribution = this.#attributions.get(edit);
+    if (attribution === undefined) this.#requireAuthor(edit);
+    Object.assign(edit, { state: "pending", reason: undefined });
+    this.#listed.set(edit.id, edit);
+    this.#keep(edit);
+    this.#posts.add(edit);
+    try {
+      if (attribution !== undefined) {
+        await attribution;
+        this.#keep(edit);
+        this.#requireAuthor(edit);
+      }
+      return await this.#outbox.send(edit).finally(this.#onAnswer);
+    } catch (error) {
+      this.#posts.remove(edit);
+      if (error instanceof PostponedError) this.#unlist(edit);
+      else this.#report(edit, "failed", error instanceof Error ? error.message : String(error));
+      throw error;
+    }
+  }
+
+  #requireAuthor({ author }: EditRecord): void {
+    if (author === undefined) throw new Error("the edit has no user, because the token function has given no token");
+    if (!this.#session.isPresent(author)) throw new PostponedError("the edit was made by another user");
+  }
+
+  #noteReceipt(edit: EditRecord, { accepted, isRepeat }: Receipt): void {
+    this.#forget(edit);
+    const later = this.#posts.editsAfter(edit);
+    // The user's own change must not make the condition of the next one fail.
+    const chained = isRepeat ? [] : later.filter(({ ifMatch }) => ifMatch !== undefined && ifMatch === edit.ifMatch);
+    for (const next of chained) {
+      next.ifMatch = accepted.committed_version;
+      this.#keep(next);
+    }
+    const hasLostStatus = accepted.superseded && edit.post.status && !later.some(({ post }) => post.status);
+    if (accepted.undone) this.#report(edit, "lost", "it was undone");
+    else if (hasLostStatus) this.noteLoss(edit, ["status"]);
+    this.#posts.noteAccepted(edit, accepted, isRepeat);
+  }
+
+  #report(edit: EditRecord, state: "lost" | "failed", reason: string): void {
+    if (edit.state !== "pending") return;
+    Object.assign(edit, { state, reason });
+    this.#listed.set(edit.id, edit);
+    this.#keep(edit);
+    if (this.#listed.size <= EDITS_MAX) return;
+    // A page need not dismiss its edits.
+    for (const oldest of this.#listed.values()) {
+      if (oldest.state === "pending") continue;
+      this.#forget(oldest);
+      return;
+    }
+  }
+
+  #keep(edit: EditRecord): void {
+    this.#storage.save(edit);
+    this.#noteChange();
+  }
+
+  #forget(edit: EditRecord): void {
+    this.#storage.remove(edit);
+    this.#unlist(edit);
+  }
+
+  #unlist(edit: EditRecord): void {
+    this.#listed.delete(edit.id);
+    this.#noteChange();
+  }
+
+  #noteChange(): void {
+    this.#list = undefined;
+    this.#guardClosing();
+    this.#onChange();
+  }
+
+  /** Makes the browser ask before it closes the page. Only while that is needed, as it can prevent the back/forward cache. */
+  #guardClosing(): void {
+    if (!this.#storage.hasUnstored || this.#running?.signal.aborted) {
+      this.#closingGuard?.abort();
+      this.#closingGuard = undefined;
+    } else if (this.#closingGuard === undefined) {
+      this.#closingGuard = new AbortController();
+      listenToWindow("beforeunload", (event) => event.preventDefault(), this.#closingGuard.signal);
+    }
+  }
+}

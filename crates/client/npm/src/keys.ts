@@ -1,0 +1,46 @@
+// The keys of live queries. Clients that share a `QueryClient` may see different data, so each has keys of its own.
+
+import type { Plimsoll } from "./client.js";
+import { digest } from "./digest.js";
+
+export type Kind = "cursor" | "projection" | "live-list";
+
+/** Ends a key that needs more than its kind and its id. */
+export interface KeyFilter {
+  /** The conditions of a list that is filtered by attributes. */
+  readonly attribute?: readonly string[];
+  /** The name of the client. The first client of a `QueryClient` needs none. */
+  readonly client?: string;
+}
+
+export type Key = readonly ["plimsoll", Kind, string, KeyFilter?];
+
+/** The name of the first client that has used each cache. */
+const FIRST_CLIENTS = new WeakMap<object, string>();
+
+/** A number for each `token` function. What it will return is unknown. */
+const FUNCTION_NUMBERS = new WeakMap<object, number>();
+let functionCount = 0;
+
+/** What the keys of a client have in a cache. Clients with the same endpoints and the same token share their keys. */
+export function clientName(plimsoll: Plimsoll, cache: object): string | undefined {
+  const { endpoints, token } = plimsoll.options;
+  if (typeof token === "function" && !FUNCTION_NUMBERS.has(token)) FUNCTION_NUMBERS.set(token, ++functionCount);
+  const name = digest([[endpoints].flat(), typeof token === "function" ? FUNCTION_NUMBERS.get(token) : token]);
+  if (!FIRST_CLIENTS.has(cache)) FIRST_CLIENTS.set(cache, name);
+  return FIRST_CLIENTS.get(cache) === name ? undefined : name;
+}
+
+export function newKey(kind: Kind, id: string, attribute: readonly string[], client: string | undefined): Key {
+  const filter = { ...(attribute.length > 0 && { attribute }), ...(client !== undefined && { client }) };
+  return Object.keys(filter).length === 0 ? ["plimsoll", kind, id] : ["plimsoll", kind, id, filter];
+}
+
+export function isKeyOf(client: string | undefined, key: readonly unknown[]): key is Key {
+  const [name, kind, id] = key;
+  const filter = key[3] as KeyFilter | null | undefined;
+  const isKnownKind = kind === "cursor" || kind === "projection" || kind === "live-list";
+  const hasFilter = client !== undefined || (kind === "live-list" && Array.isArray(filter?.attribute));
+  const hasShape = key.length === (hasFilter ? 4 : 3) && name === "plimsoll" && isKnownKind && typeof id === "string";
+  return hasShape && filter?.client === client;
+}

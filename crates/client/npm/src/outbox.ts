@@ -1,0 +1,313 @@
+// Sends the edits of a page until a node has accepted or refused each one.
+//
+// A browser queues requests beyond its few connections, and their time limits would run out in that queue. So only two are
+// under way at a time, and edits that wait share a batch. The edits of one artifact are sent in turn.
+
+import type { Call } from "./call.js";
+import type { Accepted, NewTransition, Plimsoll } from "./client.js";
+import type { NodeClock } from "./clock.js";
+import { conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired } from "./edit.js";
+import { isPassingProblem } from "./failure.js";
+import { isPage } from "./page.js";
+import { isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
+import type { Session } from "./user.js";
+import { atMost, Period } from "./waiting.js";
+
+const REQUESTS_AT_ONCE = 2;
+
+/** A request outlives its page only while all such requests together have less than 64 KiB. */
+const BODY_BYTES_MAX = 30_000;
+
+/** The room for the time and `since`, which are added to a post. */
+const ADDED_BYTES = 100;
+
+/** How long the response to a batch may take to arrive, in milliseconds. */
+const ARRIVAL_MS = 60_000;
+
+/** The pause before an edit is sent again, in milliseconds. It doubles up to the longest. */
+const PAUSE_MS = { first: 200, longest: 10_000 };
+
+/** If a node cannot take an edit's time, one that is younger than this many milliseconds is sent without it. */
+const RECENT_MS = 5_000;
+
+export interface Receipt {
+  accepted: Accepted;
+  /** Whether an earlier attempt had arrived. The version may then include later changes of others. */
+  isRepeat: boolean;
+}
+
+type Result = { receipt: Receipt } | { error: unknown };
+
+/** What the client adds to a post. Members of earlier releases may refuse `since`, or the time too. */
+type Additions = "all" | "time" | "none";
+
+interface Entry {
+  readonly edit: EditRecord;
+  readonly bytes: number;
+  readonly resolve: (accepted: Accepted) => void;
+  readonly reject: (error: unknown) => void;
+  additions: Additions;
+  isSending: boolean;
+  retryAt: number;
+  pauseMs: number;
+}
+
+/** An edit was given up without an answer. It is still stored, and a later page of its user sends it. */
+export class PostponedError extends Error {
+  override readonly name = "PostponedError";
+}
+
+interface OutboxListener {
+  /** The time or the `reason` of an edit has changed. */
+  onChange(edit: EditRecord): void;
+  /** Is called before the artifact's next edit is sent. */
+  onReceipt(edit: EditRecord, receipt: Receipt): void;
+}
+
+export class Outbox {
+  readonly #session: Session;
+  readonly #plimsoll: Plimsoll;
+  readonly #clock: NodeClock;
+  readonly #listener: OutboxListener;
+  readonly #entries = new Set<Entry>();
+  readonly #attempts = new Period();
+  #requests = 0;
+  /** Shrinks while batches fail, as at a proxy that takes only small bodies. */
+  #batchBytes = BODY_BYTES_MAX;
+  #isQueued = false;
+  #isStopped = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(session: Session, clock: NodeClock, listener: OutboxListener) {
+    this.#session = session;
+    // Each attempt tries every endpoint once. The retries are made here, where new edits can join them.
+    this.#plimsoll = session.plimsoll.with({ patienceMs: 0 });
+    this.#clock = clock;
+    this.#listener = listener;
+  }
+
+  send(edit: EditRecord): Promise<Accepted> {
+    const bytes = new TextEncoder().encode(JSON.stringify(edit.post)).length + ADDED_BYTES;
+    return new Promise((resolve, reject) => {
+      const progress = { additions: "all", isSending: false, retryAt: 0, pauseMs: PAUSE_MS.first } as const;
+      this.#entries.add({ edit, bytes, resolve, reject, ...progress });
+      this.#queueSending();
+    });
+  }
+
+  /** Ends all pauses, because a node can be reached again. */
+  hurry(): void {
+    for (const entry of this.#entries) entry.retryAt = 0;
+    this.#batchBytes = BODY_BYTES_MAX;
+    this.#queueSending();
+  }
+
+  /** Gives up the requests that are under way. They may hang in a network that the computer has left. */
+  interrupt(): void {
+    this.#attempts.end();
+  }
+
+  /** The page is being closed. Their times keep the edits in order, so all can leave at once. */
+  flush(): void {
+    const waiting = [...this.#entries].filter(({ edit, isSending }) => !isSending && edit.time !== undefined);
+    const batch = takeBatch(waiting, BODY_BYTES_MAX);
+    if (batch.length > 0) void this.#attempt(batch);
+  }
+
+  /** The user has changed. No request that has begun may go on with the next user's token. */
+  postponeAll(): void {
+    this.#attempts.end();
+    const error = new PostponedError("the user has changed, so the edit waits until its user signs in again");
+    for (const { reject } of this.#entries) reject(error);
+    this.#entries.clear();
+    clearTimeout(this.#timer);
+  }
+
+  /** Each edit gets one more attempt. */
+  stop(): void {
+    this.#isStopped = true;
+    this.hurry();
+  }
+
+  /** Not at once, so that the edits of one click can share a request. */
+  #queueSending(): void {
+    if (this.#isQueued) return;
+    this.#isQueued = true;
+    queueMicrotask(() => {
+      this.#isQueued = false;
+      this.#sendWhatIsDue();
+    });
+  }
+
+  #sendWhatIsDue(): void {
+    const now = performance.now();
+    const firsts = new Map<string, Entry>();
+    for (const entry of this.#entries) {
+      const artifact = entry.edit.post.artifact_id;
+      if (!firsts.has(artifact)) firsts.set(artifact, entry);
+    }
+    const waiting = [...firsts.values()].filter(({ isSending }) => !isSending);
+    let due = waiting.filter(({ retryAt }) => retryAt <= now);
+    while (due.length > 0 && this.#requests < REQUESTS_AT_ONCE) {
+      const goesAlone = due.length <= REQUESTS_AT_ONCE - this.#requests || due[0]?.edit.ifMatch !== undefined;
+      void this.#attempt(goesAlone ? due.slice(0, 1) : takeBatch(due, this.#batchBytes));
+      due = due.filter(({ isSending }) => !isSending);
+    }
+    clearTimeout(this.#timer);
+    const paused = waiting.filter(({ retryAt }) => retryAt > now);
+    if (paused.length === 0) return;
+    const nextAt = paused.reduce((soonest, { retryAt }) => Math.min(soonest, retryAt), Number.POSITIVE_INFINITY);
+    this.#timer = setTimeout(() => this.#sendWhatIsDue(), nextAt - now);
+  }
+
+  async #attempt(entries: Entry[]): Promise<void> {
+    const { signal } = this.#attempts;
+    this.#requests += 1;
+    for (const entry of entries) entry.isSending = true;
+    const clockError = await this.#dateEdits(signal);
+    const ready = entries.filter((entry) => this.#isReady(entry, clockError));
+    try {
+      const results = await this.#request(ready, signal);
+      const error = new UnansweredError("the response to the batch has ended early");
+      for (const [index, entry] of ready.entries()) this.#conclude(entry, results[index] ?? { error });
+      this.#batchBytes = Math.min(2 * this.#batchBytes, BODY_BYTES_MAX);
+    } catch (error) {
+      if (!signal.aborted) this.#noteFailedRequest(ready, error);
+    }
+    for (const entry of entries) entry.isSending = false;
+    this.#requests -= 1;
+    this.#queueSending();
+  }
+
+  /** Returns the error with which the node's time could not be read, if there is one. */
+  async #dateEdits(signal: AbortSignal): Promise<unknown> {
+    try {
+      if (!this.#clock.isFresh) await this.#clock.read(this.#plimsoll, signal);
+    } catch (error) {
+      return error;
+    }
+    // All with one reading, which keeps them in order.
+    for (const { edit } of this.#entries) {
+      if (dateEdit(edit, this.#clock)) this.#listener.onChange(edit);
+    }
+    return undefined;
+  }
+
+  #isReady(entry: Entry, clockError: unknown): boolean {
+    const { edit } = entry;
+    if (isExpired(edit, this.#clock)) {
+      this.#refuse(entry, new Error("the edit could not be sent within 7 days"));
+      return false;
+    }
+    const hasTime = Boolean(edit.time ?? edit.post.occurred_at);
+    if (hasTime || elapsedMs(edit) < RECENT_MS) return true;
+    this.#retryLater(entry, clockError ?? new UnansweredError("the node has not told its time"));
+    return false;
+  }
+
+  async #request(entries: Entry[], signal: AbortSignal): Promise<Result[]> {
+    const [first] = entries;
+    if (first === undefined) return [];
+    const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
+    const options: Pick<Call, "keepalive"> = { keepalive: isPage() && bytes <= BODY_BYTES_MAX };
+    if (entries.length === 1) {
+      const call = { ...options, body: bodyOf(first), header: conditionOf(first.edit), signal };
+      const { status, data } = await this.#plimsoll.request("post", "/projections/transitions", call);
+      return [resultOf(status, data, new Headers())];
+    }
+    const body = entries.map((entry) => `${JSON.stringify(bodyOf(entry))}\n`).join("");
+    const response = await this.#plimsoll.post("/projections/transitions/batch", { ...options, body, signal });
+    const text = (await atMost(ARRIVAL_MS, response.text(), signal)) ?? "";
+    const lines = text.split("\n").slice(0, -1);
+    return lines.map((line) => JSON.parse(line)).map(({ status, body }) => resultOf(status, body, response.headers));
+  }
+
+  #noteFailedRequest(entries: Entry[], error: unknown): void {
+    const isTooLarge = entries.length > 1 && error instanceof ProblemError && error.problem.status === 413;
+    if (error instanceof ProblemError && !isTooLarge) {
+      for (const entry of entries) this.#conclude(entry, { error });
+      return;
+    }
+    if (entries.length > 1) this.#batchBytes /= 2;
+    // The edits that wait would fail in the same way.
+    const now = performance.now();
+    const due = [...this.#entries].filter(({ isSending, retryAt }) => !isSending && retryAt <= now);
+    for (const entry of [...entries, ...due]) this.#retryLater(entry, error);
+  }
+
+  #conclude(entry: Entry, result: Result): void {
+    if (!this.#entries.has(entry)) return;
+    if ("receipt" in result) {
+      this.#session.noteVerdict("accepted");
+      this.#entries.delete(entry);
+      this.#listener.onReceipt(entry.edit, result.receipt);
+      entry.resolve(result.receipt.accepted);
+      return;
+    }
+    const { error } = result;
+    const isUnauthenticated = isProblem(error, "unauthenticated");
+    if (isUnauthenticated) this.#session.noteVerdict("refused");
+    if (entry.additions !== "none" && mayRefuseAdditions(error)) {
+      entry.additions = entry.additions === "all" && entry.edit.keptSince ? "time" : "none";
+    } else if (!(error instanceof ProblemError) || isPassingProblem(error.problem)) {
+      this.#retryLater(entry, error);
+    } else if (isUnauthenticated && this.#session.isRenewable) {
+      this.#retryLater(entry, error);
+    } else {
+      this.#refuse(entry, error);
+    }
+  }
+
+  #retryLater(entry: Entry, error: unknown): void {
+    if (!this.#entries.has(entry)) return;
+    const reason = error instanceof Error ? error.message : String(error);
+    if (this.#isStopped) {
+      this.#refuse(entry, new PostponedError(`the client was stopped before the edit arrived: ${reason}`));
+      return;
+    }
+    const askedMs = error instanceof ProblemError ? 1_000 * (Number(error.headers.get("retry-after")) || 0) : 0;
+    entry.retryAt = performance.now() + askedMs + entry.pauseMs * (0.5 + Math.random() / 2);
+    entry.pauseMs = Math.min(2 * entry.pauseMs, PAUSE_MS.longest);
+    if (entry.edit.reason === reason) return;
+    entry.edit.reason = reason;
+    this.#listener.onChange(entry.edit);
+  }
+
+  #refuse(entry: Entry, error: unknown): void {
+    this.#entries.delete(entry);
+    entry.reject(error);
+  }
+}
+
+/** The first edits that fit, and at least one. A line of a batch cannot have a condition. */
+function takeBatch(entries: Entry[], bytesMax: number): Entry[] {
+  const batch: Entry[] = [];
+  let bytes = 0;
+  for (const entry of entries.filter(({ edit }) => edit.ifMatch === undefined)) {
+    bytes += entry.bytes;
+    if (bytes > bytesMax && batch.length > 0) break;
+    batch.push(entry);
+  }
+  return batch;
+}
+
+function bodyOf({ edit, additions }: Entry): NewTransition {
+  const { post, time, keptSince } = edit;
+  const sendsTime = additions !== "none" || elapsedMs(edit) >= RECENT_MS;
+  return {
+    ...post,
+    ...(keptSince && additions === "all" && { since: keptSince }),
+    ...(time && sendsTime && !post.occurred_at && { occurred_at: time }),
+  };
+}
+
+function resultOf(status: number, body: unknown, headers: Headers): Result {
+  if (status >= 400) return { error: new ProblemError(body as Problem, headers) };
+  return { receipt: { accepted: body as Accepted, isRepeat: status === 200 } };
+}
+
+function mayRefuseAdditions(error: unknown): boolean {
+  if (!(error instanceof ProblemError) || isProblem(error, "ahead-of-clock")) return false;
+  const { field }: Problem = (error as ProblemError).problem;
+  return field === "since" || field === "occurred_at" || isProblem(error, "upgrade-needed");
+}

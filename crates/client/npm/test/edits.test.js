@@ -1,0 +1,298 @@
+// The time, the storage and the sending of a page's edits, in simulated time.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { isProblem } from "@plimsoll/client";
+import { dehydrate, hydrate, MutationObserver } from "@tanstack/query-core";
+import { now, openPage, statuses, World } from "./model.js";
+
+const DAY_MS = 24 * 3_600_000;
+
+const listed = (live) => live.edits().map(({ state, post }) => `${post.artifact_id} ${state}`);
+const newest = (world) => world.facts.at(-1);
+const ids = (count) => Array.from({ length: count }, (_, number) => `card/${String(number).padStart(4, "0")}`);
+
+/** Opens the list in a new page of the same browser. */
+async function reopen(world, options) {
+  await world.pass(0);
+  const store = world.store(undefined, options);
+  const list = store.mount(store.live.listQuery());
+  await world.pass(2_000);
+  return { ...store, list };
+}
+
+// As in google/ground-android#299, where the edit that was uploaded last overwrote a newer one.
+for (const skewMs of [0, 365 * DAY_MS, -365 * DAY_MS]) {
+  test(`an offline click shows at once, and loses to a later decision, with a clock ${skewMs} ms ahead`, async (t) => {
+    const { world, live, queries, list } = await openPage(t);
+    world.skewClock(skewMs);
+    await world.pass(5_000);
+    world.setOnline(false);
+    const mutation = new MutationObserver(queries, { mutationFn: live.post });
+    const posting = mutation.mutate({ artifact_id: "a", status: "approved", attributes: { owner: "ann", rank: 1 } });
+    assert.deepEqual([statuses(list.data()), listed(live)], [["a approved"], ["a pending"]]);
+    await world.pass(1_000);
+    world.post("a", "rejected", { attributes: { owner: "bob" } });
+    await world.pass(3_600_000);
+    assert.deepEqual(statuses(list.data()), ["a approved"]);
+    world.setOnline(true);
+    assert.equal((await world.settle(posting)).value.superseded, true);
+    await world.pass(1_000);
+    assert.deepEqual([statuses(list.data()), list.data()[0].attributes], [["a rejected"], { owner: "bob", rank: 1 }]);
+    assert.deepEqual([listed(live), world.received.length], [["a lost"], 1]);
+    live.dismiss(live.edits()[0].id);
+    assert.deepEqual([live.edits(), world.stored.size], [[], 0]);
+  });
+}
+
+test("an offline click wins over an earlier decision that its page never saw", async (t) => {
+  const { world, live, list } = await openPage(t);
+  world.setOnline(false);
+  await world.pass(60_000);
+  world.post("a", "rejected");
+  await world.pass(1_000);
+  void live.post({ artifact_id: "a", status: "approved" });
+  await world.pass(60_000);
+  world.setOnline(true);
+  await world.pass(1_000);
+  assert.deepEqual([statuses(list.data()), live.edits()], [["a approved"], []]);
+});
+
+test("a click after the computer has slept gets its time, although the steady clock stood still", async (t) => {
+  const { world, live } = await openPage(t);
+  world.setOnline(false);
+  // Only the wall clock and the nodes notice the hour.
+  world.sleep(3_600_000);
+  const clickedAt = now();
+  void live.post({ artifact_id: "a", status: "approved" });
+  await world.pass(60_000);
+  world.setOnline(true);
+  await world.pass(1_000);
+  assert.ok(Math.abs(Date.parse(world.received[0].occurred_at) - clickedAt) < 50, world.received[0].occurred_at);
+});
+
+test("an edit never precedes the version that its user saw, nor the user's edit before it", async (t) => {
+  const { world, live } = await openPage(t);
+  // Each heartbeat takes 400 ms, so the page's estimate of the time is that much too early.
+  world.near.heartbeatAgeMs = 400;
+  await world.pass(5_000);
+  const { committed_version } = world.post("a", "theirs");
+  await world.pass(100);
+  await world.settle(Promise.all(["first", "second"].map((status) => live.post({ artifact_id: "a", status }))));
+  const times = [committed_version.slice(0, 35), ...world.received.map(({ occurred_at }) => occurred_at)];
+  assert.deepEqual([times, newest(world).status], [[...new Set(times)].sort(), "second"]);
+});
+
+test("only an attribute that has lost is reported, and not one that the user has changed again", async (t) => {
+  const { world, live } = await openPage(t);
+  world.setOnline(false);
+  for (const rank of [1, 2]) void live.post({ artifact_id: "a", attributes: { rank } });
+  void live.post({ artifact_id: "a", title: "Mine", attributes: { owner: "ann" } });
+  await world.pass(1_000);
+  world.post("a", undefined, { attributes: { owner: "bob" } });
+  world.setOnline(true);
+  await world.pass(2_000);
+  assert.deepEqual(
+    live.edits().map(({ reason }) => reason),
+    ["a later change has replaced its owner"],
+  );
+});
+
+// As in TanStack/query#6238 and #5847, which are about mutations that wait while the browser is offline.
+test("a mutation that TanStack Query delays, retries or restores keeps the time of its click", async (t) => {
+  const { world, live, queries, crash } = await openPage(t, { options: { storage: false } });
+  const approve = { artifact_id: "a", status: "approved" };
+  const respond = t.mock.method(world.near, "respond");
+  respond.mock.mockImplementationOnce(async (_, { body }) => {
+    world.received.push(JSON.parse(body));
+    const headers = { "content-type": "application/problem+json" };
+    return Response.json({ type: "urn:plimsoll:problem:under-replicated", status: 504 }, { status: 504, headers });
+  });
+  await world.settle(new MutationObserver(queries, { mutationFn: live.post, retry: 1 }).mutate(approve));
+  const [first, retry] = world.received.splice(0);
+  assert.deepEqual([retry.transition_id, retry.occurred_at], [first.transition_id, first.occurred_at]);
+  await world.settle(live.post(approve));
+  assert.notEqual(world.received.pop().transition_id, first.transition_id, "the same object is a new click later");
+
+  world.setOnline(false);
+  const clickedAt = now();
+  void new MutationObserver(queries, { mutationFn: (post) => live.post(post), mutationKey: ["post"] }).mutate(approve);
+  const state = structuredClone(dehydrate(queries, { shouldDehydrateQuery: () => false }));
+  await world.pass(60_000);
+  world.setOnline(true);
+  await world.pass(1_000);
+  crash();
+  const next = world.store();
+  next.queries.setMutationDefaults(["post"], { mutationFn: next.live.post });
+  hydrate(next.queries, state);
+  next.mount(next.live.listQuery());
+  await world.pass(100);
+  await world.settle(next.queries.resumePausedMutations());
+  const delays = world.received.map(({ occurred_at }) => Math.abs(Date.parse(occurred_at) - clickedAt) < 50);
+  assert.deepEqual(delays, [true, true]);
+});
+
+test("an edit that repeats the shown status keeps its age", async (t) => {
+  const { world, live, detail } = await openPage(t);
+  const { since } = detail.data();
+  void live.post({ artifact_id: "a", status: "draft", title: "Log in" });
+  assert.equal(detail.data().since, since);
+  for (const status of ["merged", "draft"]) void live.post({ artifact_id: "a", status });
+  await world.pass(1_000);
+  assert.deepEqual(
+    world.received.map(({ since }) => since),
+    [since, undefined, undefined],
+  );
+});
+
+test("a node that knows neither since nor times still takes a click that was just made", async (t) => {
+  const { world, live } = await openPage(t, { isOlder: true });
+  world.near.unknownFields = ["since", "occurred_at"];
+  assert.equal((await world.settle(live.post({ artifact_id: "a", status: "draft" }))).error, undefined);
+  world.setOnline(false);
+  void live.post({ artifact_id: "a", status: "late" }).catch(() => {});
+  await world.pass(60_000);
+  world.setOnline(true);
+  await world.pass(1_000);
+  assert.deepEqual([newest(world).status, listed(live)], ["draft", ["a failed"]]);
+});
+
+test("a conditional edit fails after a change of others, but not after the user's own", async (t) => {
+  const { world, live, detail } = await openPage(t);
+  const edit = (status) => live.post({ artifact_id: "a", status, if_match: detail.data().committed_version });
+  for (const feed of world.near.feeds) feed.isSilent = true;
+  assert.equal((await world.settle(Promise.all([edit("first"), edit("second")]))).error, undefined);
+  assert.equal((await world.settle(edit("third"))).error, undefined);
+  world.post("a", "theirs");
+  assert.ok(isProblem((await world.settle(edit("fourth"))).error, "projection-moved"));
+  assert.deepEqual([newest(world).status, listed(live)], ["theirs", ["a failed"]]);
+});
+
+// As in anolilab/lunora#79 and TanStack/db#1602, where queued writes were lost with their page.
+test("edits survive their page, and so does the report of one that fails", async (t) => {
+  const { world, live, crash } = await openPage(t, { client: { token: "acme.secret" } });
+  world.setOnline(false);
+  for (const status of ["first", "second", "refused"]) live.post({ artifact_id: "a", status }).catch(() => {});
+  await world.pass(1_000);
+  crash();
+  assert.doesNotMatch(JSON.stringify([...world.stored]), /secret/);
+  await world.pass(DAY_MS);
+  world.setOnline(true);
+  assert.deepEqual([statuses((await reopen(world)).list.data()), world.stored.size], [["a draft"], 3], "another token");
+  for (let count = 0; count < 2; count++) {
+    const next = world.store({ token: "acme.secret" });
+    const list = next.mount(next.live.listQuery());
+    await world.pass(2_000);
+    assert.deepEqual([statuses(list.data()), listed(next.live)], [["a second"], ["a failed"]]);
+    next.crash();
+  }
+  assert.equal(world.received.length, 2);
+});
+
+test("an open tab takes over the edits of one that was closed", async (t) => {
+  const { world, live, crash } = await openPage(t);
+  const other = await reopen(world);
+  for (const node of world.nodes) node.set("failing_reads");
+  live.post({ artifact_id: "a", status: "approved" }).catch(() => {});
+  world.dispatch("storage", { key: [...world.stored.keys()][0] });
+  await world.pass(100);
+  crash();
+  world.near.set("up");
+  await world.pass(5_000);
+  assert.deepEqual([statuses(other.list.data()), world.stored.size], [["a approved"], 0]);
+});
+
+test("a page that is closed sends the edits that wait for their turn", async (t) => {
+  const { world, live, crash } = await openPage(t);
+  world.near.roundTripMs = 3_000;
+  for (const status of ["first", "second", "third"]) live.post({ artifact_id: "a", status }).catch(() => {});
+  await world.pass(1);
+  world.dispatch("pagehide");
+  await world.pass(1);
+  crash();
+  await world.pass(2_000);
+  assert.equal(newest(world).status, "third");
+});
+
+test("stored edits are bounded in age, and their user is told", async (t) => {
+  const { world, live, crash } = await openPage(t);
+  world.setOnline(false);
+  live.post({ artifact_id: "a", status: "approved" }).catch(() => {});
+  await world.pass(1_000);
+  crash();
+  world.stored.set("plimsoll-edit-1:damaged", "{");
+  world.stored.set("of the application", "{");
+  await world.pass(7 * DAY_MS + 60_000);
+  world.setOnline(true);
+  const next = await reopen(world);
+  assert.deepEqual([listed(next.live), world.received], [["a failed"], []]);
+  assert.match(next.live.edits()[0].reason, /7 days/);
+  await reopen(world);
+  assert.deepEqual([...world.stored.keys()], ["of the application"]);
+});
+
+test("the browser asks before it closes a page with an edit that is not stored", async (t) => {
+  const cases = {
+    "the storage is off": 1,
+    "the quota is used up": 1,
+    "there are too many": 1_001,
+    "all are stored": 1_000,
+  };
+  for (const [name, count] of Object.entries(cases)) {
+    await t.test(name, async (t) => {
+      const { world, live } = await openPage(t, { options: { storage: name !== "the storage is off" } });
+      if (name === "the quota is used up") t.mock.method(localStorage, "setItem", () => assert.fail("full"));
+      world.setOnline(false);
+      for (const artifact_id of ids(count)) void live.post({ artifact_id, status: "new" });
+      await world.pass(1_000);
+      assert.deepEqual([world.dispatch("beforeunload"), world.stored.size], [count !== 1_000, count > 1 ? 1_000 : 0]);
+      world.setOnline(true);
+      await world.pass(2_000);
+      assert.deepEqual([world.dispatch("beforeunload"), world.received.length, world.stored.size], [false, count, 0]);
+    });
+  }
+});
+
+// As in PackRat-AI/PackRat#2751, where one refused write held up the queue.
+test("many edits share a request, and one that is refused fails alone", async (t) => {
+  const { world, live } = await openPage(t);
+  world.near.roundTripMs = 300;
+  const posts = ids(150).map((artifact_id, index) => ({ artifact_id, status: index === 7 ? "refused" : "new" }));
+  const { value } = await world.settle(Promise.allSettled(posts.map(live.post)));
+  assert.equal(value.filter(({ status }) => status === "fulfilled").length, 149);
+  assert.deepEqual(listed(live), ["card/0007 failed"]);
+  assert.deepEqual(world.requests, ["near /projections/transitions/batch", "near /projections/transitions/batch"]);
+});
+
+test("edits get through a proxy that takes only small bodies", async (t) => {
+  const world = World.of(t, { near: 10 });
+  world.openTab();
+  const { live } = await reopen(world);
+  const respond = world.near.respond.bind(world.near);
+  const limited = (url, request) =>
+    request.body?.length > 1_000 ? new Response("", { status: 413 }) : respond(url, request);
+  t.mock.method(world.near, "respond", limited);
+  const { error } = await world.settle(
+    Promise.all(ids(50).map((artifact_id) => live.post({ artifact_id, status: "new" }))),
+  );
+  assert.deepEqual([error, world.received.length], [undefined, 50]);
+});
+
+test("200 edits in a list of 5,000 rows take less than a second of processor time", async (t) => {
+  const world = World.of(t, { near: 10 });
+  world.openTab();
+  const { live, list } = await reopen(world);
+  const artifacts = ids(5_000);
+  for (const artifact of artifacts) world.post(artifact, "draft");
+  await world.pass(5_000);
+  assert.equal(list.data().length, 5_000);
+  const before = process.cpuUsage();
+  const moved = artifacts.filter((_, index) => index % 25 === 0);
+  await world.settle(Promise.all(moved.map((artifact_id) => live.post({ artifact_id, status: "approved" }))));
+  await world.pass(500);
+  const { user, system } = process.cpuUsage(before);
+  t.diagnostic(`${Math.round((user + system) / 1_000)} ms`);
+  assert.equal(list.data().filter(({ status, optimistic }) => status === "approved" && !optimistic).length, 200);
+  assert.ok(user + system < 1_000_000);
+});

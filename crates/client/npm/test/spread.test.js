@@ -1,0 +1,38 @@
+// Edits that a load balancer spreads over members which have not heard from each other yet.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { Plimsoll } from "@plimsoll/client";
+import { LiveQueries } from "@plimsoll/client/query";
+import { QueryClient, QueryObserver } from "@tanstack/query-core";
+import { devRun, transition, until } from "./node.js";
+
+for (const last of ["approved", "rejected"]) {
+  test(`an edit stays until the version includes it, and is then ${last}`, async (t) => {
+    const { eu, ap, token, dev } = await devRun(t);
+    const atEu = new Plimsoll({ endpoints: eu, token });
+    await atEu.post("/projections/transitions", transition("spec", "draft"));
+    const balanced = (url, options) => fetch(options.body?.includes("approved") ? url.replace(eu, ap) : url, options);
+    const queries = new QueryClient();
+    const live = new LiveQueries(new Plimsoll({ endpoints: eu, token, fetch: balanced }), queries);
+    t.after(() => live.stop());
+    const shown = [];
+    const list = new QueryObserver(queries, live.listQuery());
+    list.subscribe(({ data }) => data && shown.at(-1) !== data[0].status && shown.push(data[0].status));
+    const row = () => list.getCurrentResult().data?.[0];
+    await until("the list is live", () => row() && live.isLive());
+
+    await dev("cut", "ap");
+    await live.post({ artifact_id: "spec", status: "approved" });
+    const { committed_version } = await live.post({ artifact_id: "spec", attributes: { owner: "ann" } });
+    await until(
+      "a greater version without the status has arrived",
+      () => row().committed_version === committed_version,
+    );
+    if (last === "rejected") await atEu.post("/projections/transitions", transition("spec", last));
+    await dev("heal");
+    await until("the node's status is shown", () => row().status === last && !row().optimistic);
+    assert.deepEqual(shown, [...new Set(["draft", "approved", last])]);
+  });
+}
