@@ -274,7 +274,7 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
              tokens or backups, and not for reading the data or events of a tenant."
         }
         Some(Kind::Forbidden) => {
-            "Give PLIMSOLL_TOKEN or --token-file a token with the required scope. A JWT gets its scopes from the node's [[issuers]]. \
+            "Give PLIMSOLL_TOKEN or --token-file a token with the required scope or prefix. A JWT gets both from the node's [[issuers]]. \
              To manage members, the ledger, tokens or backups, you can unset the token to use the cluster key."
         }
         Some(Kind::BadRequest) if error.problem()?.field.as_deref() == Some("plimsoll-ack") => {

@@ -146,6 +146,9 @@ fn a_signed_in_user_of_dev_run_writes_only_for_their_teams() {
     let set = |token: &str, artifact: &str| run_as(token, &dev.urls[2], &format!("set {artifact} draft")).code == 0;
     assert_eq!([set(&ann, "teams/web/a"), set(&ann, "teams/ops/a"), set(&guest, "teams/web/b")], [true, false, false]);
     assert_eq!(run_as(&guest, &dev.urls[2], "artifacts log").json()["author"], "ann");
+    assert!(
+        run_as(&guest, &dev.urls[2], "set teams/web/b draft").remarks.contains("the claim in its prefix is missing")
+    );
     let brief = token("token ann --expires 1s");
     until("it has expired", || run_as(&brief, &dev.urls[0], "list").remarks.contains("expired"));
 }

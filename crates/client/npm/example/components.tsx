@@ -39,6 +39,7 @@ export function Board({ filter }: { filter: ListFilter }): ReactNode {
 export function Card({ artifact }: { artifact: string }): ReactNode {
   const { data, error } = useQuery(live.projectionQuery(artifact));
   const rights = useQuery({ queryKey: ["rights"], queryFn: () => plimsoll.rights() });
+  const isReadOnly = rights.isSuccess && !mayPost(rights.data, artifact);
   const post = useMutation({ mutationFn: live.post });
   const assign = (event: SyntheticEvent<HTMLFormElement>) => {
     event.preventDefault();
@@ -54,7 +55,8 @@ export function Card({ artifact }: { artifact: string }): ReactNode {
       {Object.entries(data.attributes ?? {}).map(([name, value]) => (
         <p key={name}>{`${name}: ${text(value)}`}</p>
       ))}
-      <fieldset disabled={rights.isSuccess && !mayPost(rights.data, artifact)}>
+      {isReadOnly && <p>Only its team can change this card.</p>}
+      <fieldset disabled={isReadOnly}>
         <button type="button" onClick={() => post.mutate({ artifact_id: artifact, status: "approved" })}>
           Approve
         </button>

@@ -1,6 +1,6 @@
 // A board for two teams, with signed-in users. The README says how to start this page.
 
-import { QueryClientProvider } from "@tanstack/react-query";
+import { QueryClientProvider, useMutation } from "@tanstack/react-query";
 import { type ReactNode, StrictMode, useState, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";
 import { Board, Card, Edits, Notice } from "./components.js";
@@ -17,20 +17,24 @@ function subscribeToHash(listener: () => void): () => void {
 function Users(): ReactNode {
   const [user, setUser] = useState(presentUser);
   const { isSignedOut } = useSyncExternalStore(live.subscribeFreshness, live.freshness);
-  const choose = (name: string) => {
-    signIn(name);
-    setUser(name);
-    // Live queries would notice within five seconds. The rights are an ordinary query.
-    void queries.resetQueries();
-  };
+  const signingIn = useMutation({
+    mutationFn: signIn,
+    networkMode: "always",
+    onSuccess: (_, name) => {
+      setUser(name);
+      // Live queries would notice within five seconds. The rights are an ordinary query.
+      void queries.resetQueries();
+    },
+  });
   return (
     <nav>
       {isSignedOut || user === null ? "Sign in as" : `Signed in as ${user}. Switch to`}
       {Object.entries(TEAMS).map(([name, teams]) => (
-        <button key={name} type="button" onClick={() => choose(name)}>
+        <button key={name} type="button" onClick={() => signingIn.mutate(name)}>
           {`${name} (${teams.join(" and ")})`}
         </button>
       ))}
+      {signingIn.isError && "Signing in has failed."}
     </nav>
   );
 }

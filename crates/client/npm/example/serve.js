@@ -11,10 +11,10 @@ import { context } from "esbuild";
 const { PORT = 8080, PLIMSOLL_URL_AP, TOKEN_SECONDS = 60 } = process.env;
 
 const CARDS = [
-  ["teams/web/login", "in_review", "Log in with a passkey"],
-  ["teams/web/search", "draft", "Search as you type"],
-  ["teams/api/limits", "in_review", "Rate limits"],
-  ["teams/api/exports", "approved", "Exports"],
+  ["teams/web/login", "in_review", "Log in with a passkey", "ann"],
+  ["teams/web/search", "draft", "Search as you type", "eve"],
+  ["teams/api/limits", "in_review", "Rate limits", "bob"],
+  ["teams/api/exports", "approved", "Exports", "eve"],
 ];
 
 const read = (name) => readFile(new URL(name, import.meta.url), "utf8");
@@ -40,7 +40,9 @@ async function contentOf({ pathname, searchParams }) {
 }
 
 if (PLIMSOLL_URL_AP !== undefined) {
-  for (const [artifact, status, title] of CARDS) await plimsoll("set", artifact, status, "--title", title);
+  for (const [artifact, status, title, owner] of CARDS) {
+    await plimsoll("set", artifact, status, "--title", title, "--attribute", `owner=${owner}`);
+  }
 }
 
 const server = createServer(async (request, response) => {

@@ -3,40 +3,40 @@
 /** A token is renewed when it has less than this many milliseconds left. */
 const MARGIN_MS = 2_000;
 
-let cached: { token: Promise<string>; renewAt: number } | undefined;
+interface Session {
+  token: string;
+  renewAt: number;
+}
+
+let session: Session | undefined;
+let renewal: Promise<Session> | undefined;
 
 export function presentUser(): string | null {
   return sessionStorage.getItem("user");
 }
 
-export function signIn(user: string): void {
+/** It fails offline, and the former user then stays signed in. */
+export async function signIn(user: string): Promise<void> {
+  const begun = await fetchSession(user);
   sessionStorage.setItem("user", user);
-  cached = undefined;
+  session = begun;
 }
 
-export function accessToken(): Promise<string> {
-  if (cached !== undefined && performance.now() < cached.renewAt) return cached.token;
-  const renewal = { token: fetchGrant().then(noteLifetime, noteFailure), renewAt: Number.POSITIVE_INFINITY };
-  function noteLifetime({ token, lifetimeMs }: Grant): string {
-    renewal.renewAt = performance.now() + lifetimeMs - MARGIN_MS;
-    return token;
-  }
-  function noteFailure(error: unknown): never {
-    renewal.renewAt = 0;
-    throw error;
-  }
-  cached = renewal;
-  return renewal.token;
-}
-
-interface Grant {
-  token: string;
-  lifetimeMs: number;
-}
-
-async function fetchGrant(): Promise<Grant> {
+export async function accessToken(): Promise<string> {
+  if (session !== undefined && performance.now() < session.renewAt) return session.token;
   const user = presentUser();
+  renewal ??= fetchSession(user).finally(() => {
+    renewal = undefined;
+  });
+  const renewed = await renewal;
+  if (user !== presentUser()) return accessToken();
+  session = renewed;
+  return renewed.token;
+}
+
+async function fetchSession(user: string | null): Promise<Session> {
   const response = user === null ? undefined : await fetch(`/token?${new URLSearchParams({ user })}`);
   if (!response?.ok) throw new Error("Sign in to see the board.");
-  return response.json();
+  const { token, lifetimeMs } = await response.json();
+  return { token, renewAt: performance.now() + lifetimeMs - MARGIN_MS };
 }

@@ -4,6 +4,7 @@ import { checked } from "./attributes.js";
 import type { NewTransition } from "./client.js";
 import { latest, millisOf, type NodeClock, timeOf } from "./clock.js";
 import { uuidV7 } from "./nodes.js";
+import { isProblem, ProblemError } from "./problem.js";
 import type { Identity } from "./user.js";
 
 /** An older edit is not sent, in milliseconds. Nodes forget a deletion after this long, so it could undo one. */
@@ -37,8 +38,10 @@ export interface Edit {
 export interface EditRecord {
   readonly id: string;
   /** As the page has given it. */
-  readonly post: NewTransition;
+  post: NewTransition;
   state: Edit["state"];
+  /** When it has lost or failed, by the node's clock. */
+  endedAt?: string | undefined;
   reason?: string | undefined;
   /** Absent until the `token` function has returned a token. */
   author?: Identity | undefined;
@@ -56,8 +59,11 @@ export interface EditRecord {
 }
 
 /** Throws a `TypeError` if the attributes cannot be sent as they are. */
-export function newEdit({ if_match, attributes: given, ...rest }: LivePost, wallMs = Date.now()): EditRecord {
-  const id = uuidV7();
+export function newEdit(
+  { if_match, attributes: given, ...rest }: LivePost,
+  wallMs = Date.now(),
+  id = uuidV7(),
+): EditRecord {
   const attributes = checked(given);
   const post = {
     ...rest,
@@ -67,6 +73,22 @@ export function newEdit({ if_match, attributes: given, ...rest }: LivePost, wall
   };
   // A copy, because the page may change its lists before the edit is sent.
   return { id, post: JSON.parse(JSON.stringify(post)), state: "pending", ifMatch: if_match, wallMs };
+}
+
+/** Gives the time and the user of an edit that was never submitted to another post. */
+export function replacePost(edit: EditRecord, given: LivePost): void {
+  const { post, ifMatch } = newEdit(given, edit.wallMs, edit.id);
+  const isSameStatus = post.artifact_id === edit.post.artifact_id && post.status === edit.post.status;
+  if (!isSameStatus || given.since || given.transition_id) edit.keptSince = undefined;
+  edit.post = post;
+  edit.ifMatch = ifMatch;
+}
+
+/** Why an attempt has failed, for a user. */
+export function reasonOf(error: unknown): string {
+  if (isProblem(error, "projection-moved")) return "the artifact has changed since the version in if_match";
+  if (error instanceof ProblemError) return error.problem.detail;
+  return error instanceof Error ? error.message : String(error);
 }
 
 export function conditionOf({ ifMatch }: EditRecord): { "If-Match"?: string; "If-None-Match"?: string } {
@@ -95,6 +117,6 @@ export function dateEdit(edit: EditRecord, clock: NodeClock): boolean {
 export function isExpired(edit: EditRecord, clock: NodeClock): boolean {
   const { nowMs } = clock;
   if (nowMs === undefined) return false;
-  const time = edit.time ?? latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore) ?? "";
+  const time = edit.endedAt ?? edit.time ?? latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore) ?? "";
   return nowMs - millisOf(time) > AGE_MS_MAX;
 }

@@ -2,12 +2,13 @@
 
 import type { Accepted } from "./client.js";
 import { justAfter, latest, type NodeClock, timeOf } from "./clock.js";
-import { dateEdit, type Edit, type EditRecord, isExpired, type LivePost, newEdit } from "./edit.js";
+import { dateEdit, type Edit, type EditRecord, isExpired, type LivePost, newEdit, reasonOf } from "./edit.js";
 import { Outbox, PostponedError, type Receipt } from "./outbox.js";
 import { listenToWindow } from "./page.js";
-import type { Posts } from "./posts.js";
+import type { Loss, Posts } from "./posts.js";
+import { isProblem } from "./problem.js";
 import { EDITS_MAX, EditStorage } from "./storage.js";
-import type { Session } from "./user.js";
+import type { Match, Session } from "./user.js";
 
 /** How long an edit of another tab is left to that tab, in milliseconds. */
 const OTHER_TAB_MS = 3_000;
@@ -93,9 +94,11 @@ export class Edits {
     this.#guardClosing();
   }
 
-  /** Fixes the id, the time and the user of an edit. `clickedAt` is a time of `Date.now()`. */
-  create(post: LivePost, clickedAt = Date.now()): EditRecord {
-    const edit = newEdit(post, clickedAt);
+  /** Fixes the id, the time and the user of an edit, unless an earlier page has. `clickedAt` is a time of `Date.now()`. */
+  create(post: LivePost, clickedAt = Date.now(), id?: string): EditRecord {
+    const stored = id === undefined ? undefined : this.#storage.find(id);
+    if (stored !== undefined) return stored;
+    const edit = newEdit(post, clickedAt, id);
     if (Date.now() - clickedAt < CLICK_MS_MAX) {
       const { earliestMs } = this.#clock;
       const seen = this.#posts.seenBefore(edit);
@@ -112,7 +115,7 @@ export class Edits {
     // If the `token` function fails, as it may offline, the click is that of the user whose data the page shows.
     edit.author = this.#session.identity;
     const attribute = (): void => {
-      edit.author = this.#session.identity;
+      edit.author = this.#session.identity ?? edit.author;
       this.#attributions.delete(edit);
     };
     this.#attributions.set(edit, this.#session.check().then(attribute));
@@ -132,9 +135,10 @@ export class Edits {
     if (edit !== undefined && edit.state !== "pending") this.#forget(edit);
   }
 
-  /** A later change wins over some fields of an accepted edit. */
-  noteLoss(edit: EditRecord, fields: readonly string[]): void {
-    this.#report(edit, "lost", `a later change has replaced its ${new Intl.ListFormat("en").format(fields)}`);
+  /** A later change wins over some fields of an accepted edit, or a deletion hides it. */
+  noteLoss(edit: EditRecord, loss: Loss): void {
+    if (loss === "deleted") this.#report(edit, "lost", "the artifact was deleted");
+    else this.#report(edit, "lost", `a later change has replaced its ${new Intl.ListFormat("en").format(loss)}`);
   }
 
   /** A node may be reachable again. */
@@ -158,25 +162,35 @@ export class Edits {
   adoptStored(): void {
     if (this.#running === undefined || this.#running.signal.aborted) return;
     const { identity } = this.#session;
-    const isOwn = ({ author }: EditRecord): boolean => author !== undefined && this.#session.isPresent(author);
     for (const edit of this.#listed.values()) {
-      if (!isOwn(edit) || edit.author?.tenant === identity?.tenant) continue;
+      if (this.#match(edit) !== "same" || identity?.tenant === undefined || edit.author?.tenant !== undefined) continue;
       edit.author = identity;
       this.#keep(edit);
     }
     // The user's own pending edits expire in the outbox, which reports that.
-    const isKept = (edit: EditRecord): boolean => edit.state === "pending" && edit.author?.user === identity?.user;
-    const stored = this.#storage.load((edit) => isExpired(edit, this.#clock), isKept);
+    const reportsExpiry = ({ state, author }: EditRecord): boolean =>
+      state === "pending" && author?.user === identity?.user;
+    const stored = this.#storage.load((edit) => isExpired(edit, this.#clock), reportsExpiry);
     if (identity === undefined && stored.length > 0) void this.#session.check();
     this.#posts.together(() => {
-      for (const edit of stored.filter((edit) => isOwn(edit) && !this.#listed.has(edit.id))) this.#adopt(edit);
+      for (const edit of stored.filter(({ id }) => !this.#listed.has(id))) this.#adopt(edit);
     });
   }
 
+  #match({ author }: EditRecord): Match {
+    return author === undefined ? "other" : this.#session.match(author);
+  }
+
   #adopt(edit: EditRecord): void {
+    const match = this.#match(edit);
+    if (match === "other" || match === "unknown yet") return;
     if (edit.state !== "pending") {
       this.#listed.set(edit.id, edit);
       this.#noteChange();
+      return;
+    }
+    if (match === "unprovable") {
+      this.#report(edit, "failed", "its token had other claims, and may have belonged to another tenant");
       return;
     }
     // An attempt of this page may just have been postponed. The list reports a failure.
@@ -194,8 +208,10 @@ export class Edits {
   async #deliver(edit: EditRecord): Promise<Accepted> {
     this.start();
     const attribution = this.#attributions.get(edit);
+    // An edit of an earlier page may be submitted before this one knows its user.
+    if (attribution === undefined && this.#session.identity === undefined) await this.#session.check();
     if (attribution === undefined) this.#requireAuthor(edit);
-    Object.assign(edit, { state: "pending", reason: undefined });
+    Object.assign(edit, { state: "pending", reason: undefined, endedAt: undefined });
     this.#listed.set(edit.id, edit);
     this.#keep(edit);
     this.#posts.add(edit);
@@ -209,14 +225,16 @@ export class Edits {
     } catch (error) {
       this.#posts.remove(edit);
       if (error instanceof PostponedError) this.#unlist(edit);
-      else this.#report(edit, "failed", error instanceof Error ? error.message : String(error));
+      // The node keeps such a write. Only the caller waits for its copies.
+      else if (isProblem(error, "under-replicated")) this.#forget(edit);
+      else this.#report(edit, "failed", reasonOf(error));
       throw error;
     }
   }
 
   #requireAuthor({ author }: EditRecord): void {
     if (author === undefined) throw new Error("the edit has no user, because the token function has given no token");
-    if (!this.#session.isPresent(author)) throw new PostponedError("the edit was made by another user");
+    if (this.#session.match(author) !== "same") throw new PostponedError("the edit was made by another user");
   }
 
   #noteReceipt(edit: EditRecord, { accepted, isRepeat }: Receipt): void {
@@ -236,7 +254,8 @@ export class Edits {
 
   #report(edit: EditRecord, state: "lost" | "failed", reason: string): void {
     if (edit.state !== "pending") return;
-    Object.assign(edit, { state, reason });
+    const { nowMs } = this.#clock;
+    Object.assign(edit, { state, reason, endedAt: nowMs === undefined ? undefined : timeOf(nowMs) });
     this.#listed.set(edit.id, edit);
     this.#keep(edit);
     if (this.#listed.size <= EDITS_MAX) return;

@@ -12,6 +12,9 @@ const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ER
 /** With these statuses a proxy refuses one request, as malformed or too large, and still passes others on. */
 const BAD_REQUEST = new Set([400, 413, 414, 431]);
 
+/** A proxy has refused one request for its form or its size. */
+export class ProxyRefusalError extends UnansweredError {}
+
 /** An attempt that has not succeeded, as far as is known. */
 export interface Failure {
   error: Error;
@@ -42,7 +45,8 @@ export async function refusal(endpoint: Endpoint, response: Response): Promise<F
   if (problem === null) {
     response.body?.cancel().catch(() => {});
     if (!BAD_REQUEST.has(status)) endpoint.noteFailure();
-    const error = new UnansweredError(`${endpoint.url} has answered with ${status}, and not as a node does`);
+    const message = `${endpoint.url} has answered with ${status}, and not as a node does`;
+    const error = BAD_REQUEST.has(status) ? new ProxyRefusalError(message) : new UnansweredError(message);
     const isPassing = status >= 500 || status === 408 || status === 429;
     // A proxy that has timed out or lost its client (499) may have passed the request on.
     const isWithoutEffect = status >= 400 && status < 499 && status !== 408;

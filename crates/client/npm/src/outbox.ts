@@ -6,10 +6,10 @@
 import type { Call } from "./call.js";
 import type { Accepted, NewTransition, Plimsoll } from "./client.js";
 import type { NodeClock } from "./clock.js";
-import { conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired } from "./edit.js";
-import { isPassingProblem } from "./failure.js";
+import { conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired, reasonOf } from "./edit.js";
+import { isPassingProblem, ProxyRefusalError } from "./failure.js";
 import { isPage } from "./page.js";
-import { isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
+import { isFinal, isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
 import type { Session } from "./user.js";
 import { atMost, Period } from "./waiting.js";
 
@@ -39,7 +39,7 @@ export interface Receipt {
 type Result = { receipt: Receipt } | { error: unknown };
 
 /** What the client adds to a post. Members of earlier releases may refuse `since`, or the time too. */
-type Additions = "all" | "time" | "none";
+type Additions = "since and time" | "only time" | "none";
 
 interface Entry {
   readonly edit: EditRecord;
@@ -89,7 +89,7 @@ export class Outbox {
   send(edit: EditRecord): Promise<Accepted> {
     const bytes = new TextEncoder().encode(JSON.stringify(edit.post)).length + ADDED_BYTES;
     return new Promise((resolve, reject) => {
-      const progress = { additions: "all", isSending: false, retryAt: 0, pauseMs: PAUSE_MS.first } as const;
+      const progress = { additions: "since and time", isSending: false, retryAt: 0, pauseMs: PAUSE_MS.first } as const;
       this.#entries.add({ edit, bytes, resolve, reject, ...progress });
       this.#queueSending();
     });
@@ -117,7 +117,9 @@ export class Outbox {
   /** The user has changed. No request that has begun may go on with the next user's token. */
   postponeAll(): void {
     this.#attempts.end();
-    const error = new PostponedError("the user has changed, so the edit waits until its user signs in again");
+    const error = new PostponedError(
+      "the user has changed, so the edit waits for the user or API token that has made it",
+    );
     for (const { reject } of this.#entries) reject(error);
     this.#entries.clear();
     clearTimeout(this.#timer);
@@ -201,7 +203,8 @@ export class Outbox {
     }
     const hasTime = Boolean(edit.time ?? edit.post.occurred_at);
     if (hasTime || elapsedMs(edit) < RECENT_MS) return true;
-    this.#retryLater(entry, clockError ?? new UnansweredError("the node has not told its time"));
+    if (isFinal(clockError)) this.#refuse(entry, clockError);
+    else this.#retryLater(entry, clockError ?? new UnansweredError("the node has not told its time"));
     return false;
   }
 
@@ -228,6 +231,10 @@ export class Outbox {
       for (const entry of entries) this.#conclude(entry, { error });
       return;
     }
+    if (entries.length === 1 && error instanceof ProxyRefusalError) {
+      for (const entry of entries) this.#refuse(entry, error);
+      return;
+    }
     if (entries.length > 1) this.#batchBytes /= 2;
     // The edits that wait would fail in the same way.
     const now = performance.now();
@@ -248,7 +255,7 @@ export class Outbox {
     const isUnauthenticated = isProblem(error, "unauthenticated");
     if (isUnauthenticated) this.#session.noteVerdict("refused");
     if (entry.additions !== "none" && mayRefuseAdditions(error)) {
-      entry.additions = entry.additions === "all" && entry.edit.keptSince ? "time" : "none";
+      entry.additions = entry.additions === "since and time" && entry.edit.keptSince ? "only time" : "none";
     } else if (!(error instanceof ProblemError) || isPassingProblem(error.problem)) {
       this.#retryLater(entry, error);
     } else if (isUnauthenticated && this.#session.isRenewable) {
@@ -260,7 +267,7 @@ export class Outbox {
 
   #retryLater(entry: Entry, error: unknown): void {
     if (!this.#entries.has(entry)) return;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = reasonOf(error);
     if (this.#isStopped) {
       this.#refuse(entry, new PostponedError(`the client was stopped before the edit arrived: ${reason}`));
       return;
@@ -296,7 +303,7 @@ function bodyOf({ edit, additions }: Entry): NewTransition {
   const sendsTime = additions !== "none" || elapsedMs(edit) >= RECENT_MS;
   return {
     ...post,
-    ...(keptSince && additions === "all" && { since: keptSince }),
+    ...(keptSince && additions === "since and time" && { since: keptSince }),
     ...(time && sendsTime && !post.occurred_at && { occurred_at: time }),
   };
 }

@@ -51,6 +51,9 @@ interface Seen {
   ifMatch: string | undefined;
 }
 
+/** What the version that includes an edit has instead: a deletion, or other values in some fields. */
+export type Loss = "deleted" | readonly string[];
+
 interface Owner {
   /** The newest state of an artifact that any query has from a node. */
   confirmedRow(artifact: string): ListRow | undefined;
@@ -61,8 +64,7 @@ interface Owner {
   /** Whether the page has queries that are kept current. */
   isShown(): boolean;
   onChange(artifacts: readonly string[]): void;
-  /** The version with an edit has other values in these fields. */
-  onLoss(edit: EditRecord, fields: readonly string[]): void;
+  onLoss(edit: EditRecord, loss: Loss): void;
 }
 
 export class Posts {
@@ -228,8 +230,9 @@ export class Posts {
     const change = post.accepted && post.seen.get(post.accepted.version);
     if (change === undefined || post.isInFeed) return;
     post.isInFeed = true;
-    // A deletion has no values, and nor have the events of nodes before 0.1.7.
-    if (change.since !== undefined) this.#reportLoss(post, change);
+    if (change.committed_version === null) this.#owner.onLoss(post.edit, "deleted");
+    // The events of nodes before 0.1.7 have no values.
+    else if (change.since !== undefined) this.#reportLoss(post, change);
   }
 
   async #askForVersion(post: Post): Promise<void> {

@@ -89,7 +89,7 @@ export class LiveQueries {
     readVersionWith: (artifact, transition) => this.#feed.reader.versionWith(artifact, transition),
     isShown: () => this.#isShown(),
     onChange: (artifacts) => this.#tracker.showPosts(artifacts),
-    onLoss: (edit, fields) => this.#edits.noteLoss(edit, fields),
+    onLoss: (edit, loss) => this.#edits.noteLoss(edit, loss),
   });
   readonly #polling = new Polling((kinds, signal) => this.#tracker.poll(kinds, this.#feed.reader, signal));
   readonly #demand = new Demand(() => this.#queueUpdate());

@@ -49,8 +49,12 @@ export class EditStorage {
     this.#removeKey(KEY_PREFIX + id);
   }
 
-  /** The edits for this store, of all users, in the order of their clicks. Those that have expired are removed. */
-  load(isExpired: (edit: EditRecord) => boolean, isKept: (edit: EditRecord) => boolean): EditRecord[] {
+  find(id: string): EditRecord | undefined {
+    return parsed(this.#storage?.getItem(KEY_PREFIX + id))?.edit;
+  }
+
+  /** The edits for this store, of all users, in the order of their clicks. Those that have expired are removed, unless the caller reports that. */
+  load(isExpired: (edit: EditRecord) => boolean, reportsExpiry: (edit: EditRecord) => boolean): EditRecord[] {
     const storage = this.#storage;
     const edits = [...this.#unstored.values()];
     this.#keys = new Map();
@@ -58,7 +62,7 @@ export class EditStorage {
     for (const key of keys.filter(EditStorage.isKey)) {
       const stored = parsed(storage?.getItem(key));
       const isForThisStore = stored?.endpoints.some((url) => this.#endpoints.includes(url));
-      if (stored === undefined || (isExpired(stored.edit) && !(isForThisStore && isKept(stored.edit)))) {
+      if (stored === undefined || (isExpired(stored.edit) && !(isForThisStore && reportsExpiry(stored.edit)))) {
         this.#removeKey(key);
         continue;
       }

@@ -15,22 +15,29 @@ const CHECK_MS = 5_000;
 type Claims = Map<string, string>;
 
 /** What a token can see. It is `null` if there is no need to ask, or the node is older than 0.1.9 and does not say. */
-type View = { tenant: string; prefixes: string } | null;
+type Access = { tenant: string; prefixes: string } | null;
 
 /** Whose edit something is. It holds no secret. */
 export interface Identity {
   user: string;
   /** One user of an issuer can have tokens for several tenants. Absent until a node has named it. */
   tenant?: string | undefined;
+  /** A digest of the token's claims. The same claims give the same tenant. */
+  claims: string;
 }
+
+/** Whether an identity is the present one. It is `unprovable` if the user is the same, and no node can compare the tenants. */
+export type Match = "same" | "other" | "unknown yet" | "unprovable";
 
 interface User {
   readonly name: string;
   claims: Claims;
+  /** That of the first claims. Later ones replace them only if they give the same access. */
+  readonly claimsDigest: string;
   /** The latest token that is known to be this user's. */
   token: string;
   /** `undefined` until a node has answered. */
-  view: View | undefined;
+  access: Access | undefined;
   asking?: Promise<void> | undefined;
 }
 
@@ -52,7 +59,7 @@ export class Session {
   readonly #listener: SessionListener;
   #present: User | undefined;
   #lastToken: string | undefined;
-  #question: { token: string; view: Promise<View> } | undefined;
+  #lastLookup: { token: string; access: Promise<Access> } | undefined;
   #check: Promise<boolean> | undefined;
   #hasNoToken = false;
   #isRefused = false;
@@ -64,9 +71,11 @@ export class Session {
     this.plimsoll = this.isRenewable ? plimsoll.with({ token: () => this.#watchedToken() }) : plimsoll;
   }
 
-  /** `undefined` until there has been a token. */
+  /** `undefined` until the `token` function has returned a token, and while it returns an empty one. */
   get identity(): Identity | undefined {
-    return this.#present && { user: this.#present.name, tenant: this.#present.view?.tenant };
+    const present = this.#present;
+    if (present === undefined || (this.isRenewable && !present.token)) return undefined;
+    return { user: present.name, tenant: present.access?.tenant, claims: present.claimsDigest };
   }
 
   /** Whether the user has to sign in again. */
@@ -74,11 +83,12 @@ export class Session {
     return this.#hasNoToken || this.#isRefused;
   }
 
-  /** Whether it is certain that this is the present user. */
-  isPresent({ user, tenant }: Identity): boolean {
-    if (user !== this.#present?.name) return false;
-    const { view } = this.#present;
-    return tenant === undefined || view === null || tenant === view?.tenant;
+  match({ user, tenant, claims }: Identity): Match {
+    const present = this.#present;
+    if (user !== present?.name) return "other";
+    if (tenant !== undefined && present.access) return tenant === present.access.tenant ? "same" : "other";
+    if (claims === present.claimsDigest) return "same";
+    return present.access === undefined ? "unknown yet" : "unprovable";
   }
 
   /** A node has accepted the token, or refused it. */
@@ -103,9 +113,9 @@ export class Session {
   /** Asks a node for the user's tenant, unless that is known. A failure leaves it unknown. */
   learnTenant(): void {
     const present = this.#present;
-    if (present === undefined || present.view !== undefined) return;
+    if (present === undefined || present.access !== undefined) return;
     const learn = async (): Promise<void> => {
-      present.view = await this.#viewOf(present.token);
+      present.access = await this.#accessOf(present.token);
       this.#listener.onIdentity();
     };
     present.asking ??= learn()
@@ -128,9 +138,9 @@ export class Session {
       if (userOf(claims) !== present.name) return this.#begin(token);
       // Only a node knows whether the claims that have changed matter.
       await present.asking;
-      const view = present.view ? await this.#viewOf(token) : undefined;
+      const access = present.access ? await this.#accessOf(token) : undefined;
       if (present !== this.#present) return this.#watchedToken();
-      if (!view || JSON.stringify(view) !== JSON.stringify(present.view)) return this.#begin(token, view);
+      if (!access || JSON.stringify(access) !== JSON.stringify(present.access)) return this.#begin(token, access);
       present.claims = claims;
     }
     present.token = token;
@@ -153,10 +163,16 @@ export class Session {
     return token;
   }
 
-  #begin(token: string, view?: View): string {
+  #begin(token: string, access?: Access): string {
     const claims = claimsOf(token);
     const isFirst = this.#present === undefined;
-    this.#present = { name: userOf(claims), claims, token, view: claims.has("sub") ? view : null };
+    this.#present = {
+      name: userOf(claims),
+      claims,
+      claimsDigest: digestOf(claims),
+      token,
+      access: claims.has("sub") ? access : null,
+    };
     this.#isRefused = false;
     if (!isFirst) this.#listener.onOtherUser();
     this.#listener.onIdentity();
@@ -164,19 +180,19 @@ export class Session {
     return token;
   }
 
-  #viewOf(token: string): Promise<View> {
-    const ask = async (): Promise<View> => {
+  #accessOf(token: string): Promise<Access> {
+    const ask = async (): Promise<Access> => {
       try {
         const { tenant, read_prefixes } = await this.#unwatched.with({ token, patienceMs: 0 }).rights();
         return { tenant, prefixes: JSON.stringify(read_prefixes) };
       } catch (error) {
         if (isFinal(error)) return null;
-        this.#question = undefined;
+        this.#lastLookup = undefined;
         throw error;
       }
     };
-    if (this.#question?.token !== token) this.#question = { token, view: ask() };
-    return this.#question.view;
+    if (this.#lastLookup?.token !== token) this.#lastLookup = { token, access: ask() };
+    return this.#lastLookup.access;
   }
 }
 
@@ -191,8 +207,11 @@ function claimsOf(token: string): Claims {
 }
 
 function userOf(claims: Claims): string {
-  if (claims.has("sub")) return digest([claims.get("iss"), claims.get("sub")]);
-  return digest([...claims].filter(([name]) => !VOLATILE_CLAIMS.includes(name)));
+  return claims.has("sub") ? digest([claims.get("iss"), claims.get("sub")]) : digestOf(claims);
+}
+
+function digestOf(claims: Claims): string {
+  return digest([...claims].filter(([name]) => !VOLATILE_CLAIMS.includes(name)).sort());
 }
 
 function differences(one: Claims, other: Claims): string[] {

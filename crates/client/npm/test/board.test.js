@@ -58,7 +58,7 @@ test("a user reads the cards of both teams, and can change only those of their o
   await page.locator("fieldset:disabled").waitFor();
   await page.getByRole("link", { name: "Log in with a passkey" }).click();
   await click(page, "Approve");
-  await shows(page, "aside", /Status: approvedApprove/);
+  await shows(page, "aside", /Status: approvedowner: annApprove/);
   assert.equal((await history("teams/web/login"))[0], "approved by ann");
   await click(page, "bob");
   await page.locator("fieldset:disabled").waitFor();

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { isProblem } from "@plimsoll/client";
 import { dehydrate, hydrate, MutationObserver } from "@tanstack/query-core";
-import { now, openPage, statuses, World } from "./model.js";
+import { jwt, now, openPage, statuses, World } from "./model.js";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -100,8 +100,8 @@ test("only an attribute that has lost is reported, and not one that the user has
 });
 
 // As in TanStack/query#6238 and #5847, which are about mutations that wait while the browser is offline.
-test("a mutation that TanStack Query delays, retries or restores keeps the time of its click", async (t) => {
-  const { world, live, queries, crash } = await openPage(t, { options: { storage: false } });
+test("a retry by TanStack Query is the same transition, with the same time", async (t) => {
+  const { world, live, queries } = await openPage(t);
   const approve = { artifact_id: "a", status: "approved" };
   const respond = t.mock.method(world.near, "respond");
   respond.mock.mockImplementationOnce(async (_, { body }) => {
@@ -114,23 +114,86 @@ test("a mutation that TanStack Query delays, retries or restores keeps the time 
   assert.deepEqual([retry.transition_id, retry.occurred_at], [first.transition_id, first.occurred_at]);
   await world.settle(live.post(approve));
   assert.notEqual(world.received.pop().transition_id, first.transition_id, "the same object is a new click later");
+});
 
+for (const kind of ["live.post", "a copy of its variables", "only a status"]) {
+  test(`a paused mutation with ${kind} keeps its time and its user, even when it is retried`, async (t) => {
+    let sub = "ann";
+    const { world, live, queries } = await openPage(t, { client: { token: () => jwt("acme", { sub }) } });
+    const [mutationFn, variablesOf] = {
+      "live.post": [live.post, (status) => ({ artifact_id: "a", status })],
+      "a copy of its variables": [(post) => live.post({ ...post }), (status) => ({ artifact_id: "a", status })],
+      "only a status": [(status) => live.post({ artifact_id: "a", status }), (status) => status],
+    }[kind];
+    const clickOffline = async (status) => {
+      world.setOnline(false);
+      const clickedAt = now();
+      new MutationObserver(queries, { mutationFn, retry: 3 }).mutate(variablesOf(status)).catch(() => {});
+      await world.pass(20_000);
+      return clickedAt;
+    };
+    const clicks = [await clickOffline("first"), await clickOffline("second")];
+    world.setOnline(true);
+    await world.pass(1_000);
+    clicks.push(await clickOffline("third"));
+    sub = "bob";
+    world.setOnline(true);
+    await world.pass(60_000);
+    assert.equal(world.received.length, 2);
+    sub = "ann";
+    await world.pass(6_000);
+    const isAtClick = (time, index) => Math.abs(Date.parse(time) - clicks[index]) < 50;
+    assert.deepEqual(
+      world.received.map(({ status, user, occurred_at }, index) => [status, user, isAtClick(occurred_at, index)]),
+      ["first", "second", "third"].map((status) => [status, "ann", true]),
+    );
+  });
+}
+
+test("all posts of one paused mutation have the time of its click", async (t) => {
+  const { world, live, queries } = await openPage(t);
   world.setOnline(false);
-  const clickedAt = now();
-  void new MutationObserver(queries, { mutationFn: (post) => live.post(post), mutationKey: ["post"] }).mutate(approve);
-  const state = structuredClone(dehydrate(queries, { shouldDehydrateQuery: () => false }));
-  await world.pass(60_000);
-  world.setOnline(true);
+  const mutationFn = (status) => Promise.all(["a", "b", "c"].map((artifact_id) => live.post({ artifact_id, status })));
+  void new MutationObserver(queries, { mutationFn }).mutate("approved");
   await world.pass(1_000);
-  crash();
-  const next = world.store();
-  next.queries.setMutationDefaults(["post"], { mutationFn: next.live.post });
-  hydrate(next.queries, state);
-  next.mount(next.live.listQuery());
-  await world.pass(100);
-  await world.settle(next.queries.resumePausedMutations());
-  const delays = world.received.map(({ occurred_at }) => Math.abs(Date.parse(occurred_at) - clickedAt) < 50);
-  assert.deepEqual(delays, [true, true]);
+  world.post("c", "rejected");
+  world.setOnline(true);
+  await world.pass(2_000);
+  assert.deepEqual([listed(live), world.received.length], [["c lost"], 3]);
+});
+
+for (const nextUser of ["ann", "bob"]) {
+  test(`a mutation that the application persists is one transition of its user, when ${nextUser} reloads`, async (t) => {
+    const tokenOf = (sub) => ({ token: () => jwt("acme", { sub }) });
+    const { world, live, queries, crash } = await openPage(t, { client: tokenOf("ann") });
+    world.setOnline(false);
+    const mutation = new MutationObserver(queries, { mutationFn: live.post, mutationKey: ["post"] });
+    mutation.mutate({ artifact_id: "a", status: "approved" }).catch(() => {});
+    await world.pass(60_000);
+    const state = structuredClone(dehydrate(queries, { shouldDehydrateQuery: () => false }));
+    crash();
+    await world.pass(0);
+    const next = world.store(tokenOf(nextUser));
+    next.queries.setMutationDefaults(["post"], { mutationFn: next.live.post });
+    hydrate(next.queries, state);
+    next.mount(next.live.listQuery());
+    await world.pass(100);
+    world.setOnline(true);
+    await world.pass(10_000);
+    const transitions = new Map(world.received.map(({ transition_id, user }) => [transition_id, user]));
+    assert.deepEqual([...transitions.values()], nextUser === "ann" ? ["ann"] : []);
+  });
+}
+
+test("an edit that a deletion hides is reported", async (t) => {
+  const { world, live } = await openPage(t);
+  world.setOnline(false);
+  void live.post({ artifact_id: "a", attributes: { owner: "ann" } });
+  await world.pass(1_000);
+  world.post("a", null);
+  world.setOnline(true);
+  await world.pass(2_000);
+  assert.equal(live.edits()[0].reason, "the artifact was deleted");
 });
 
 test("an edit that repeats the shown status keeps its age", async (t) => {
@@ -228,6 +291,8 @@ test("stored edits are bounded in age, and their user is told", async (t) => {
   const next = await reopen(world);
   assert.deepEqual([listed(next.live), world.received], [["a failed"], []]);
   assert.match(next.live.edits()[0].reason, /7 days/);
+  assert.deepEqual(listed((await reopen(world)).live), ["a failed"]);
+  world.sleep(8 * DAY_MS);
   await reopen(world);
   assert.deepEqual([...world.stored.keys()], ["of the application"]);
 });
@@ -277,6 +342,8 @@ test("edits get through a proxy that takes only small bodies", async (t) => {
     Promise.all(ids(50).map((artifact_id) => live.post({ artifact_id, status: "new" }))),
   );
   assert.deepEqual([error, world.received.length], [undefined, 50]);
+  await world.settle(live.post({ artifact_id: "card/0000", title: "x".repeat(1_000) }));
+  assert.deepEqual(listed(live), ["card/0000 failed"]);
 });
 
 test("200 edits in a list of 5,000 rows take less than a second of processor time", async (t) => {

@@ -130,7 +130,7 @@ test("a post shows at once at a distant node, and is taken back if it is refused
   for (const page of [reader, writer]) await shows(page, "aside", "Status: draft");
   await dev("delay", "ap", "1500");
   for (const [page, outcome] of [
-    [reader, /Status: draft.*scope/],
+    [reader, /Status: draft.*has failed.*scope/],
     [writer, /Status: approvedApprove/],
   ]) {
     await page.getByRole("button", { name: "Approve" }).click();

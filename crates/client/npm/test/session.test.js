@@ -47,6 +47,32 @@ test("a user who switches to another tenant gets its data, and takes no edit alo
   assert.deepEqual([statuses(list.data()), newestOf(world)], [["a approved"], "acme ann approved"]);
 });
 
+test("an edit fails if no node can say that the next token has its tenant", async (t) => {
+  let tenant = "acme";
+  const { world, live } = await openPage(t, {
+    client: { token: () => jwt(tenant, { sub: "ann", tenant }) },
+    isOlder: true,
+  });
+  world.setOnline(false);
+  live.post({ artifact_id: "a", status: "approved" }).catch(() => {});
+  await world.pass(1_000);
+  tenant = "other";
+  world.setOnline(true);
+  await world.pass(20_000);
+  assert.deepEqual([live.edits()[0].state, world.received], ["failed", []]);
+});
+
+test("a click just after the token has become empty waits for its user", async (t) => {
+  let token = jwt("acme", { sub: "ann" });
+  const { world, live } = await openPage(t, { client: { token: () => token } });
+  token = "";
+  await world.settle(live.post({ artifact_id: "a", status: "approved" }));
+  await world.pass(10_000);
+  token = jwt("acme", { sub: "ann" });
+  await world.pass(10_000);
+  assert.equal(newestOf(world), "acme ann approved");
+});
+
 function newestOf({ received }) {
   const { tenant, user, status } = received.at(-1);
   return `${tenant} ${user} ${status}`;

@@ -93,7 +93,7 @@ Examples:
     Token {
         /// The claim `sub`, which histories show as the author.
         user: String,
-        /// Another claim. Its value is JSON, or else a text. You can repeat this option.
+        /// Another claim. Its value is JSON, or else a text. You can repeat this option, and a repeated name gives a list.
         #[arg(long, value_name = "NAME=VALUE", value_parser = claim)]
         claim: Vec<(String, Value)>,
         /// The token's lifetime, such as 10s or 1h.

@@ -44,6 +44,7 @@ pub(super) struct RunArguments {
     #[arg(long, value_name = "LIST")]
     cors_origins: Option<String>,
     /// A TOML file with your own [[issuers.rules]], which give the users of `plimsoll dev token` their rights in the tenant dev.
+    /// It can begin with `combine_rules = true`.
     #[arg(long, value_name = "FILE")]
     rules: Option<PathBuf>,
     /// The program and its arguments. They are not interpreted by a shell.

@@ -258,7 +258,7 @@ impl Access {
     }
 
     /// The sender of a request, and what it may do.
-    pub fn rights(&self, headers: &HeaderMap) -> Result<(Caller, Rights), ApiError> {
+    pub fn rights(&self, headers: &HeaderMap, time: String) -> Result<(Caller, Rights), ApiError> {
         let texts = |artifacts: Prefixes| artifacts.to_texts().unwrap_or_else(|| vec![String::new()]);
         if let Some(Reader { caller, readable }) = self.anonymous_reader(headers) {
             let scopes = if self.anonymous.is_some() { Scopes::READ } else { Scopes::READ_PROJECTIONS };
@@ -268,6 +268,7 @@ impl Access {
                 scopes: scopes.names(),
                 read_prefixes: texts(readable),
                 write_prefixes: Vec::new(),
+                time,
             };
             return Ok((caller, rights));
         }
@@ -278,6 +279,7 @@ impl Access {
             scopes: grant.scopes.names(),
             read_prefixes: texts(grant.readable()),
             write_prefixes: texts(grant.writable()),
+            time,
         };
         Ok((grant.into(), rights))
     }

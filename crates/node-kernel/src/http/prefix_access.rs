@@ -152,11 +152,11 @@ fn parse_list<Prefix, Rule: Display>(
     parse: impl Fn(&str) -> Result<Prefix, Rule>,
 ) -> Result<Vec<Prefix>, String> {
     if !scopes.can_be_limited() {
-        return Err("only the scopes projections:read and projections:write can be limited to prefixes".to_owned());
+        return Err("can limit only the scopes projections:read and projections:write".to_owned());
     }
     if !(1..=PREFIXES_MAX).contains(&texts.len()) {
         return Err(format!("must have 1 to {PREFIXES_MAX} prefixes, and has {}", texts.len()));
     }
-    let parsed = (1..).zip(texts).map(|(place, text)| parse(text).map_err(|rule| format!("prefix {place} {rule}")));
+    let parsed = (1..).zip(texts).map(|(place, text)| parse(text).map_err(|rule| format!("item {place} {rule}")));
     parsed.collect()
 }

@@ -180,13 +180,19 @@ pub struct Grant {
     pub actor: Actor,
     pub(crate) scopes: Scopes,
     pub(crate) limits: PrefixLimits,
-    /// Whether it comes from the first rule of an issuer, although later rules match too. Refusals then say so.
-    pub(crate) has_unused_rules: bool,
+    /// Why a matching rule of its issuer has added nothing. Refusals then say so.
+    pub(crate) unused_rule: Option<UnusedRule>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UnusedRule {
+    NotTheFirst,
+    WithoutPrefix,
 }
 
 impl Grant {
     pub(crate) const fn new(tenant: TenantId, actor: Actor, scopes: Scopes, limits: PrefixLimits) -> Self {
-        Self { tenant, actor, scopes, limits, has_unused_rules: false }
+        Self { tenant, actor, scopes, limits, unused_rule: None }
     }
 
     /// The artifacts that it can read. Without a scope for that, there are none.
@@ -210,10 +216,14 @@ impl Grant {
 
     /// The end of the detail of a 403.
     pub(crate) const fn note_on_rules(&self) -> &'static str {
-        if self.has_unused_rules {
-            ". Several rules of its issuer match, and only the first applies unless the issuer has `combine_rules = true`"
-        } else {
-            ""
+        match self.unused_rule {
+            None => "",
+            Some(UnusedRule::NotTheFirst) => {
+                ". Several rules of its issuer match, and only the first applies unless the issuer has `combine_rules = true`"
+            }
+            Some(UnusedRule::WithoutPrefix) => {
+                ". A rule of its issuer matches but grants nothing, because the claim in its prefix is missing or empty, or contains a /"
+            }
         }
     }
 }

@@ -221,7 +221,7 @@ async fn revoke_token(
     responses((status = 200, description = "What the request's token may do.", body = Rights), OfRights),
 )]
 async fn get_rights(app: App, head: Parts) -> Result<Response, ApiError> {
-    let (caller, rights) = app.access.rights(&head.headers)?;
+    let (caller, rights) = app.access.rights(&head.headers, app.clock.time().to_text())?;
     app.rate_limits.check(&caller)?;
     NoQuery::of(&head.uri)?;
     Ok(([(header::CACHE_CONTROL, "no-store")], json(&rights)).into_response())

@@ -59,7 +59,7 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
         "SystemTime",
         &["crates/node-kernel/src/system_clock.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"],
     ),
-    ("axum::", &["crates/node", "crates/commands/src/bench"]),
+    ("axum::", &["crates/node", "crates/commands/src/bench", "crates/commands/src/dev/run/issuer.rs"]),
     ("foca::", &["crates/cluster/src/members/failure_detector"]),
     (
         "rustls::",

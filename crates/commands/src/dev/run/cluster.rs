@@ -105,9 +105,7 @@ impl Cluster {
             Order::Start { region } => self.change(region, Condition::Running).await,
             Order::Delay { region, milliseconds } => self.delay(region, *milliseconds),
             Order::Reset => self.reset().await,
-            Order::Token { user, claim, expires } => {
-                Ok(Done::Token(self.issuer.sign(user, claim.iter().cloned().collect(), *expires)))
-            }
+            Order::Token { user, claim, expires } => Ok(Done::Token(self.issuer.sign(user, claim, *expires))),
         }
     }
 

@@ -51,22 +51,49 @@ impl Issuer {
         let url = &self.url;
         let issuer = format!("[[issuers]]\nurl = '{url}'\naudience = '{AUDIENCE}'\nkeys_url = '{url}/keys'\n");
         let Some(path) = rules else { return Ok(("the rules of dev run".into(), issuer + &usual_rules())) };
-        let rules = fs::read_to_string(path).map_err(|error| Failure::Config {
-            detail: format!("cannot read the rules in {}: {error}", path.display()),
-        })?;
-        Ok((path.to_owned(), issuer + rules.trim_start_matches('\u{feff}')))
+        let unusable =
+            |cause: String| Failure::Config { detail: format!("cannot use the rules in {}: {cause}", path.display()) };
+        let text = fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+        let rules = text.trim_start_matches('\u{feff}');
+        check_rules(rules).map_err(unusable)?;
+        Ok((path.to_owned(), issuer + rules))
     }
 
     /// The given claims replace those that the issuer would set.
-    pub(super) fn sign(&self, user: &str, claims: Map<String, Value>, lifetime_s: u64) -> String {
+    pub(super) fn sign(&self, user: &str, claims: &[(String, Value)], lifetime_s: u64) -> String {
         let now = system_time().get() / 1_000_000_000;
         let own = json!({"iss": self.url, "aud": AUDIENCE, "sub": user, "iat": now, "exp": now.saturating_add(lifetime_s), MARK: true});
         let mut payload = own.as_object().cloned().unwrap_or_default();
-        payload.extend(claims);
+        payload.extend(gathered(claims));
         let header = json!({"alg": "EdDSA", "typ": "JWT", "kid": MARK});
         let signed = [header, payload.into()].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         format!("{signed}.{}", URL_SAFE_NO_PAD.encode(self.key.sign(signed.as_bytes())))
     }
+}
+
+/// Finds what has to change in a copy of a real cluster's settings. The nodes check the rest.
+fn check_rules(text: &str) -> Result<(), String> {
+    let file: toml::Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
+    let Some(rules) = file.get("issuers").and_then(|issuer| issuer.get("rules")?.as_array()) else {
+        return Err("the run is the issuer, so the file must have only [[issuers.rules]], and optionally `combine_rules = true` above them".to_owned());
+    };
+    if !rules.iter().any(|rule| rule.get("tenant").and_then(toml::Value::as_str) == Some(TENANT)) {
+        return Err(format!("no rule has `tenant = \"{TENANT}\"`, so no user would see the data of the run"));
+    }
+    Ok(())
+}
+
+/// A claim that is given several times becomes a list.
+fn gathered(claims: &[(String, Value)]) -> Map<String, Value> {
+    let mut gathered = Map::new();
+    for (name, value) in claims {
+        match gathered.get_mut(name) {
+            None => drop(gathered.insert(name.clone(), value.clone())),
+            Some(Value::Array(values)) => values.push(value.clone()),
+            Some(first) => *first = json!([first, value]),
+        }
+    }
+    gathered
 }
 
 /// Every user reads all artifacts, and writes below `teams/GROUP/` for each of their groups.
@@ -77,4 +104,25 @@ fn usual_rules() -> String {
          {rule}scopes = ['projections:read']\n\
          {rule}scopes = ['projections:write']\nwrite_prefixes = ['teams/{{groups}}/']\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_of_real_settings_is_told_what_to_change() {
+        assert_eq!(check_rules(&usual_rules()), Ok(()));
+        let whole = format!("[[issuers]]\nurl = 'https://id.example'\n{}", usual_rules());
+        assert!(check_rules(&whole).unwrap_err().contains("only [[issuers.rules]]"));
+        let of_acme = usual_rules().replace("tenant = 'dev'", "tenant = 'acme'");
+        assert!(check_rules(&of_acme).unwrap_err().contains(r#"tenant = "dev""#));
+    }
+
+    #[test]
+    fn a_repeated_claim_is_a_list() {
+        let claims = [("groups", "a"), ("role", "b"), ("groups", "c"), ("groups", "d")];
+        let claims = gathered(&claims.map(|(name, value)| (name.to_owned(), value.into())));
+        assert_eq!(Value::from(claims), json!({"groups": ["a", "c", "d"], "role": "b"}));
+    }
 }

@@ -15,7 +15,7 @@ use super::prefix_template::PrefixTemplate;
 use super::refusal::{Refusal, quoted};
 use crate::http::prefix_access::PrefixLists;
 use crate::http::remote_server::Url;
-use crate::http::scopes::{Grant, Scopes};
+use crate::http::scopes::{Grant, Scopes, UnusedRule};
 use crate::settings::BrokenRule;
 use crate::settings::fields::{self, Fields};
 use crate::settings::rules::path;
@@ -99,16 +99,19 @@ impl IssuerOptions {
         };
         let mut later = matching.filter(|rule| rule.tenant == first.tenant);
         let mut grant = first.grant(claims, &actor);
+        let mut unused_rule = grant.is_none().then_some(UnusedRule::WithoutPrefix);
         if self.combines_rules {
-            for added in later.filter_map(|rule| rule.grant(claims, &actor)) {
-                match &mut grant {
-                    Some(grant) => grant.add(&added),
-                    None => grant = Some(added),
+            for rule in later {
+                match (&mut grant, rule.grant(claims, &actor)) {
+                    (_, None) => unused_rule = Some(UnusedRule::WithoutPrefix),
+                    (Some(grant), Some(added)) => grant.add(&added),
+                    (None, added) => grant = added,
                 }
             }
-        } else if let Some(grant) = &mut grant {
-            grant.has_unused_rules = later.next().is_some();
+        } else if later.next().is_some() {
+            unused_rule = Some(UnusedRule::NotTheFirst);
         }
+        let grant = grant.map(|grant| Grant { unused_rule, ..grant });
         grant.ok_or_else(|| Refusal::NoPrefix { claims: first.claims_of_prefixes() })
     }
 

@@ -179,7 +179,9 @@ impl Node {
         let mut supervisor = Supervisor::default();
         let dialer = Dialer::new(Arc::new(server.clone()));
         fetching::start(app.access.issuers(), &mut supervisor, &app.projections, Some(&dialer));
-        let products = Arc::new(Products::idle(&app));
+        let mut settings = crate::products::Settings::default();
+        settings.projections.retention = Duration::from_hours(24);
+        let products = Arc::new(Products::start(&app, &mut supervisor, settings).unwrap());
         let api = api(ROUTES.mount(&app, &products), &app, &products, &CorsOrigins::None, 0);
         Self { app, api, slept, _supervisor: supervisor }
     }

@@ -97,6 +97,9 @@ pub struct Rights {
     pub read_prefixes: Vec<String>,
     /// The same for posting transitions.
     pub write_prefixes: Vec<String>,
+    /// The time by the node's clock. A page whose token can only write dates its edits by it.
+    #[schema(format = DateTime)]
+    pub time: String,
 }
 
 /// A new API token.

@@ -69,7 +69,7 @@ fn wrong_prefixes_in_a_rule_are_refused_and_doubtful_ones_get_a_warning() {
     let with = |rights: &str| parse(&format!("url = '{ISSUER}'\naudience = 'a'\n{}", rule("staff", "acme", rights)));
     for (rights, words) in [
         (format!("{BOTH}\nprefixes = 'web/'"), "prefixes: must be a list"),
-        (format!("{BOTH}\nprefixes = ['teams/{{groups}}']"), "prefix 1 must have a / directly after {groups}"),
+        (format!("{BOTH}\nprefixes = ['teams/{{groups}}']"), "item 1 must have a / directly after {groups}"),
         (format!("{BOTH}\nprefixes = ['a/{{groups}}/']\nwrite_prefixes = ['a/{{sub}}/']"), "write_prefixes: "),
         ("scopes = ['write']\nprefixes = ['web/']".to_owned(), "only the scopes projections:read and"),
     ] {

@@ -322,7 +322,10 @@ async fn a_token_learns_its_own_rights() {
         "tenant": "acme", "author": "ann", "scopes": ["projections:read", "projections:write"],
         "read_prefixes": prefixes, "write_prefixes": prefixes,
     });
-    assert_eq!(teams.json("/whoami", &teams.limited[1]).await, expected);
+    let mut rights = teams.json("/whoami", &teams.limited[1]).await;
+    let time = rights.as_object_mut().unwrap().remove("time").unwrap();
+    assert!(time.as_str().unwrap().starts_with("2026-04-12T13:2"), "{time}");
+    assert_eq!(rights, expected);
     assert_eq!(teams.json("/whoami", ALL).await["write_prefixes"], json!([""]));
     assert_eq!(teams.json("/whoami", "secret-tokens").await["read_prefixes"], json!([]));
 }

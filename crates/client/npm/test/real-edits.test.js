@@ -1,4 +1,4 @@
-// Edits that a load balancer spreads over members which have not heard from each other yet.
+// Edits at real nodes: behind a load balancer, and with a token that cannot read.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { QueryClient, QueryObserver } from "@tanstack/query-core";
-import { devRun, transition, until } from "./node.js";
+import { NodeClock } from "../dist/clock.js";
+import { devRun, Node, transition, until } from "./node.js";
 
 for (const last of ["approved", "rejected"]) {
   test(`an edit stays until the version includes it, and is then ${last}`, async (t) => {
@@ -36,3 +37,12 @@ for (const last of ["approved", "rejected"]) {
     assert.deepEqual(shown, [...new Set(["draft", "approved", last])]);
   });
 }
+
+test("a page whose token can only write learns the node's time", async (t) => {
+  const node = await Node.prepare();
+  await node.start("acme:only-for-writing:projections:write");
+  t.after(() => node.end());
+  const clock = new NodeClock();
+  await clock.read(new Plimsoll({ endpoints: node.url, token: "only-for-writing" }), AbortSignal.timeout(60_000));
+  assert.ok(Math.abs(clock.nowMs - Date.now()) < 10_000);
+});
