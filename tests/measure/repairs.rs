@@ -23,9 +23,10 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let large = Store::with(&folder.path().join("large"), 1_000_000)?;
     log(table, &small, &large);
     drop(small);
-    past(table, &large);
+    let listing_seconds = time_list_of_past(&large);
     undo(table, &large);
-    drop(large);
+    assert!(large.node.stop().success());
+    export(table, folder.path(), listing_seconds);
     posts(table)
 }
 
@@ -101,8 +102,7 @@ fn log(table: &mut Table, small: &Store, large: &Store) {
     table.at_most("the last 1,000 of a million, against that", 2.0, ratio(&rounds, 2), "");
 }
 
-fn past(table: &mut Table, store: &Store) {
-    let export = || timed(&store.node, &["export"], "").0;
+fn time_list_of_past(store: &Store) -> f64 {
     let list = |round: u32| {
         // A write keeps the node from sharing its last scan.
         post(&store.node, store.transitions + round);
@@ -110,15 +110,23 @@ fn past(table: &mut Table, store: &Store) {
         assert_eq!(output.matches(r#""status":"stage-8""#).count(), ARTIFACTS as usize - 1);
         seconds
     };
-    let rounds = Vec::from_iter((0..SLOW_ROUNDS).map(|round| [export(), export(), list(round)]));
+    median((0..SLOW_ROUNDS).map(list).collect())
+}
+
+/// An export reads the data directory of a stopped node, so it cannot take turns with the list.
+fn export(table: &mut Table, folder: &Path, listing_seconds: f64) {
+    let export = || {
+        let (files, data) = (tempfile::tempdir_in(folder).expect("the folder exists"), folder.join("large"));
+        let began = Instant::now();
+        let run = cli::run("", &["artifacts", "export", cli::text(files.path()), "--data-dir", cli::text(&data)]);
+        assert_eq!(run.code, 0, "{}", run.remarks);
+        began.elapsed().as_secs_f64()
+    };
+    let rounds = Vec::from_iter((0..SLOW_ROUNDS).map(|_| [export(), export()]));
     table.row("an export of a million transitions, s", digits(first(&rounds)));
     table.row("control: the same again, against that", digits(ratio(&rounds, 1)));
-    table.at_most(
-        "a list of the past, where all artifacts have changed since, against that",
-        1.0,
-        ratio(&rounds, 2),
-        "",
-    );
+    let name = "a list of the past, where all artifacts have changed since, against that";
+    table.at_most(name, 1.0, listing_seconds / first(&rounds), "");
 }
 
 fn undo(table: &mut Table, store: &Store) {

@@ -78,7 +78,7 @@ fn the_commands_of_a_team_work_within_its_prefix_and_nowhere_else() {
     assert_eq!(ids(team("list --all")), ["web/a", "web/c", "web/login", "web/search"]);
     assert_eq!(ids(team("artifacts log")), ["web/login", "web/a", "web/c", "web/search", "web/search"]);
     let file = folder.path().join("mirror.db");
-    assert_eq!(team(&format!("artifacts mirror {} --once", text(&file))).code, 0);
+    assert_eq!(team(&format!("artifacts mirror --sqlite {} --once", text(&file))).code, 0);
     let mirrored = String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned();
     assert!(mirrored.contains("web/search") && !mirrored.contains("secret"));
     assert_eq!(status_of(&node, &token, "/client?system=none"), 404, "it may ask for the program");
@@ -193,6 +193,7 @@ fn no_member_and_no_restore_widens_a_limited_token() {
     assert_eq!(first.post_with(&post, &[("authorization", &format!("Bearer {token}"))]).problem(), "upgrade-needed");
     let plain = run_as(OPERATOR, &first.url, "tokens create plain --tenant acme --scope read").json();
     until("it gets other tokens", || status_of(&second, plain["secret"].as_str().unwrap(), "/projections") == 200);
+    until("it has fetched all tokens", || status_of(&second, &token, "/projections") != 503);
     assert_eq!(status_of(&second, &token, "/projections"), 401);
     assert_ne!(restore(&old, "backup", "refused").code, 0);
     let by_old = with(&old, &["backup", text(&path("old-backup"))]);
