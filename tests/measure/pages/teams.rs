@@ -70,22 +70,33 @@ fn cursors(table: &mut Table, node: &Node) {
     table.at_least("with a token for ten prefixes, against that", 0.95, ratio(1), "");
 }
 
-/// The node's processor seconds, including those for the posts. Each feed gets as many changes, whatever the number of teams.
+/// The node's processor seconds. Each feed gets as many changes, whatever the number of teams, so more teams need more posts.
+/// What the same posts cost without feeds is subtracted.
 fn cost_of_a_delivery(node: &Node, teams: u64, rate: u64) -> f64 {
+    let without_feeds = cost_of(node, || post_for_teams(node, teams, rate));
     let readers = Readers::of_tokens(node, |number| format!("team-{}", number % teams), MANY);
-    let run = node.metric("plimsoll_tenant_transitions{tenant=\"acme\"}");
+    let deliveries = MANY * rate * POSTING_SECONDS;
+    let with_feeds = cost_of(node, || {
+        post_for_teams(node, teams, rate);
+        until("all is delivered", || readers.changes() == deliveries);
+    });
+    drop(readers);
+    until("the feeds are closed", || node.get("/metrics").text.contains("\nplimsoll_change_feeds 0\n"));
+    with_feeds.saturating_sub(without_feeds).as_secs_f64() / deliveries as f64
+}
+
+fn cost_of(node: &Node, work: impl FnOnce()) -> Duration {
     let before = processor_of_threads(node.process_id());
+    work();
+    processor_of_threads(node.process_id()).saturating_sub(before)
+}
+
+fn post_for_teams(node: &Node, teams: u64, rate: u64) {
+    let run = node.metric("plimsoll_tenant_transitions{tenant=\"acme\"}");
     let began = Instant::now();
-    let posts = rate * POSTING_SECONDS * teams;
-    for number in 0..posts {
+    for number in 0..rate * POSTING_SECONDS * teams {
         sleep(Duration::from_micros(1_000_000 * number / (rate * teams)).saturating_sub(began.elapsed()));
         let id = format!("teams/{}/{run}-{number}", number % teams);
         assert_eq!(node.post(&transition(&id, &id, "open", &[])).status, 201);
     }
-    let deliveries = MANY * rate * POSTING_SECONDS;
-    until("all is delivered", || readers.changes() == deliveries);
-    let cost = processor_of_threads(node.process_id()).saturating_sub(before);
-    drop(readers);
-    until("the feeds are closed", || node.get("/metrics").text.contains("\nplimsoll_change_feeds 0\n"));
-    cost.as_secs_f64() / deliveries as f64
 }

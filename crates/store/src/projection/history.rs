@@ -240,12 +240,13 @@ impl<'a> Life<'a> {
         Self { projections, tenant, artifact: tombstone.artifact(), head, floor, end, undone }
     }
 
-    /// Folds the transitions between another deletion and a place, as `change` gives them.
+    /// Folds the transitions between another deletion and a place, as `change` gives them. It goes back in time until `is_complete`.
     pub(super) async fn fold(
         mut self,
         deletion: Option<Timestamp>,
         before: Option<Place>,
         change: impl Fn(Fact) -> Fact,
+        is_complete: impl Fn(&Projection) -> bool,
     ) -> Result<(Projection, RefRows), ReadError> {
         self.floor = deletion.map(Place::from);
         let (mut projection, mut rows) = Projection::after_deletion(deletion);
@@ -254,6 +255,9 @@ impl<'a> Life<'a> {
             let (sequence, fact) = transition?;
             newest = newest.max(sequence);
             projection.include(&mut rows, &change(fact));
+            if is_complete(&projection) {
+                break;
+            }
             tokio::task::coop::consume_budget().await;
         }
         self.projections.wait_durable(newest).await?;

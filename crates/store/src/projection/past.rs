@@ -38,6 +38,13 @@ pub struct UnknownArtifacts {
     pub named: Vec<ArtifactId>,
 }
 
+/// What a reader needs of the past. Any transition may have a ref, so only a reader without refs can stop early.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Needed {
+    Values,
+    ValuesAndRefs,
+}
+
 struct Folded {
     projection: Projection,
     rows: RefRows,
@@ -54,7 +61,7 @@ impl Projections {
         as_of: AsOf,
     ) -> Result<Then<Whole>, ReadError> {
         let Folded { projection, rows, token } =
-            match retry_if_moved(|| self.fold_past(tenant, artifact, as_of)).await? {
+            match retry_if_moved(|| self.fold_past(tenant, artifact, as_of, Needed::ValuesAndRefs)).await? {
                 Then::Known(folded) => folded,
                 Then::Absent => return Ok(Then::Absent),
                 Then::Unknown => return Ok(Then::Unknown),
@@ -77,7 +84,7 @@ impl Projections {
             return Ok(Some(row));
         }
         let artifact = ArtifactId::parse(id).map_err(RecordError::Text)?;
-        match retry_if_moved(|| self.fold_past(tenant, &artifact, as_of)).await? {
+        match retry_if_moved(|| self.fold_past(tenant, &artifact, as_of, Needed::Values)).await? {
             Then::Known(Folded { projection, .. }) => {
                 Ok(Some(v2::encode_head(&StoredHead { projection, refs: StoredRefs::Apart, ..StoredHead::default() })))
             }
@@ -97,6 +104,7 @@ impl Projections {
         tenant: &TenantId,
         artifact: &ArtifactId,
         as_of: AsOf,
+        needed: Needed,
     ) -> Result<Then<Folded>, ReadError> {
         let (tombstone, head) = self.tombstone_and_head(tenant, artifact)?;
         let Some(token) = head.projection.token(artifact) else { return Ok(Then::Absent) };
@@ -112,8 +120,13 @@ impl Projections {
         if may_be_purged {
             return Ok(Then::Unknown);
         }
+        // Since its last deletion, an artifact has only gained fields. Once all of today's have a value, older transitions decide nothing.
+        let can_stop = needed == Needed::Values && deletion == head.projection.tombstone;
+        let fields = head.projection.deciding_places().count();
+        let is_complete = |folded: &Projection| can_stop && folded.deciding_places().count() == fields;
         let life = Life::present(self, (tenant, artifact), head, Undone::LeftOut);
-        let (projection, rows) = life.fold(deletion, Some(Place::first_after(as_of.time)), |fact| fact).await?;
+        let before = Some(Place::first_after(as_of.time));
+        let (projection, rows) = life.fold(deletion, before, |fact| fact, is_complete).await?;
         Ok(match then {
             _ if !projection.is_visible() => Then::Absent,
             DeletionThen::Unknown => Then::Unknown,

@@ -152,7 +152,7 @@ impl Projections {
         };
         let before = Box::new(head.projection.clone());
         let life = Life::present(self, (tenant, artifact), head, Undone::Included);
-        let (after, _) = life.fold(deletion, None, repaired).await?;
+        let (after, _) = life.fold(deletion, None, repaired, |_| false).await?;
         Ok(Example::Merged { before, after: Box::new(after) })
     }
 }

@@ -14,15 +14,17 @@ fn at(time: UnixNanos) -> AsOf {
 
 /// The status then, `absent` or `unknown`. A list must agree.
 async fn status_then(store: &Fixture, as_of: AsOf) -> String {
-    let status = match store.projections.projection_as_of(&store.tenant, &artifact("a"), as_of).await.unwrap() {
-        Then::Known(whole) => whole.winner.status.into(),
-        Then::Absent => "absent".to_owned(),
-        Then::Unknown => "unknown".to_owned(),
-    };
+    let (status, metadata) =
+        match store.projections.projection_as_of(&store.tenant, &artifact("a"), as_of).await.unwrap() {
+            Then::Known(whole) => (whole.winner.status.into(), Some(whole.metadata)),
+            Then::Absent => ("absent".to_owned(), None),
+            Then::Unknown => ("unknown".to_owned(), None),
+        };
     let filter = ListFilter { as_of: Some(as_of), ..ListFilter::default() };
     let page = store.projections.list(&store.tenant, filter, |_| true, None, 9).await.unwrap();
     let absent = if page.unknown.count > 0 { "unknown" } else { "absent" };
     assert_eq!(page.items.first().map_or(absent, |item| item.winner.status.as_str()), status);
+    assert_eq!(page.items.first().map(|item| &item.metadata), metadata.as_ref());
     status
 }
 
@@ -40,6 +42,16 @@ fn pause(store: &Fixture) -> UnixNanos {
     let time = store.moment();
     store.pass(1);
     time
+}
+
+#[tokio::test]
+async fn a_list_of_the_past_finds_a_title_that_is_older_than_the_status() {
+    let store = Fixture::memory();
+    store.accept(titled(draft("a", "t-1", "draft"), "Old")).await;
+    store.accept(draft("a", "t-2", "review")).await;
+    let time = pause(&store);
+    store.accept(titled(draft("a", "t-3", "done"), "New")).await;
+    assert_eq!(status_then(&store, at(time)).await, "review");
 }
 
 #[tokio::test]
