@@ -51,6 +51,7 @@ export class Mutations {
   /** By their errors. A mutation that is going to retry has that error as its `failureReason`. */
   readonly #rejections = new WeakMap<object, Rejection[]>();
   readonly #retrying = new Set<CachedMutation>();
+  readonly #usedIds = new Set<string>();
   #lastResumed: Paused | undefined;
   #unsubscribe: (() => void) | undefined;
 
@@ -150,7 +151,10 @@ export class Mutations {
         return;
       }
       // If the application persists its mutations, a later page finds the same edit.
-      const edit = this.#edits.create(variables, submittedAt, `${submittedAt}-${digest(variables)}`);
+      const id = `${submittedAt}-${digest(variables)}`;
+      // A browser's clock may be coarse, or stand still in a test.
+      const edit = this.#edits.create(variables, submittedAt, this.#usedIds.has(id) ? undefined : id);
+      this.#usedIds.add(id);
       const outcome = this.#edits.submit(edit);
       outcome.catch(() => {});
       this.#paused.set(mutation, { edit, outcome, phase: "paused" });

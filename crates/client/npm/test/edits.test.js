@@ -162,6 +162,17 @@ test("all posts of one paused mutation have the time of its click", async (t) =>
   assert.deepEqual([listed(live), world.received.length], [["c lost"], 3]);
 });
 
+test("equal clicks are different edits, even if the browser's clock stands still", async (t) => {
+  const { world, live, queries } = await openPage(t);
+  world.setOnline(false);
+  for (const status of ["approved", "rejected", "approved"]) {
+    void new MutationObserver(queries, { mutationFn: live.post }).mutate({ artifact_id: "a", status });
+  }
+  world.setOnline(true);
+  await world.pass(2_000);
+  assert.deepEqual([newest(world).status, world.received.length], ["approved", 3]);
+});
+
 for (const nextUser of ["ann", "bob"]) {
   test(`a mutation that the application persists is one transition of its user, when ${nextUser} reloads`, async (t) => {
     const tokenOf = (sub) => ({ token: () => jwt("acme", { sub }) });
