@@ -229,7 +229,9 @@ def restore_blocks(site):
     """The blocks of the restore, for an operator who chooses the newest backup at this moment."""
     chosen = site["tokyo"].shell("plimsoll restore /var/backups/plimsoll --list").split()[0]
     example = r"(--backup |backup=)\d\S+"
-    return chosen, [(language, re.sub(example, rf"\g<1>{chosen}", text)) for language, text in blocks("backup", "Restore")]
+    return chosen, [
+        (language, re.sub(example, rf"\g<1>{chosen}", text)) for language, text in blocks("backup", "Restore")
+    ]
 
 
 def save_newer_changes(site, client):

@@ -5,7 +5,7 @@
 
 import { matches } from "./attributes.js";
 import type { ProjectionSummary } from "./client.js";
-import { type Optimistic, optimistic } from "./fields.js";
+import { type Optimistic, optimistic, type PendingFields } from "./fields.js";
 import { type Coverage, Newest } from "./newest.js";
 import type { Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
@@ -28,6 +28,9 @@ export type ListRow = Optimistic<Pick<ProjectionSummary, (typeof ROW_FIELDS)[num
 
 /** For each list that a query has shown, the same without the page's pending posts. */
 const CONFIRMED = new WeakMap<readonly ListRow[], readonly ListRow[]>();
+
+/** The pending fields from which each optimistic row was made. */
+const SOURCES = new WeakMap<ListRow, PendingFields>();
 
 /** For each list that was searched, the place of each artifact and the group of each status. */
 const INDEXES = new WeakMap<readonly ListRow[], Index>();
@@ -109,9 +112,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
       const isRetired = listed === undefined && this.#entries.get(artifact_id)?.newest.version === null;
       const pending = posts.pendingFields(artifact_id, version, isRetired ? null : confirmed);
       if (pending === undefined) continue;
-      // Only the node knows the rules for groups.
-      const group = pending.status && { group: groups.get(pending.status) };
-      const row = optimistic(confirmed, { artifact_id }, { ...pending, ...group }, shownRows.get(artifact_id));
+      const row = rowWith(confirmed, artifact_id, pending, groups, shownRows.get(artifact_id));
       rows[place] = this.#matches(row) ? row : undefined;
     }
     const all = rows.filter((row) => row !== undefined);
@@ -280,6 +281,24 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     };
     return this.#summary;
   }
+}
+
+/** Each edit goes through the rows of all pending edits, so one that has not changed must cost little. */
+function rowWith(
+  confirmed: ListRow | null,
+  artifact_id: string,
+  pending: PendingFields,
+  groups: Index["groups"],
+  shown: ListRow | undefined,
+): ListRow | undefined {
+  // Only the node knows the rules for groups.
+  const group = pending.status === undefined ? confirmed?.group : groups.get(pending.status);
+  const isUnchanged =
+    shown?.optimistic?.confirmed === confirmed && SOURCES.get(shown) === pending && shown.group === group;
+  if (isUnchanged) return shown;
+  const row = optimistic(confirmed, { artifact_id }, { ...pending, ...(pending.status && { group }) }, shown);
+  if (row !== undefined) SOURCES.set(row, pending);
+  return row;
 }
 
 export function findListRow(rows: readonly ListRow[], artifact: string): ListRow | undefined {

@@ -138,6 +138,8 @@ export class LiveQueries {
       onAnswer: () => this.#polling.hurry(),
     });
     this.#mutations = new Mutations(this.#edits, this.post);
+    // A page may have a form and no query.
+    if (isPage()) this.#watchMutations();
   }
 
   /** The cursor of an artifact; `null` if it is not projected. */
@@ -269,7 +271,11 @@ export class LiveQueries {
     this.#name ??= clientName(this.#plimsoll, cache);
     if (this.#isStopped) return;
     this.#tracker.start(cache, this.#name);
-    // Not at once: a paused mutation changes the queries, and React may be rendering.
+    this.#watchMutations();
+  }
+
+  /** Not at once: a paused mutation changes the queries, and React may be rendering. */
+  #watchMutations(): void {
     queueMicrotask(() => this.#isStopped || this.#mutations.start(this.#queries.getMutationCache?.()));
   }
 

@@ -173,6 +173,20 @@ test("equal clicks are different edits, even if the browser's clock stands still
   assert.deepEqual([newest(world).status, world.received.length], ["approved", 3]);
 });
 
+test("a page without any query dates and stores an offline click too", async (t) => {
+  const world = World.of(t);
+  world.openTab();
+  const { live, queries } = world.store();
+  await world.pass(0);
+  world.setOnline(false);
+  const posting = new MutationObserver(queries, { mutationFn: live.post }).mutate({ artifact_id: "a", status: "mine" });
+  await world.pass(60_000);
+  assert.equal(world.stored.size, 1);
+  world.post("a", "theirs");
+  world.setOnline(true);
+  assert.equal((await world.settle(posting)).value.superseded, true);
+});
+
 for (const nextUser of ["ann", "bob"]) {
   test(`a mutation that the application persists is one transition of its user, when ${nextUser} reloads`, async (t) => {
     const tokenOf = (sub) => ({ token: () => jwt("acme", { sub }) });
