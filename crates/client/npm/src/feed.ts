@@ -140,6 +140,11 @@ export class Feed implements FeedProgress {
     this.#tokens.end();
   }
 
+  /** A feed that has failed for lack of a token does not wait for its next attempt. */
+  noteSignIn(): void {
+    if (this.#freshness.state === "disconnected" && this.isRunning) this.#connect(this.#prefix);
+  }
+
   /** Begins anew for another user, after `forget` has dropped the former one's data. */
   switchUser(forget: () => void): void {
     const wasRunning = this.isRunning;

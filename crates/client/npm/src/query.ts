@@ -116,6 +116,7 @@ export class LiveQueries {
     this.#session = new Session(plimsoll, {
       onOtherUser: () => this.#feed.switchUser(() => this.#forgetUser()),
       onNewToken: () => this.#feed.noteNewToken(),
+      onSignIn: () => this.#feed.noteSignIn(),
       onIdentity: () => this.#edits.adoptStored(),
     });
     const feedListener = {

@@ -46,6 +46,8 @@ export interface SessionListener {
   onOtherUser(): void;
   /** The `token` function has returned a token that it has not returned just before. */
   onNewToken(): void;
+  /** The `token` function has returned a token after it had failed. */
+  onSignIn(): void;
   /** The user or the tenant has become known. */
   onIdentity(): void;
 }
@@ -157,7 +159,9 @@ export class Session {
       this.#hasNoToken = !(error instanceof TypeError) && globalThis.navigator?.onLine !== false;
       throw error;
     }
+    const hasSignedIn = this.#hasNoToken;
     this.#hasNoToken = false;
+    if (hasSignedIn) this.#listener.onSignIn();
     if (token !== this.#lastToken) this.#listener.onNewToken();
     this.#lastToken = token;
     return token;

@@ -90,7 +90,7 @@ class Run {
 
   /** Signs each user in, so that the edits that have waited for them are sent. */
   async checkEdits() {
-    const failed = [];
+    const reasons = new Map();
     for (const tenant of TENANTS) {
       this.user = { tenant, since: now() };
       await this.pass(30_000);
@@ -98,13 +98,15 @@ class Run {
         this.live.edits().filter(({ state }) => state === "pending"),
         [],
       );
-      failed.push(...this.live.edits().map(({ post }) => post.title));
+      for (const { post, reason } of this.live.edits()) reasons.set(post.title, reason);
     }
     for (const { title, tenants, clickedAt, wasShown, error, status } of this.posts) {
       const arrived = this.world.received.filter((post) => post.title === title);
-      const isReported = failed.includes(title) || (error !== undefined && error.name !== "PostponedError");
+      const isReported = reasons.has(title) || (error !== undefined && error.name !== "PostponedError");
       assert.ok(arrived.length > 0 || isReported || !wasShown, `${title} is lost`);
-      assert.ok(arrived.length > 0 || status === "refused" || !wasShown, `${title} has failed: ${error}`);
+      // A page that has never reached a node cannot know whether a token with other claims has the same tenant.
+      const mayFail = status === "refused" || /another tenant/.test(reasons.get(title));
+      assert.ok(arrived.length > 0 || mayFail || !wasShown, `${title} has failed: ${error}`);
       assert.ok(new Set(arrived.map((post) => post.transition_id)).size <= 1, `${title} is two transitions`);
       for (const { tenant, occurred_at } of arrived) {
         assert.ok(tenants.includes(tenant), `${title} was sent as ${tenant}`);
