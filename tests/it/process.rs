@@ -127,7 +127,9 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
     assert_eq!(node.get("/projections").status, 200);
 }
 
-const SERVED_WITH_ONLY_PROJECTIONS: [&str; 16] = [
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 18] = [
+    "writes",
+    "whoami",
     "tokens",
     "backup",
     "projections",

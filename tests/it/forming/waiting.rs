@@ -65,10 +65,11 @@ fn can_stream(operation: &Value) -> bool {
 }
 
 /// The target and the body of a request that has to wait.
-fn waiting_request(path: &str, position: &str) -> (String, String) {
+fn waiting_request(path: &str, position: &str, end_of_log: &str) -> (String, String) {
     let at_position = format!("{}?position={position}", path.replace("{artifact_id}", "spec"));
     match path {
         "/events" => ("/events?subject_kind=directive".to_owned(), String::new()),
+        "/writes/feed" => (format!("{path}?position={end_of_log}"), String::new()),
         "/validation/queues/{queue}/take" => {
             (format!("{QUEUE}/take"), json!({"worker": "w", "lease": "0123456789abcdef"}).to_string())
         }
@@ -104,10 +105,11 @@ fn every_route_that_waits_or_streams_ends_when_its_token_is_revoked() {
     until("the queue exists", || with_ledger.node().get(QUEUE).status == 200);
     let nodes = [&lagging, &with_ledger].map(|machine| (machine, machine.create_token("leaked")));
     let node_for = |path: &str| if path.starts_with("/projection") { &nodes[0] } else { &nodes[1] };
+    let end_of_log = with_ledger.node().get("/writes/feed").json()["position"].as_str().unwrap().to_owned();
 
     let waiting = Vec::from_iter(operations(can_wait).into_iter().map(|(method, path)| {
         let (machine, secret) = node_for(&path);
-        let (target, body) = waiting_request(&path, &position);
+        let (target, body) = waiting_request(&path, &position, &end_of_log);
         let rest = format!(
             "prefer: wait=50\r\naccept: application/json\r\n{JSON}content-length: {}\r\n\r\n{body}",
             body.len()
@@ -121,11 +123,11 @@ fn every_route_that_waits_or_streams_ends_when_its_token_is_revoked() {
         stream
     }));
     assert!(waiting.len() >= 10 && streams.len() >= 2);
-    // The metric leaves out the worker.
-    let expected = f64::from(u32::try_from(waiting.len() - 1).unwrap());
-    until("all requests wait", || {
-        nodes.iter().map(|(machine, _)| machine.node().metric("plimsoll_waiters")).sum::<f64>() >= expected
-    });
+    // The metrics leave out the worker, and count the follower of writes as a stream.
+    let expected = f64::from(u32::try_from(waiting.len() + streams.len() - 1).unwrap());
+    let open_at =
+        |machine: &Machine| machine.node().metric("plimsoll_waiters") + machine.node().metric("plimsoll_event_streams");
+    until("all requests wait", || nodes.iter().map(|(machine, _)| open_at(machine)).sum::<f64>() >= expected);
 
     for (machine, _) in &nodes {
         assert_line(&machine.run("tokens revoke leaked").answers, &["Revoked"]);

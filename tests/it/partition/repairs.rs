@@ -13,6 +13,7 @@ use plimsoll_tests::node::{BACKUP_TOKEN, TOKEN};
 use plimsoll_tests::trace::transition;
 use serde_json::{Value, json};
 
+use super::ledger::form;
 use super::{cluster, retire};
 
 /// No four characters of it come twice, so compression leaves it whole.
@@ -98,7 +99,6 @@ fn search(cluster: &Cluster, number: u8, position: &str) -> BTreeSet<String> {
         texts.push((cluster.network.as_client(|| client.get(&path)).unwrap().text, path));
     }
     texts.push((changes(cluster, number, position), "the change feed".to_owned()));
-    texts.push((succeed(cluster, number, &["export"]), "an export".to_owned()));
     texts.push((succeed(cluster, number, &["artifacts", "log"]), "the log of writes".to_owned()));
     texts.push((cluster.log(number), "the node's log".to_owned()));
 
@@ -109,7 +109,11 @@ fn search(cluster: &Cluster, number: u8, position: &str) -> BTreeSet<String> {
     succeed(cluster, number, &["--token", BACKUP_TOKEN, "backup", text(&backups), "--keep", "1"]);
     drop(fs::remove_dir_all(&restored));
     succeed(cluster, number, &["restore", text(&backups), "--data-dir", text(&restored)]);
+    let export = folder("export");
+    drop(fs::remove_dir_all(&export));
+    succeed(cluster, number, &["artifacts", "export", text(&export), "--data-dir", text(&restored)]);
     let files = [
+        (export, "an export"),
         (mirror, "the mirror"),
         (backups, "the backup"),
         (restored, "the restored backup"),
@@ -124,6 +128,8 @@ fn an_erased_value_is_nowhere_even_if_a_member_was_down() {
     let Some(cluster) = cluster("an erasure while a member is down", &["eu", "us", "ap"], &[]) else { return };
     cluster.start_all();
     cluster.ready();
+    // A backup needs the ledger.
+    form(&cluster);
     let position_at = |number| cluster.get(number, "/writes/feed")["position"].as_str().unwrap().to_owned();
     let positions = Vec::from_iter(cluster.numbers().map(position_at));
     for artifact in ARTIFACTS {

@@ -1,8 +1,11 @@
 //! The JSON of the log of writes, and of undoing, redoing and erasing them.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
@@ -162,6 +165,7 @@ pub struct WriteSelection {
 #[non_exhaustive]
 pub struct UndoRequest {
     /// The writes. It needs at least one field.
+    #[serde(deserialize_with = "selection_from_object")]
     pub selection: WriteSelection,
     /// With `true`, nothing changes, and the response has examples of the effect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -177,7 +181,7 @@ pub struct UndoRequest {
 #[non_exhaustive]
 pub struct EraseRequest {
     /// The transitions. Without `containing`, it needs at least one field.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "selection_from_object")]
     pub selection: WriteSelection,
     /// The fields to erase: `title`, `url` or `attribute:NAME`. The default is every field that has the text of `containing`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -271,4 +275,23 @@ pub struct UnknownPast {
 
 typed_fields! {
     Remainder.reason: RemainderReason;
+}
+
+/// The derived reader would take an array too, and `[]` would select every write.
+fn selection_from_object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<WriteSelection, D::Error> {
+    struct OnlyObject;
+
+    impl<'de> Visitor<'de> for OnlyObject {
+        type Value = WriteSelection;
+
+        fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+            formatter.write_str("an object")
+        }
+
+        fn visit_map<Fields: MapAccess<'de>>(self, fields: Fields) -> Result<WriteSelection, Fields::Error> {
+            WriteSelection::deserialize(MapAccessDeserializer::new(fields))
+        }
+    }
+
+    deserializer.deserialize_map(OnlyObject)
 }
