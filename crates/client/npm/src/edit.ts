@@ -104,19 +104,23 @@ export function elapsedMs({ wallMs, steadyMs }: EditRecord): number {
   return byWall < 0 ? Number.POSITIVE_INFINITY : byWall;
 }
 
+function timeOfClick(edit: EditRecord, nowMs: number): string | undefined {
+  return latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore);
+}
+
 /** Gives an edit the time of its click, if it has none that can be right. Returns whether the time has changed. */
 export function dateEdit(edit: EditRecord, clock: NodeClock): boolean {
   const { nowMs } = clock;
   const before = edit.time;
   if (nowMs === undefined) return false;
   if (before !== undefined && millisOf(before) <= nowMs + AHEAD_MS_MAX) return false;
-  edit.time = latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore);
+  edit.time = timeOfClick(edit, nowMs);
   return edit.time !== before;
 }
 
 export function isExpired(edit: EditRecord, clock: NodeClock): boolean {
   const { nowMs } = clock;
   if (nowMs === undefined) return false;
-  const time = edit.endedAt ?? edit.time ?? latest(timeOf(nowMs - elapsedMs(edit)), edit.notBefore) ?? "";
+  const time = edit.endedAt ?? edit.time ?? timeOfClick(edit, nowMs) ?? "";
   return nowMs - millisOf(time) > AGE_MS_MAX;
 }

@@ -40,7 +40,7 @@ export function unanswered(endpoint: Endpoint, cause: unknown): Failure {
 
 export async function refusal(endpoint: Endpoint, response: Response): Promise<Failure> {
   const { status, headers } = response;
-  const retryAfterMs = 1_000 * (Number(headers.get("retry-after")) || 0);
+  const retryAfterMs = retryAfterMsOf(headers);
   const problem = await readProblem(response).catch(() => null);
   if (problem === null) {
     response.body?.cancel().catch(() => {});
@@ -57,6 +57,10 @@ export async function refusal(endpoint: Endpoint, response: Response): Promise<F
   const isPassing = isPassingProblem(problem);
   const isWithoutEffect = !MAY_HAVE_EFFECT.has(name ?? "");
   return { error: new ProblemError(problem, headers), origin: "node", isPassing, isWithoutEffect, retryAfterMs };
+}
+
+export function retryAfterMsOf(headers: Headers): number {
+  return 1_000 * (Number(headers.get("retry-after")) || 0);
 }
 
 /** Whether the same request may succeed later. */

@@ -44,7 +44,7 @@ const WAITS_MS: Record<string, number> = {
 const ATTEMPT_MS = 10_000;
 
 /** How long an answer may take to arrive once it has begun, in milliseconds. */
-const ARRIVAL_MS = 60_000;
+export const ARRIVAL_MS = 60_000;
 
 /** The pause between two rounds, which doubles up to the longest. */
 const PAUSE_MS = { first: 100, longest: 5_000 };

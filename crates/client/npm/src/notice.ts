@@ -20,10 +20,10 @@ export class Notice {
     return this.#text;
   }
 
-  /** `freshness` is `undefined` while nobody uses the feed. */
+  /** `freshness` is `undefined` while the feed is stopped. */
   update(freshness: Freshness | undefined, expiresAt: number): void {
     const isInterrupted = freshness?.state === "connecting" || freshness?.state === "disconnected";
-    // Nobody sees a hidden page, and it must not return with a warning.
+    // A hidden page gets no warning, which would flash when the page is shown again.
     const text = freshness === undefined || freshness.state === "paused" ? null : describeFreshness(freshness);
     if (isInterrupted && !freshness.isSignedOut && this.#text === null) {
       const delayMs = Math.min(PATIENCE_MS, this.#expiresAt - performance.now());

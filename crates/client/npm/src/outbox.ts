@@ -7,7 +7,8 @@ import type { Call } from "./call.js";
 import type { Accepted, NewTransition, Plimsoll } from "./client.js";
 import type { NodeClock } from "./clock.js";
 import { conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired, reasonOf } from "./edit.js";
-import { isPassingProblem, ProxyRefusalError } from "./failure.js";
+import { isPassingProblem, ProxyRefusalError, retryAfterMsOf } from "./failure.js";
+import { ARRIVAL_MS } from "./nodes.js";
 import { isPage } from "./page.js";
 import { isFinal, isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
 import type { Session } from "./user.js";
@@ -20,9 +21,6 @@ const BODY_BYTES_MAX = 30_000;
 
 /** The room for the time and `since`, which are added to a post. */
 const ADDED_BYTES = 100;
-
-/** How long the response to a batch may take to arrive, in milliseconds. */
-const ARRIVAL_MS = 60_000;
 
 /** The pause before an edit is sent again, in milliseconds. It doubles up to the longest. */
 const PAUSE_MS = { first: 200, longest: 10_000 };
@@ -272,7 +270,7 @@ export class Outbox {
       this.#refuse(entry, new PostponedError(`the client was stopped before the edit arrived: ${reason}`));
       return;
     }
-    const askedMs = error instanceof ProblemError ? 1_000 * (Number(error.headers.get("retry-after")) || 0) : 0;
+    const askedMs = error instanceof ProblemError ? retryAfterMsOf(error.headers) : 0;
     entry.retryAt = performance.now() + askedMs + entry.pauseMs * (0.5 + Math.random() / 2);
     entry.pauseMs = Math.min(2 * entry.pauseMs, PAUSE_MS.longest);
     if (entry.edit.reason === reason) return;

@@ -11,7 +11,7 @@ import type { EditRecord } from "./edit.js";
 import { combined, differences, fieldsOf, type PendingFields, type Values, without } from "./fields.js";
 import type { ListRow } from "./list.js";
 import type { Change } from "./subjects.js";
-import { isOlder } from "./versions.js";
+import { isOlder, versionOf } from "./versions.js";
 import { sleep } from "./waiting.js";
 
 /** An accepted post is forgotten when the feed has all that is this much later, in milliseconds. Reads have it by then. */
@@ -158,7 +158,7 @@ export class Posts {
   }
 
   noteChange(change: Change): void {
-    const version = change.committed_version ?? change.retired_version;
+    const version = versionOf(change);
     if (version === undefined) return;
     for (const post of this.#of(change.artifact_id)) {
       post.seen.set(version, change);
