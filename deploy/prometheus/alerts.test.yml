@@ -166,6 +166,24 @@ tests:
               summary: "50% of the responses of us are 5xx"
               section: docs/operate/troubleshooting.md#plimsollservererrors
 
+  - name: files that stay short of copies raise one alert for the cluster, and a replacement raises none
+    interval: 1m
+    input_series:
+      - series: plimsoll_files_short_of_copies{job="plimsoll", instance="eu"}
+        values: 80x5 0x5 80x20
+      - series: plimsoll_files_short_of_copies{job="plimsoll", instance="us"}
+        values: 80x5 0x5 70x20
+    alert_rule_test:
+      - alertname: PlimsollFilesShortOfCopies
+        eval_time: 20m
+      - alertname: PlimsollFilesShortOfCopies
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll}
+            exp_annotations:
+              summary: 80 files of packages have too few copies on living members
+              section: docs/operate/troubleshooting.md#plimsollfilesshortofcopies
+
   - name: a damaged node raises one alert, and silences none of another node
     interval: 1m
     input_series:

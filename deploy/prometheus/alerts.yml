@@ -377,6 +377,16 @@ groups:
           summary: "The disk of {{ $labels.instance }} has damaged files of packages"
           section: docs/operate/troubleshooting.md#plimsolldamagedfiles
 
+      # A new node needs some minutes to fetch its files.
+      - alert: PlimsollFilesShortOfCopies
+        expr: max by (job) (plimsoll_files_short_of_copies) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} files of packages have too few copies on living members"
+          section: docs/operate/troubleshooting.md#plimsollfilesshortofcopies
+
       - alert: PlimsollProductFails
         expr: increase(plimsoll_product_failures_total[10m]) > 0
         for: 0m

@@ -27,6 +27,7 @@ pub(crate) mod single;
 pub(crate) mod sound_clocks;
 pub(crate) mod spread;
 pub(crate) mod timely;
+pub(crate) mod untended;
 pub mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -32,6 +32,14 @@ impl Plan {
         self.faults.iter().any(|event| matches!(event.fault, Fault::RollBack(_)))
     }
 
+    /// Whether the scenario is about members that come and go, and nobody removes one or puts an old disk back.
+    pub(crate) fn is_untended(&self) -> bool {
+        let is_tending = |event: &Event| {
+            matches!(event.fault, Fault::Forget { .. } | Fault::Remove { .. } | Fault::Restore(_) | Fault::RollBack(_))
+        };
+        self.scenario.members_max().is_some() && !self.faults.iter().any(is_tending)
+    }
+
     /// Whether this seed is among those in which the nodes work in tiny batches.
     pub(crate) fn has_small_batches(&self) -> bool {
         let seed = blake3::hash(format!("{} small batches", self.seed).as_bytes());

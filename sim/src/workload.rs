@@ -146,9 +146,10 @@ impl Clients {
         answer.map(|answer| answer.body).unwrap_or_default()
     }
 
-    /// Whether everything that was acknowledged must be where an answer says it is: no disk was replaced.
+    /// Whether everything that was acknowledged must be where an answer says it is. A disk that was replaced takes writes with it, but
+    /// until its member is forgotten, answers have to allow for them.
     fn can_judge_age(&self) -> bool {
-        self.hosts.iter().all(|host| host.store() == 0)
+        self.hosts.iter().all(|host| host.store() == 0) || self.plan.is_untended()
     }
 
     fn region(&self) -> &str {

@@ -25,7 +25,7 @@ use crate::impact::Impact;
 use crate::impact::measure::{Evidence, add_acknowledgements};
 use crate::invariants::{
     Run, available, broken, broken_in_edits, broken_in_logs, fenced, green, one_election, ready, refused, repaired,
-    reported, revoked, single, sound_clocks, spread, timely,
+    reported, revoked, single, sound_clocks, spread, timely, untended,
 };
 use crate::net::{Weather, clients_of, host_of};
 use crate::plan::Plan;
@@ -244,6 +244,7 @@ fn judged(
     let of_probes = ready::broken(&plan.faults, &history.readiness(), &history.attempts()).into_iter();
     verdict.broken.extend(of_probes.map(|what| Broken { promise: "ready", what }));
     verdict.broken.append(&mut broken_in_membership(plan, hosts, found.false_alarms));
+    verdict.broken.append(&mut broken_untended(plan, history, found.files_short_of_copies));
     let of_refusals = refused::broken(&run, &history.refusals()).into_iter();
     verdict.broken.extend(of_refusals.map(|what| Broken { promise: "refused", what }));
     verdict.broken.extend(history.followers().broken().into_iter().map(|what| Broken { promise: "followed", what }));
@@ -279,6 +280,13 @@ fn broken_in_membership(plan: &Plan, hosts: &[Host], false_alarms: Vec<String>) 
     let vote_moves = Vec::from_iter(hosts.iter().flat_map(|host| host.observed().vote_moves.clone()));
     let of_votes = spread::broken(plan, &vote_moves).into_iter().map(|what| Broken { promise: "spread", what });
     of_votes.chain(false_alarms.into_iter().map(|what| Broken { promise: "quiet", what })).collect()
+}
+
+fn broken_untended(plan: &Plan, history: &History, mut found: Vec<String>) -> Vec<Broken> {
+    if plan.is_untended() {
+        found.extend(untended::broken(&plan.faults, &history.readiness().refused_leaves));
+    }
+    found.into_iter().map(|what| Broken { promise: "untended", what }).collect()
 }
 
 /// The invariants of `cluster init` and of managed API tokens.

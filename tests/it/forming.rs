@@ -12,6 +12,7 @@ mod secrets;
 mod settings;
 mod slips;
 mod tokens;
+mod untended;
 mod waiting;
 
 use std::fs;

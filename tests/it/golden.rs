@@ -11,6 +11,7 @@ mod environments;
 mod grpc;
 mod ledger;
 mod management;
+mod membership;
 mod packages;
 mod places;
 mod reports;

@@ -30,6 +30,7 @@ mod transfer_tasks;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -111,6 +112,8 @@ struct Replication {
     small_replicas: Semaphore,
     /// Held by [`BlobStore::hand_over`].
     handing_over: AsyncMutex<()>,
+    /// The number of blobs in the ledger at the latest pass of `replica_repair`.
+    files: AtomicU64,
 }
 
 /// This node's uploads to the bucket, each with its GC watermark and its time.
@@ -133,6 +136,7 @@ impl BlobStore {
             streamed_replicas: Semaphore::new(sending::STREAMED_MAX),
             small_replicas: Semaphore::new(sending::SMALL_BYTES_MAX),
             handing_over: AsyncMutex::default(),
+            files: AtomicU64::new(0),
         };
         Self { cluster: Some(Arc::new(replication)), ..Self::alone(blobs) }
     }
@@ -229,7 +233,7 @@ impl BlobStore {
         }
         let Some(cluster) = &self.cluster else { return Ok(kept_since) };
         let mut candidates = placement::others(&cluster.context, &blob.digest).into_iter();
-        if candidates.len() == 0 || planted::has(Bug::HeldOnce) {
+        if placement::is_alone(&cluster.context) || planted::has(Bug::HeldOnce) {
             return Ok(kept_since);
         }
         let store = self.clone();

@@ -150,10 +150,6 @@ impl NodeClock {
         lock(&self.0.checked).followed()
     }
 
-    pub(crate) fn started_at(&self) -> UnixNanos {
-        self.0.started_at
-    }
-
     pub(crate) fn uptime(&self) -> Duration {
         self.0.started.elapsed()
     }

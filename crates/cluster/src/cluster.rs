@@ -41,7 +41,7 @@ use crate::projection::{earlier_releases, horizon};
 use crate::start;
 
 pub use crate::error::ClusterError;
-pub use crate::options::{Bootstrap, ClusterOptions};
+pub use crate::options::{Bootstrap, ClusterOptions, MembershipOptions};
 pub use crate::start::{ClusterTasks, Panicked};
 
 /// A running member of a cluster. Cheap to clone.
@@ -66,8 +66,21 @@ impl Cluster {
         clock: NodeClock,
         seed: u64,
     ) -> BoxFuture<'static, Result<(Self, ClusterTasks), ClusterError>> {
+        let membership = MembershipOptions { bootstrap, ..MembershipOptions::default() };
+        Self::start_with(options, membership, projections, network, clock, seed)
+    }
+
+    /// Like [`Cluster::start`], with more options.
+    pub fn start_with(
+        options: ClusterOptions,
+        membership: MembershipOptions,
+        projections: Projections,
+        network: Network,
+        clock: NodeClock,
+        seed: u64,
+    ) -> BoxFuture<'static, Result<(Self, ClusterTasks), ClusterError>> {
         Box::pin(async move {
-            let (context, tasks) = start::start(options, bootstrap, projections, network, clock, seed).await?;
+            let (context, tasks) = start::start(options, membership, projections, network, clock, seed).await?;
             Ok((Self { context }, tasks))
         })
     }
@@ -129,7 +142,10 @@ impl Cluster {
     /// # Errors
     /// The stored roster cannot be read.
     pub fn had_member_before(projections: &Projections, protocol: u16) -> Result<bool, ClusterError> {
-        Self::has_stored_member(projections, |entry| earlier_releases::is_member_before(entry, protocol))
+        let is_needed_already = protocol <= projections.readers().protocol;
+        Self::has_stored_member(projections, |entry| {
+            !is_needed_already && earlier_releases::is_member_before(entry, protocol)
+        })
     }
 
     fn has_stored_member(

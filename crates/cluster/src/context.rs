@@ -5,9 +5,10 @@ pub(crate) mod contact;
 pub(crate) mod first_copy;
 pub(crate) mod lifecycle;
 pub(crate) mod proxy;
+pub(crate) mod refusals;
 pub(crate) mod seeds;
 
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -26,6 +27,7 @@ use self::contact::Probes;
 use self::first_copy::FirstCopy;
 use self::lifecycle::Lifecycle;
 use self::proxy::Proxy;
+use self::refusals::Refusals;
 use self::seeds::Seeds;
 use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
@@ -40,12 +42,12 @@ use crate::members::roster::{Peer, Roster};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Greeting, Link, LinkError};
 use crate::net::security::Dialer;
-use crate::options::{Bootstrap, ClusterOptions};
+use crate::options::{ClusterOptions, MembershipOptions};
 
 /// Built once by `start`. Each part that changes has its own lock, and says who changes it.
 pub(crate) struct Context {
     pub(crate) options: ClusterOptions,
-    pub(crate) bootstrap: Bootstrap,
+    pub(crate) membership: MembershipOptions,
     pub(crate) origin: Origin,
     pub(crate) settings: Arc<OwnSettings>,
     pub(crate) tokens: TokenStore,
@@ -57,6 +59,7 @@ pub(crate) struct Context {
     pub(crate) identity: Arc<ClusterIdentity>,
     pub(crate) seeds: Seeds,
     pub(crate) rivals: Rivals,
+    pub(crate) refusals: Refusals,
     /// Whether an earlier process has run on this data directory with a peer port.
     pub(crate) is_restarted: bool,
     pub(crate) lifecycle: Lifecycle,
@@ -65,6 +68,8 @@ pub(crate) struct Context {
     pub(crate) acks: Acks,
     /// The closed time that is stored. It counts while some member has made no promise. Only `promises` changes it.
     pub(crate) closed_time: Mutex<ClosedTime>,
+    /// The latest closed time that was abbreviated, and the result. Only `promises` changes it.
+    pub(crate) abbreviation: Mutex<Option<Abbreviation>>,
     pub(crate) counters: Counters,
     /// Whether an operator has partitioned this node for a test. Stopping the node sets it too, to close all connections.
     pub(crate) cut: watch::Sender<bool>,
@@ -78,8 +83,18 @@ pub(crate) struct Context {
     pub(crate) runs_without_ledger: AtomicBool,
     /// Set when the node starts to store files of packages.
     pub(crate) blobs: OnceLock<Blobs>,
+    /// How many of the files that this node owns it lacked at its latest look. Only `replica_repair` changes it.
+    pub(crate) missing_files: AtomicU64,
     /// For the small replicas that members send.
     pub(crate) small_files: DiskTurns,
+}
+
+/// Each event of a feed needs the short form of a closed time, which takes long to compute after thousands of departures.
+pub(crate) struct Abbreviation {
+    pub(crate) long: ClosedTime,
+    /// The number of listed members whose facts had been collected.
+    pub(crate) collected: usize,
+    pub(crate) short: ClosedTime,
 }
 
 /// What the node was when this process started.
@@ -163,7 +178,13 @@ impl Context {
 
     /// The parameters for a new connection. `calls_seed` is whether the called address is one of this node's seeds.
     pub(crate) fn greeting(&self, calls_seed: bool) -> Greeting {
-        Greeting { hello: self.hello(), identity: Arc::clone(&self.identity), calls_seed, is_pinged: false }
+        Greeting {
+            hello: self.hello(),
+            identity: Arc::clone(&self.identity),
+            calls_seed,
+            is_pinged: false,
+            has_outvoted: self.refusals.has_outvoted_all(),
+        }
     }
 
     /// Waits for the end of a test partition.

@@ -21,12 +21,14 @@ pub mod own_settings;
 pub(crate) mod probing;
 pub mod proxy;
 pub(crate) mod reconnecting;
+pub(crate) mod removals;
 mod reverse_links;
 pub(crate) mod rivals;
 pub(crate) mod roster;
 pub(crate) mod roster_sync;
 pub(crate) mod seed_survey;
 mod seeding;
+pub(crate) mod standing;
 
 /// Renamed.
 #[deprecated(note = "is `proxy`")]

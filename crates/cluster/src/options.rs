@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::{ClusterName, Region};
-use plimsoll_wire::peer::v1::{RosterEntry, Versions};
+use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry, Versions};
 
 /// How a node finds its cluster, and talks to it.
 #[derive(Debug, Clone)]
@@ -47,4 +47,28 @@ pub enum Bootstrap {
     Allowed,
     /// It waits until it has the data of a member that is ready, or until `plimsoll cluster init` starts the cluster.
     Never,
+}
+
+/// How a node treats the members of its cluster.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct MembershipOptions {
+    pub bootstrap: Bootstrap,
+    /// A member that has not been heard from for this long counts as dead for long.
+    pub grace: Duration,
+    /// The limit of the roster. Only simulations lower it.
+    pub members_max: usize,
+    /// Whether to take back all removals that this node has stored. Members that are really gone are removed again by the other nodes.
+    pub reunites: bool,
+}
+
+impl MembershipOptions {
+    /// The grace period, unless the node has a time for the replacement of voters.
+    pub const GRACE_USUAL: Duration = Duration::from_secs(60);
+}
+
+impl Default for MembershipOptions {
+    fn default() -> Self {
+        Self { bootstrap: Bootstrap::default(), grace: Self::GRACE_USUAL, members_max: ROSTER_MAX, reunites: false }
+    }
 }

@@ -177,6 +177,8 @@ async fn route(
         Endpoint::Roster => members::roster(context, body).await,
         Endpoint::RosterChanges => members::roster_changes(context, peer, body).await,
         Endpoint::Connected => members::connected(context, body).await,
+        Endpoint::Departed => members::departed(context, body).await,
+        Endpoint::Absent => Ok(members::absent(context)),
         Endpoint::Swim => members::swim(context, peer, body).await,
         Endpoint::Time => Ok(whole(clock_readings::answer(context))),
         Endpoint::Condition => Ok(whole(condition::answer(context))),

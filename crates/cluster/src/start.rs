@@ -1,7 +1,7 @@
 //! Builds the context from the stored state, and starts and stops the tasks of the cluster.
 
 use std::net::SocketAddr;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use plimsoll_store::error::Fence;
@@ -19,6 +19,7 @@ use crate::context::contact::Probes;
 use crate::context::first_copy::FirstCopy;
 use crate::context::lifecycle::Lifecycle;
 use crate::context::proxy::Proxy;
+use crate::context::refusals::Refusals;
 use crate::context::seeds::Seeds;
 use crate::context::{Acks, Context, Origin};
 use crate::counters::Counters;
@@ -28,20 +29,20 @@ use crate::members::cluster_id::{self, ClusterIdentity};
 use crate::members::failure_detector::input::Input;
 use crate::members::failure_detector::{self, INPUTS_MAX};
 use crate::members::rivals::Rivals;
-use crate::members::roster::Roster;
+use crate::members::roster::{FormerMembers, Roster};
 use crate::members::roster_sync::{ROSTER_NOTE, Snapshot};
-use crate::members::{clock_fence, lost_members, probing, reconnecting, roster_sync};
+use crate::members::{clock_fence, lost_members, probing, reconnecting, removals, roster_sync};
 use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
-use crate::options::{Bootstrap, ClusterOptions};
+use crate::options::{Bootstrap, ClusterOptions, MembershipOptions};
 use crate::projection::{anti_entropy, data_of_departed, earlier_releases, joining, promises, unacknowledged_feed};
 use crate::server;
 
 /// Stores the new generation before any task talks to a peer.
 pub(crate) async fn start(
     options: ClusterOptions,
-    bootstrap: Bootstrap,
+    membership: MembershipOptions,
     projections: Projections,
     network: Network,
     clock: NodeClock,
@@ -50,26 +51,35 @@ pub(crate) async fn start(
     let Network { listener, connector, security } = network;
     let address = listener.local_addr().map_err(ClusterError::Address)?;
     security.check_port(address, options.advertise.as_deref())?;
-    let kept = kept(&projections, &options)?;
+    let mut kept = kept(&projections, &options)?;
+    let (former, refusals) = if membership.reunites {
+        tracing::warn!("this node takes back the members that it had removed: start it without --reunite from now on");
+        kept.roster.iter_mut().for_each(|entry| entry.gone = false);
+        (FormerMembers::default(), Refusals::default())
+    } else {
+        (FormerMembers::load(&projections)?, Refusals::load(&projections)?)
+    };
     // The wall time keeps the generation growing after a backup is restored, and orders two copies of one data directory.
     let generation = (kept.generation + 1).max(clock.time().get() / 1_000_000);
     let here = here(&options, &projections, address, generation);
     let knows_others = !kept.roster.is_empty();
-    let origin = origin(&kept, bootstrap);
+    let origin = origin(&kept, membership.bootstrap);
     if origin == Origin::Newcomer && options.seeds.is_empty() {
         return Err(ClusterError::NoSeed);
     }
     let tokens = TokenStore::open(projections.clone())?;
     tokens.begin_catching_up();
     let identity = ClusterIdentity::read(&projections, kept.joined, knows_others)?;
-    let closed_time = Mutex::new(projections.stored_closed_time()?);
+    let roster = Roster::new(here, kept.roster, former, membership.members_max);
+    let closed_time = Mutex::new(promises::expanded(&roster, projections.stored_closed_time()?));
     let (failure_detector, inputs) = mpsc::channel(INPUTS_MAX);
     let context = Arc::new(Context {
         seeds: Seeds::new(options.seeds.clone()),
         rivals: Rivals::default(),
         is_restarted: kept.generation > 0,
+        refusals,
         options,
-        bootstrap,
+        membership,
         origin,
         settings: Arc::default(),
         tokens,
@@ -79,10 +89,11 @@ pub(crate) async fn start(
         dialer: Dialer { connector, security, reload_certificates: Notify::new() },
         identity: Arc::new(identity),
         lifecycle: Lifecycle::default(),
-        roster: Roster::new(here, kept.roster),
+        roster,
         first_copy: FirstCopy::default(),
         acks: Acks::default(),
         closed_time,
+        abbreviation: Mutex::default(),
         counters: Counters::default(),
         cut: watch::Sender::default(),
         failure_detector,
@@ -92,31 +103,40 @@ pub(crate) async fn start(
         ledger: OnceLock::new(),
         runs_without_ledger: AtomicBool::new(false),
         blobs: OnceLock::new(),
+        missing_files: AtomicU64::new(0),
         small_files: DiskTurns::default(),
     });
-    if context.seeds.addresses.is_empty() || !context.roster.is_empty() {
-        context.lifecycle.set_contacted();
-    }
-    // A founder accepts writes at once, and must be recorded as joined before the first of them.
-    let is_founder = context.seeds.addresses.is_empty() && !knows_others;
-    if kept.joined || is_founder {
-        context.lifecycle.set_joined();
-    }
-    if knows_others {
-        context.projections.set_fence(Some(Fence::Uncompared));
-    }
-    if kept.has_left {
-        context.fence_gone();
-    }
-    if context.projections.is_restored()? {
-        context.roster.set_lacks_own_facts();
-    }
+    resume(&context, kept.joined, kept.has_left)?;
     earlier_releases::inform_store(&context);
     let snapshot = Snapshot::of(&context);
     roster_sync::store(&context).await?;
     let tasks = spawn_tasks(&context, listener, inputs, snapshot);
     let cut = context.cut.clone();
     Ok((context, ClusterTasks { tasks, cut, has_panicked: false }))
+}
+
+/// Sets the flags and fences that follow from the stored state.
+fn resume(context: &Context, has_joined: bool, has_left: bool) -> Result<(), ClusterError> {
+    let knows_others = !context.roster.is_empty();
+    if context.seeds.addresses.is_empty() || knows_others {
+        context.lifecycle.set_contacted();
+    }
+    // A founder accepts writes at once, and must be recorded as joined before the first of them.
+    let is_founder = context.seeds.addresses.is_empty() && !knows_others;
+    if has_joined || is_founder {
+        context.lifecycle.set_joined();
+    }
+    if knows_others {
+        context.projections.set_fence(Some(Fence::Uncompared));
+    }
+    if has_left {
+        context.fence_gone();
+    }
+    removals::judge(context);
+    if context.projections.is_restored()? {
+        context.roster.set_lacks_own_facts();
+    }
+    Ok(())
 }
 
 fn origin(kept: &Kept, bootstrap: Bootstrap) -> Origin {
@@ -168,6 +188,7 @@ fn spawn_tasks(
     tasks.spawn(unacknowledged_feed::run(Arc::clone(context)));
     tasks.spawn(promises::run(Arc::clone(context)));
     tasks.spawn(joining::run(Arc::clone(context)));
+    tasks.spawn(removals::run(Arc::clone(context)));
     tasks.spawn(probing::run(Arc::clone(context)));
     tasks
 }

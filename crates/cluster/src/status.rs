@@ -16,10 +16,10 @@ use tokio::sync::watch;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
-use crate::members::{condition, ledger_members, probing};
+use crate::members::{condition, ledger_members, probing, removals};
 use crate::mutex::lock;
 use crate::projection::acknowledging::{self, Ack};
-use crate::projection::joining;
+use crate::projection::{earlier_releases, joining};
 
 pub use crate::context::contact::{Contact, Contacts};
 pub use crate::counters::{Count, Counters};
@@ -99,7 +99,7 @@ impl Cluster {
     pub fn members(&self) -> Vec<MemberStatus> {
         self.context.roster.view(|peers| {
             let (mut gone, present): (Vec<&Peer>, Vec<&Peer>) = peers.values().partition(|peer| peer.entry.gone);
-            gone.sort_by_key(|peer| Reverse((peer.departure, peer.entry.member.generation)));
+            gone.sort_by_key(|peer| Reverse(peer.departure()));
             present.into_iter().chain(gone).map(|peer| status(&self.context, peer)).collect()
         })
     }
@@ -182,6 +182,16 @@ impl Cluster {
     /// What the operator has to do, if a restored cluster and the one that it replaces are both running.
     pub fn restore_conflict(&self) -> Option<String> {
         self.context.restore_conflict()
+    }
+
+    /// What the operator has to do, if this node and others disagree about the removal of a member.
+    pub fn disputed_removal(&self) -> Option<String> {
+        removals::advice(&self.context)
+    }
+
+    /// Why this node must not serve, if its release cannot read the data of its cluster.
+    pub fn outdated(&self) -> Option<String> {
+        earlier_releases::outdated(&self.context)
     }
 
     /// Why a seed refuses this node, if one does. Another seed may have admitted it.

@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::clock::NodeClock;
-use crate::cluster::{Bootstrap, Cluster, ClusterOptions};
+use crate::cluster::{Bootstrap, Cluster, ClusterOptions, MembershipOptions};
 use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
 use crate::start::ClusterTasks;
@@ -117,6 +117,8 @@ pub(crate) struct Spec {
     pub(crate) engine: Memory,
     pub(crate) sync_time: Duration,
     pub(crate) legacy: Vec<RosterEntry>,
+    /// Its `bootstrap` is replaced by the one above.
+    pub(crate) membership: MembershipOptions,
 }
 
 impl Spec {
@@ -135,6 +137,7 @@ impl Spec {
             engine: Memory::new(),
             sync_time: SYNC_TIME,
             legacy: Vec::new(),
+            membership: MembershipOptions::default(),
         }
     }
 }
@@ -201,7 +204,8 @@ impl Net {
             connector: Arc::new(self.clone()),
             security: Security::Plain,
         };
-        let started = Cluster::start(options, spec.bootstrap, projections.clone(), network, clock, spec.seed);
+        let membership = MembershipOptions { bootstrap: spec.bootstrap, ..spec.membership };
+        let started = Cluster::start_with(options, membership, projections.clone(), network, clock, spec.seed);
         let (cluster, tasks) = started.await.unwrap();
         Member { cluster, projections, address, ahead_ms, tasks, writer }
     }
@@ -332,9 +336,12 @@ mod order;
 mod purging;
 mod quiet;
 mod regions;
+mod releases;
+mod removals;
 mod restores;
 mod seeds;
 mod separate_clusters;
 mod slow_disks;
 mod spreading;
 mod tokens;
+mod turnover;

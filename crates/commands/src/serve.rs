@@ -40,6 +40,10 @@ const FILE_VARIABLE: &str = "PLIMSOLL_CONFIG";
 const RESTORED: &str = "restored";
 const RESTORED_VARIABLE: &str = "PLIMSOLL_RESTORED";
 
+/// The flag for a node that has removed members although they were running.
+const REUNITE: &str = "reunite";
+const REUNITE_VARIABLE: &str = "PLIMSOLL_REUNITE";
+
 /// The flag that only validates the settings.
 const CHECK: &str = "check";
 
@@ -58,6 +62,7 @@ pub(crate) struct ServeArguments {
     tokens_file: Option<PathBuf>,
     flags: Vec<(&'static str, String)>,
     is_restored: bool,
+    reunites: bool,
     only_checks: bool,
 }
 
@@ -84,11 +89,20 @@ impl Args for ServeArguments {
                 "Start on a data directory that was restored from a disk snapshot. The votes in a snapshot are outdated, so the \
                  node joins the ledger as a new voter. Use it for the first start only. It is not needed after `plimsoll restore`.",
             );
+        let reunite = Arg::new(REUNITE)
+            .long(REUNITE)
+            .env(REUNITE_VARIABLE)
+            .action(ArgAction::SetTrue)
+            .help("Take back the members that this node has removed by mistake. Use it for one start only.")
+            .long_help(
+                "Take back the members that this node has removed while it was cut off from them. `plimsoll status` says when \
+                 that is needed. Both sides keep all their writes. Use it for one start only.",
+            );
         let check = Arg::new(CHECK)
             .long(CHECK)
             .action(ArgAction::SetTrue)
             .help("Validate the settings and the files that they name, then exit. This opens no data or ports, so it is safe while a node is running.");
-        SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, check]), |command, group| {
+        SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, reunite, check]), |command, group| {
             let settings = group.settings.iter().filter(|setting| setting.has_flag);
             command.args(settings.map(|setting| flag(setting).help_heading(group.heading)))
         })
@@ -126,7 +140,14 @@ impl FromArgMatches for ServeArguments {
         let flags = flags.filter_map(|setting| Some((setting.key, given(setting)?)));
         let is_restored = matches.get_flag(RESTORED);
         let [file, tokens_file] = [FILE, TOKENS_FILE].map(|name| matches.get_one(name).cloned());
-        Ok(Self { file, tokens_file, flags: flags.collect(), is_restored, only_checks: matches.get_flag(CHECK) })
+        Ok(Self {
+            file,
+            tokens_file,
+            flags: flags.collect(),
+            is_restored,
+            reunites: matches.get_flag(REUNITE),
+            only_checks: matches.get_flag(CHECK),
+        })
     }
 
     fn update_from_arg_matches(&mut self, _: &ArgMatches) -> Result<(), clap::Error> {
@@ -352,6 +373,7 @@ async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetr
         ValidationSetup::real(config).await?
     };
     setup.commit = version::COMMIT;
+    setup.reunites = arguments.reunites;
     let node = if runs_only_projections {
         tracing::info!(
             "running only the projection store: the ledger, the packages, the repositories and gRPC stay closed"
@@ -470,6 +492,7 @@ mod tests {
             tokens_file: None,
             flags: Vec::new(),
             is_restored: false,
+            reunites: false,
             only_checks: false,
         };
         let failure = load(&arguments, &[]).unwrap_err();

@@ -216,6 +216,11 @@ bugs! {
     /// A transition with an undo mark or an erasure is purged like any other. Breaks *undone*, and *erased* after a retry.
     /// Needs such a transition in an artifact that stays deleted for twice the retention.
     MarkPurged = "mark-purged",
+    /// A dead member counts like a living one for ever. Breaks *untended*. Needs members that die and are never forgotten.
+    DeadMemberCounts = "dead-member-counts",
+    /// A full roster ignores a departure that is new to it. Breaks *honest*.
+    /// Needs a full roster, and a member that joins and leaves while another is cut off.
+    DepartureDropped = "departure-dropped",
 }
 
 impl fmt::Display for Bug {

@@ -9,7 +9,7 @@ use futures_util::future::LocalBoxFuture;
 use futures_util::future::{OptionFuture, join as join_pair};
 use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
+use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks, MembershipOptions};
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::Network;
@@ -99,6 +99,9 @@ impl Node {
             entropy,
             commit,
             has_small_batches,
+            members_max,
+            reunites,
+            voter_replacement,
             ..
         } = setup;
         let setup = ValidationSetup {
@@ -110,6 +113,9 @@ impl Node {
             entropy,
             commit,
             has_small_batches,
+            members_max,
+            reunites,
+            voter_replacement,
             ..ValidationSetup::default()
         };
         boxed_start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
@@ -397,7 +403,12 @@ async fn join(
         told.http = http_address(local_addr, told.advertise.as_deref());
     }
     let has_seeds = !told.seeds.is_empty();
-    let starting = Cluster::start(told, setup.bootstrap, projections.clone(), network, clock.clone(), random.draw());
+    let mut membership = MembershipOptions::default();
+    membership.bootstrap = setup.bootstrap;
+    membership.grace = setup.voter_replacement.grace();
+    membership.members_max = setup.members_max.unwrap_or(membership.members_max);
+    membership.reunites = setup.reunites;
+    let starting = Cluster::start_with(told, membership, projections.clone(), network, clock.clone(), random.draw());
     let (cluster, tasks) = starting.await?;
     if options.has_test_controls && has_seeds && cluster.size() == 1 {
         meet_local_seeds(&cluster).await;

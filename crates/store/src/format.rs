@@ -8,6 +8,7 @@
 //! format 7 for those of version 5, which have attributes, and format 8 for those of version 6, which have amendments.
 
 use plimsoll_domain::projection::Fact;
+use plimsoll_wire::peer;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 use plimsoll_wire::record::{RecordError, v3, v4, v5, v6};
 use thiserror::Error;
@@ -39,6 +40,40 @@ pub(crate) fn needed_for(fact: &Fact) -> u64 {
         WITH_PLACES
     } else {
         OLDEST
+    }
+}
+
+/// Says in words what a fact has that needs its format. Older formats are of no interest: see [`Readers`].
+pub(crate) fn feature_of(fact: &Fact) -> Option<&'static str> {
+    if fact.amendments.has_erasures() {
+        Some("an erasure")
+    } else if !fact.amendments.is_empty() {
+        Some("an undo")
+    } else if v6::is_needed_for(fact) {
+        Some("a post with a limited token, or one transition id in two artifacts")
+    } else {
+        fact.transition().and_then(v5::new_field_of)
+    }
+}
+
+/// The releases that can read the facts of a format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Readers {
+    /// The oldest one to which a node can go back. Releases before 0.1.6 also depend on the events in the ledger, so they are not named.
+    pub release: &'static str,
+    /// The oldest version of the peer protocol that can replicate the facts.
+    pub protocol: u16,
+}
+
+impl Readers {
+    pub(crate) const fn of(format: u64) -> Self {
+        match format {
+            WITH_AMENDMENTS.. => Self { release: "0.1.9", protocol: peer::HAS_AMENDMENTS },
+            WITH_ATTRIBUTES => Self { release: "0.1.8", protocol: peer::HAS_ATTRIBUTES },
+            WITH_TITLES => Self { release: "0.1.6", protocol: peer::HAS_TITLES },
+            // Authors alone raise the format to 5, and earlier members get their facts without them.
+            _ => Self { release: "0.1.6", protocol: peer::OLDEST },
+        }
     }
 }
 

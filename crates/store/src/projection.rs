@@ -47,7 +47,7 @@ mod write_log;
 
 pub use anti_entropy::RangeSummary;
 pub use bookmark::{Bookmark, BookmarkWriter, NotABookmark, Portable};
-pub use closed_time::ClosedTime;
+pub use closed_time::{ClosedTime, FormerIds};
 pub use commit::client_writes::ARTIFACT_REFS_MAX;
 pub use commit::held_back::Series;
 pub use commit::losing_contents::REUSES_MAX;

@@ -26,12 +26,13 @@
 //! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
 //! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
 //! | 22 | facts of [version 5](crate::record::v5) |
-//! | 23 | facts of [version 6](crate::record::v6), the request [`compaction`], and tokens with prefixes |
+//! | 23 | facts of [version 6](crate::record::v6), the requests [`compaction`] and [`membership`], and tokens with prefixes |
 
 pub mod blobs;
 pub mod compaction;
 pub mod ledger;
 pub mod management;
+pub mod membership;
 pub mod v1;
 
 use bincode::config::{Configuration, Limit};
@@ -127,6 +128,9 @@ pub const HAS_AMENDMENTS: u16 = 23;
 
 /// The first version with tokens that are limited to prefixes.
 pub const HAS_PREFIXES: u16 = 23;
+
+/// From this version on nodes answer the requests of [`membership`], and report their missing files.
+pub const TELLS_MEMBERSHIP: u16 = 23;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

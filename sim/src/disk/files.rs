@@ -74,6 +74,13 @@ impl Files {
         Ok(())
     }
 
+    /// The names of the stored files: the ends of the digests of their bytes.
+    pub(crate) fn names(&self) -> io::Result<Vec<String>> {
+        let mut stored = Vec::new();
+        find_stored(self.folder.path(), &mut stored)?;
+        Ok(stored.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned())).collect())
+    }
+
     /// Changes a bit of one of the stored files, another one each time. Returns its name, the digest of its bytes; `None` without any file.
     ///
     /// # Errors

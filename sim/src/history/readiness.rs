@@ -8,6 +8,16 @@ pub(crate) struct Readiness {
     pub(crate) probes: Vec<Probe>,
     /// When the operator was done with a `leave` or a removal.
     pub(crate) changes_of_members: Vec<Duration>,
+    pub(crate) refused_leaves: Vec<RefusedLeave>,
+}
+
+/// A node that was told to leave, and has stayed.
+#[derive(Debug, Clone)]
+pub(crate) struct RefusedLeave {
+    pub(crate) node: u8,
+    pub(crate) asked: Duration,
+    pub(crate) told: Duration,
+    pub(crate) answer: String,
 }
 
 /// One `GET /cluster`.

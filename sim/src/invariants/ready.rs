@@ -144,7 +144,11 @@ mod tests {
             told: at,
             has_succeeded: at < second(40),
         };
-        let readiness = Readiness { probes: moments().map(probe).collect(), changes_of_members: Vec::new() };
+        let readiness = Readiness {
+            probes: moments().map(probe).collect(),
+            changes_of_members: Vec::new(),
+            ..Readiness::default()
+        };
         (readiness, moments().map(write).collect())
     }
 

@@ -14,6 +14,9 @@ pub(super) const ACK: &str = "workload.ack";
 /// `small_batches` of `[node]`.
 pub(super) const SMALL_BATCHES: &str = "small_batches";
 
+/// `members_max` of `[node]`.
+pub(super) const MEMBERS_MAX: &str = "members_max";
+
 /// The assertions on `ledger_outage`, one to a line.
 pub(super) const LEDGER_ASSERTIONS: &str = "assert.ledger_outage";
 
@@ -49,6 +52,11 @@ impl super::Scenario {
     /// The fraction of seeds in which the nodes work in tiny batches.
     pub(crate) fn small_batches(&self) -> f64 {
         self.settings.product.get(SMALL_BATCHES).and_then(|fraction| fraction.parse().ok()).unwrap_or_default()
+    }
+
+    /// A lower limit for the nodes' lists of members. With it, the run is judged as one in which nobody forgets a member.
+    pub(crate) fn members_max(&self) -> Option<usize> {
+        self.settings.product.get(MEMBERS_MAX)?.parse().ok()
     }
 
     /// How many actions the repairer of each node begins in a second.

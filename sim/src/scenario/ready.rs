@@ -10,7 +10,7 @@ pub struct Ready {
 }
 
 /// All of them.
-pub const READY: [Ready; 33] = [
+pub const READY: [Ready; 34] = [
     Ready { name: "three-regions", text: include_str!("../../scenarios/three-regions.toml") },
     Ready { name: "region-loss", text: include_str!("../../scenarios/region-loss.toml") },
     Ready { name: "flapping-link", text: include_str!("../../scenarios/flapping-link.toml") },
@@ -42,6 +42,7 @@ pub const READY: [Ready; 33] = [
     Ready { name: "concurrent-inits", text: include_str!("../../scenarios/concurrent-inits.toml") },
     Ready { name: "init-after-wipe", text: include_str!("../../scenarios/init-after-wipe.toml") },
     Ready { name: "revocations", text: include_str!("../../scenarios/revocations.toml") },
+    Ready { name: "untended", text: include_str!("../../scenarios/untended.toml") },
     Ready { name: "churn", text: include_str!("../../scenarios/churn.toml") },
     Ready { name: "repairs", text: include_str!("../../scenarios/repairs.toml") },
 ];

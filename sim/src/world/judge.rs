@@ -1,6 +1,7 @@
 //! The judge waits until the storm is over, nothing is posted any more, and all nodes are ready and equal; sees that each takes a
 //! write; and writes down what they show.
 
+mod copies;
 mod deployments;
 mod edits;
 mod git_logs;
@@ -68,6 +69,7 @@ pub(super) struct Found {
     pub(super) disagreements: Vec<String>,
     /// The problems that nodes still report once the cluster has healed.
     pub(super) false_alarms: Vec<String>,
+    pub(super) files_short_of_copies: Vec<String>,
     /// For how long after the last request the nodes were seen to differ, or not to be ready. `None` if that did not end.
     pub(super) unequal_for: Option<Duration>,
     /// When the latest look began that found them so.
@@ -128,6 +130,9 @@ impl Judge {
         sleep(self.plan.scenario.lasting).await;
         while self.history.clients_ended() < self.hosts.len() {
             sleep(PAUSE).await;
+        }
+        if self.plan.is_untended() {
+            self.count_copies().await;
         }
         let (begun, calm) = (now(), self.plan.scenario.calm);
         self.finish_init().await;

@@ -11,6 +11,7 @@ use tokio::time::{sleep, timeout};
 use crate::client::{Asking, ask};
 use crate::faults::Fault;
 use crate::history::History;
+use crate::history::readiness::RefusedLeave;
 use crate::host::Host;
 use crate::net::{HTTP_PORT, Weather, address_of};
 use crate::plan::Plan;
@@ -44,7 +45,7 @@ pub(super) async fn run(plan: Arc<Plan>, hosts: Arc<Vec<Host>>, weather: Weather
         match event.fault {
             Fault::Leave(host) => tasks.spawn(async move {
                 sleep(event.at).await;
-                leave(&hosts, &hosts[usize::from(host) - 1], &weather).await;
+                leave(&hosts, &hosts[usize::from(host) - 1], &weather, &history).await;
                 history.readiness().changes_of_members.push(now());
             }),
             Fault::Remove { host, member } => tasks.spawn(async move {
@@ -113,7 +114,7 @@ async fn go_on_without(founder: u8, hosts: &[Host], weather: &Weather, history: 
     history.seen().ledger.wrong.push(wrong);
 }
 
-async fn leave(hosts: &[Host], host: &Host, weather: &Weather) {
+async fn leave(hosts: &[Host], host: &Host, weather: &Weather, history: &History) {
     // A real node refuses this by the folders of its data directory, which a simulated node does not have.
     if host.has_closed_ledger() {
         return;
@@ -122,8 +123,14 @@ async fn leave(hosts: &[Host], host: &Host, weather: &Weather) {
     // Whether it has left may not be known for a while, so its disk is never restored.
     host.set_gone(&node);
     let asking = Asking { patience: PATIENCE, ..Asking::of(host.number, Method::POST, "/cluster/leave") };
-    let status = ask(weather, asking).await.ok().map(|answer| answer.status);
+    let asked = now();
+    let answer = ask(weather, asking).await;
+    let status = answer.as_ref().ok().map(|answer| answer.status);
     tracing::info!(host = host.number, status, "was let leave");
+    if status != Some(204) {
+        let answer = answer.map_or_else(|error| error.to_string(), |answer| answer.text);
+        history.readiness().refused_leaves.push(RefusedLeave { node: host.number, asked, told: now(), answer });
+    }
     let has_left = match status {
         Some(204) => true,
         Some(status) if status < 500 => false,

@@ -15,7 +15,7 @@ const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks. The promise may be
 /// followed by the first words of its message.
-const SEARCHES: [(&str, &str, usize, &str); 57] = [
+const SEARCHES: [(&str, &str, usize, &str); 59] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("conflict-without-asking", STANDARD, 40, "honest"),
@@ -73,6 +73,8 @@ const SEARCHES: [(&str, &str, usize, &str); 57] = [
     ("deletion-skipped", STANDARD, 40, "followed: missed deletion"),
     ("erased-comes-back", "repairs", 10, "erased: value came back"),
     ("mark-purged", "repairs", 10, "undone: purged with its amendments"),
+    ("dead-member-counts", "untended", 10, "untended"),
+    ("departure-dropped", "untended", 10, "honest"),
 ];
 
 fn run(scenario: &str, seed: usize, more: &[&str]) -> String {

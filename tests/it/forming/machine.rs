@@ -154,6 +154,11 @@ impl Machine {
         until("the node is ready", || self.is_ready());
     }
 
+    /// A node without a peer takes posts although it is not ready.
+    pub(super) fn until_ready_for_posts(&self) {
+        until("it takes posts", || self.status()["state"] == "ready");
+    }
+
     pub(super) fn is_ready(&self) -> bool {
         self.node().get("/readyz").status == 200
     }

@@ -95,14 +95,16 @@ impl BlobStore {
         if let Some(bucket) = &self.bucket {
             return bucket.has(tenant, blob).await.unwrap_or(false);
         }
-        let mut members = placement::others(&cluster.context, &blob.digest).into_iter();
-        let is_alone = members.len() == 0;
+        let mut members = placement::others(&cluster.context, &blob.digest);
+        // Each attempt to reach one of them would use up seconds. It fetches its files itself if it comes back.
+        members.retain(|node| !placement::is_down(&cluster.context, *node));
+        let mut members = members.into_iter();
         let mut kept = 0;
         while kept < cluster.copies && members.len() > 0 {
             let sending = members.by_ref().take(cluster.copies - kept).map(|node| self.hand_to(node, tenant, blob));
             kept += join_all(sending).await.into_iter().filter(|replica| *replica == Replica::Kept).count();
         }
-        is_alone || kept > 0
+        kept > 0 || placement::is_alone(&cluster.context)
     }
 
     async fn hand_to(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> Replica {

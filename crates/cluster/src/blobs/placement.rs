@@ -8,31 +8,51 @@ use std::collections::BTreeSet;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_wire::peer::HAS_LEDGER;
+use plimsoll_wire::peer::management::Files;
 
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
 
-/// All members that can store blobs, owners first.
-pub(super) fn all(context: &Context, digest: &Digest) -> Vec<NodeId> {
-    let members = context.roster.view(|peers| {
-        let members = peers.values().filter(|peer| !peer.entry.gone).map(|peer| &peer.entry.member);
-        let members = members.filter(|member| member.versions.newest >= HAS_LEDGER);
-        members.map(|member| (member.node, member.region.clone())).collect::<Vec<_>>()
-    });
+/// The living members that keep blobs, including this node. A member that is long dead is no copy, so the next one takes its place.
+pub(super) fn keepers(context: &Context) -> Vec<(NodeId, Region)> {
     let here = context.roster.here();
-    ranked(members.into_iter().chain([(here.node, here.region.clone())]).collect(), digest)
+    let mut keepers = vec![(here.node, here.region.clone())];
+    context.roster.view(|peers| {
+        let members = peers.values().filter(|peer| context.is_living(peer) && keeps_blobs(peer));
+        keepers.extend(members.map(|peer| (peer.entry.member.node, peer.entry.member.region.clone())));
+    });
+    keepers
+}
+
+/// Counts the members that would keep blobs if all were alive, including this node.
+pub(super) fn count_with_dead(context: &Context) -> usize {
+    context.roster.count_members(keeps_blobs) as usize
+}
+
+/// Whether no other member could ever take a copy. If there is one, its death does not make a single copy enough.
+pub(super) fn is_alone(context: &Context) -> bool {
+    context.roster.count_members(|peer| peer.entry.member.versions.newest >= HAS_LEDGER) == 1
+}
+
+fn keeps_blobs(peer: &Peer) -> bool {
+    peer.entry.member.versions.newest >= HAS_LEDGER && peer.files != Files::NotKept
+}
+
+/// The [`keepers`] in their order for a blob, owners first.
+pub(super) fn all(context: &Context, digest: &Digest) -> Vec<NodeId> {
+    ranked(keepers(context), digest)
 }
 
 /// The same order without this node, and with members that are down last.
 pub(super) fn others(context: &Context, digest: &Digest) -> Vec<NodeId> {
-    let is_down = |node: &NodeId| {
-        let is_down = |peer: &Peer| peer.link.is_none() && peer.liveness == Liveness::Down;
-        context.roster.peer(*node, is_down).unwrap_or(true)
-    };
     let mut others = all(context, digest);
     others.retain(|node| *node != context.node());
-    others.sort_by_key(is_down);
+    others.sort_by_key(|node| is_down(context, *node));
     others
+}
+
+pub(super) fn is_down(context: &Context, node: NodeId) -> bool {
+    context.roster.peer(node, |peer| peer.link.is_none() && peer.liveness == Liveness::Down).unwrap_or(true)
 }
 
 /// Members in their order for a digest: the first of each region before all others.
@@ -66,6 +86,18 @@ mod tests {
             kept[usize::try_from(ranked[0].number()).unwrap()] += 1;
         }
         assert!(kept.iter().all(|kept| (60..140).contains(kept)), "{kept:?}");
+    }
+
+    /// So no copy becomes surplus because a member has died.
+    #[test]
+    fn the_living_owners_of_a_blob_stay_owners_when_a_member_dies() {
+        for number in 0..200_u64 {
+            let owners =
+                |members| Vec::from_iter(ranked(members, &Digest::of(&number.to_be_bytes())).into_iter().take(3));
+            let dead = NodeId::new(number % 7);
+            let after = owners(members(7).into_iter().filter(|(node, _)| *node != dead).collect());
+            assert!(owners(members(7)).iter().all(|node| *node == dead || after.contains(node)));
+        }
     }
 
     #[test]

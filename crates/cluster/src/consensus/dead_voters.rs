@@ -9,6 +9,8 @@ use std::time::Duration;
 use plimsoll_domain::id::SeatId;
 use tokio::time::Instant;
 
+use crate::options::MembershipOptions;
+
 /// The longest time between two polls of a leader that runs. A round may wait for three timeouts of RPCs, and for a commit.
 const POLL_GAP_MAX: Duration = Duration::from_secs(35);
 
@@ -22,7 +24,17 @@ pub enum VoterReplacement {
 
 impl Default for VoterReplacement {
     fn default() -> Self {
-        Self::After(Duration::from_secs(60))
+        Self::After(MembershipOptions::GRACE_USUAL)
+    }
+}
+
+impl VoterReplacement {
+    /// The time after which a member counts as dead for long, whether or not its vote moves.
+    pub const fn grace(self) -> Duration {
+        match self {
+            Self::After(grace) => grace,
+            Self::Never => MembershipOptions::GRACE_USUAL,
+        }
     }
 }
 

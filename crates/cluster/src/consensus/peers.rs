@@ -50,6 +50,11 @@ pub trait Peers: Send + Sync + 'static {
         true
     }
 
+    /// Whether a member has been dead for longer than the grace period.
+    fn is_long_dead(&self, _: NodeId) -> bool {
+        false
+    }
+
     /// Sends large packets to a node and back, on the connection of the RPCs. If the network drops them, that connection stalls.
     fn echo(&self, _: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(std::future::ready(()))

@@ -177,8 +177,9 @@ impl Shared {
     }
 
     pub(super) fn lacks_voters(&self, seat: &Seat) -> bool {
+        let could_vote = |node: NodeId| self.peers.runs_ledger(node) && !self.peers.is_long_dead(node);
         !seat.has_several_committed_voters()
-            && self.peers.members().iter().filter(|(node, _)| self.peers.runs_ledger(*node)).count() >= VOTERS
+            && self.peers.members().iter().filter(|(node, _)| could_vote(*node)).count() >= VOTERS
             && self.ledger().applied().is_ok_and(|applied| applied.events == 0)
     }
 

@@ -125,6 +125,8 @@ struct Table {
     members: BTreeMap<NodeId, Region>,
     /// The members that are up, and could lead.
     fit: BTreeSet<NodeId>,
+    /// The members that are long dead. They are not about to get a vote.
+    long_dead: BTreeSet<NodeId>,
     /// The voters that have not answered for the whole grace period.
     dead: BTreeSet<SeatId>,
     leader: SeatId,
@@ -149,11 +151,13 @@ impl Table {
         let mut reported = shared.reported_seats.get();
         reported.insert(shared.node, Some(leader.id.seat));
         let voters = leader.voters();
+        let members = BTreeMap::from_iter(shared.peers.members());
         Self {
             seats: leader.seats(),
             voters: voters.all().into_keys().collect(),
             caught_up: caught_up.map(|(seat, _)| seat).chain([leader.id.seat]).collect(),
-            members: shared.peers.members().into_iter().collect(),
+            long_dead: members.keys().copied().filter(|node| shared.peers.is_long_dead(*node)).collect(),
+            members,
             fit,
             dead: BTreeSet::new(),
             leader: leader.id.seat,
@@ -182,8 +186,15 @@ impl Table {
         if self.is_joint || self.voters.len() != VOTERS || occupied.len() != self.seats.len() {
             return false;
         }
-        let regions = BTreeSet::from_iter(occupied.values().map(|node| &self.members[node]));
+        let regions = BTreeSet::from_iter(self.possible_voters(&occupied).map(|node| &self.members[node]));
         self.regions_of_voters(&occupied).len() == regions.len().min(VOTERS)
+    }
+
+    /// The members that vote, or could soon.
+    fn possible_voters<'a>(&self, occupied: &'a BTreeMap<SeatId, NodeId>) -> impl Iterator<Item = &'a NodeId> {
+        let could_vote =
+            |(seat, node): &(&SeatId, &NodeId)| self.voters.contains(seat) || !self.long_dead.contains(node);
+        occupied.iter().filter(could_vote).map(|(_, node)| node)
     }
 
     fn regions_of_voters(&self, occupied: &BTreeMap<SeatId, NodeId>) -> BTreeSet<&Region> {
@@ -227,7 +238,7 @@ impl Table {
         let mut regions = BTreeSet::new();
         let (first_in_region, others): (Vec<SeatId>, Vec<SeatId>) =
             candidates.partition(|seat| regions.insert(&self.members[&occupied[seat]]));
-        let count = if occupied.len() < VOTERS { 1 } else { VOTERS };
+        let count = if self.possible_voters(occupied).count() < VOTERS { 1 } else { VOTERS };
         let chosen: Vec<SeatId> = first_in_region.into_iter().chain(others).take(count).collect();
         let chosen = match chosen[..] {
             // A learner is catching up to replace a lost disk. Until then three voters stay, so that each write is on two disks.
@@ -259,7 +270,8 @@ impl Table {
     /// Whether a voter seems abandoned, while a member has not reported yet and is not in the Raft membership either.
     fn awaits_unknown_member(&self) -> bool {
         let is_known = |node| self.reported.contains_key(node) || self.seats.values().any(|known| known == node);
-        !self.members.keys().all(is_known) && self.voters.iter().any(|voter| self.occupant(*voter).is_none())
+        let mut living = self.members.keys().filter(|node| !self.long_dead.contains(node));
+        !living.all(is_known) && self.voters.iter().any(|voter| self.occupant(*voter).is_none())
     }
 
     /// Asserts that a change is safe. This holds for every table, regardless of the peers' reports.

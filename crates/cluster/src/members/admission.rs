@@ -1,7 +1,5 @@
 //! The checks of the handshake. Both ends of a new connection run them on the other's `Hello`.
 
-use std::time::Duration;
-
 use plimsoll_domain::id::{ClusterId, NodeId};
 use plimsoll_wire::peer::HAS_CLUSTER_ID;
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, RosterEntry, Versions};
@@ -10,11 +8,12 @@ use crate::context::Context;
 use crate::members::cluster_id::{Claim, common};
 use crate::members::duplicate_nodes;
 use crate::members::failure_detector::input::Input;
+use crate::members::removals::{self, Disputed};
 use crate::members::rivals::Lineage;
 use crate::members::roster::{Liveness, Peer};
-
-/// A member that has been silent for this long may be evicted from a full roster.
-const DEAD_AFTER: Duration = Duration::from_secs(60);
+use crate::members::standing::Standing;
+use crate::net::link::LinkError;
+use crate::projection::earlier_releases;
 
 /// Checks a peer's name, id and protocol versions. Returns the version to speak.
 pub(crate) async fn admit(context: &Context, hello: &Hello) -> Result<u16, HelloRefusal> {
@@ -24,11 +23,14 @@ pub(crate) async fn admit(context: &Context, hello: &Hello) -> Result<u16, Hello
 }
 
 /// The caller's side of admission. Returns the node that has answered.
-pub(crate) async fn accept_called(context: &Context, hello: Hello) -> Result<NodeId, HelloRefusal> {
-    admit(context, &hello).await?;
-    check_cluster_without_id(context, &hello)?;
+pub(crate) async fn accept_called(context: &Context, hello: Hello) -> Result<NodeId, LinkError> {
     let node = hello.member.node;
-    make_room(context, node)?;
+    admit(context, &hello).await.map_err(LinkError::Unwelcome)?;
+    check_cluster_without_id(context, &hello).map_err(LinkError::Unwelcome)?;
+    removals::check(context, &hello).map_err(|Disputed| LinkError::Disputed)?;
+    make_room(context, node).map_err(LinkError::Unwelcome)?;
+    // Only this direction shows that the peer admits this node.
+    context.refusals.clear(&hello.member.peer);
     record_peer(context, hello);
     Ok(node)
 }
@@ -47,8 +49,9 @@ fn check_hello(context: &Context, hello: &Hello) -> Result<u16, HelloRefusal> {
         return Err(HelloRefusal::SameNode);
     }
     context.roster.admits(hello.member.node)?;
-    let Versions { oldest, newest } = here.versions;
-    here.versions.common(hello.member.versions).ok_or(HelloRefusal::NoCommonVersion { oldest, newest })
+    let versions = earlier_releases::accepted_versions(context);
+    let Versions { oldest, newest } = versions;
+    versions.common(hello.member.versions).ok_or(HelloRefusal::NoCommonVersion { oldest, newest })
 }
 
 /// Adds an admitted peer, and the members that it knows, to the roster.
@@ -70,14 +73,9 @@ pub(crate) fn record_peer(context: &Context, hello: Hello) {
 
 /// Evicts a dead member if the roster is full.
 pub(crate) fn make_room(context: &Context, newcomer: NodeId) -> Result<(), HelloRefusal> {
-    if context.roster.make_room(newcomer, |peer| is_dead(context, peer)) { Ok(()) } else { Err(HelloRefusal::Full) }
-}
-
-fn is_dead(context: &Context, peer: &Peer) -> bool {
-    let is_alive = peer.link.is_some() || peer.calls() || peer.liveness != Liveness::Down;
-    let last_seen = peer.last_seen.unwrap_or_default().max(context.clock.started_at());
-    let silent = context.clock.time().get().saturating_sub(last_seen.get());
-    !is_alive && Duration::from_nanos(silent) >= DEAD_AFTER
+    // Other members may still reach one that is not down.
+    let is_dead = |peer: &Peer| context.standing(peer) == Standing::LongDead && peer.liveness == Liveness::Down;
+    if context.roster.make_room(newcomer, is_dead) { Ok(()) } else { Err(HelloRefusal::Full) }
 }
 
 /// Decides the cluster id of this node and a caller, or refuses the caller: see [`super::cluster_id`].

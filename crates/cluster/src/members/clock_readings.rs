@@ -75,7 +75,7 @@ fn interval(context: &Context, sample: Option<Sample>) -> Duration {
     let now = context.clock.read();
     let agrees = |reading: Reading| reading.step.is_none() && reading.time.least().abs() <= context.options.drift_max;
     let clocks_agree = now.step.is_none() && sample.and_then(|sample| current(sample, now)).is_some_and(agrees);
-    if clocks_agree { IDLE_INTERVAL_MIN.max(INTERVAL * context.roster.size()) } else { INTERVAL }
+    if clocks_agree { IDLE_INTERVAL_MIN.max(INTERVAL * context.count_living()) } else { INTERVAL }
 }
 
 /// The clocks of the members that are connected.

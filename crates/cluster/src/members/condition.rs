@@ -3,12 +3,13 @@
 //! From protocol 20 on the answer is a [`Report`], which also shows whether the settings or the managed tokens of the member differ.
 
 use std::convert::Infallible;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
-use plimsoll_wire::peer::management::{AskReport, Frame as _, Report};
+use plimsoll_wire::peer::management::{AskReport, Files, Report};
 use plimsoll_wire::peer::v1::{Condition, PostsRefused, decode_condition, encode_condition};
 use plimsoll_wire::peer::{MANAGES_TOKENS, TELLS_CONDITION};
 use tokio::time::{sleep, timeout};
@@ -52,6 +53,13 @@ pub(crate) async fn report(context: &Context, ask: AskReport) -> Report {
     }
 }
 
+pub(crate) fn files(context: &Context) -> Files {
+    if context.runs_without_ledger.load(Ordering::Relaxed) {
+        return Files::NotKept;
+    }
+    Files::Missing(context.missing_files.load(Ordering::Relaxed))
+}
+
 pub(crate) fn current(context: &Context) -> Condition {
     let refuses_posts = match context.projections.fence() {
         Some(Fence::Clock) => Some(PostsRefused::WrongClock),
@@ -77,7 +85,7 @@ pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) ->
             ledger_members::learn(context, link, node).await;
         }
         sleep(interval).await;
-        interval = (interval * 2).min(INTERVAL_MIN.max(INTERVAL_PER_MEMBER * context.roster.size()));
+        interval = (interval * 2).min(INTERVAL_MIN.max(INTERVAL_PER_MEMBER * context.count_living()));
     }
 }
 
@@ -102,14 +110,18 @@ pub(crate) async fn refresh_all(context: &Context) {
 async fn refresh(context: &Context, link: &Link, node: NodeId, settings: u64) -> Result<(), LinkError> {
     if link.version() >= MANAGES_TOKENS {
         let compared = context.settings.hashes();
-        let ask = AskReport { settings };
-        let mut report = link.ask_for(Endpoint::Report, ask.encode(), ANSWER_TIME_MAX, Report::decode).await?;
+        let ask = AskReport { settings }.encode_for(link.version());
+        let (mut report, files) =
+            link.ask_for(Endpoint::Report, ask, ANSWER_TIME_MAX, Report::decode_with_files).await?;
         if report.settings.is_empty() {
             // The member has what this node had when it asked. That no longer means "equal" once this node changes a setting.
             report.settings = compared;
         }
         let has_other_tokens = report.tokens != context.tokens.read().set.summary().total();
-        context.roster.update(node, |peer| peer.report = report);
+        context.roster.update(node, |peer| {
+            peer.report = report;
+            peer.files = files;
+        });
         if has_other_tokens {
             replication::fetch(context, link).await?;
         }

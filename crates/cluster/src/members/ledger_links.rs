@@ -22,6 +22,7 @@ use crate::consensus::{Asking, Peers, Timing, Unanswered};
 use crate::context::Context;
 use crate::members::link_pool::{LinkPool, Slot, Turn};
 use crate::members::roster::{Liveness, Peer};
+use crate::members::standing::Standing;
 use crate::mutex::lock;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
@@ -314,6 +315,10 @@ impl Peers for LedgerLinks {
             peer.link.is_some() || peer.liveness != Liveness::Down || peer.heard_at.elapsed() < HEARD_LATELY
         };
         self.context.roster.peer(node, may_be_up) == Some(true)
+    }
+
+    fn is_long_dead(&self, node: NodeId) -> bool {
+        self.context.roster.peer(node, |peer| self.context.standing(peer)) == Some(Standing::LongDead)
     }
 
     fn echo(&self, node: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {

@@ -7,6 +7,7 @@ use plimsoll_wire::peer::v1::HelloRefusal;
 use tokio::time::Instant;
 
 use crate::context::Context;
+use crate::members::removals;
 use crate::members::rivals::Lineage;
 use crate::members::roster::Peer;
 use crate::net::link::{HANDSHAKE_TIMEOUT, LinkError};
@@ -62,6 +63,10 @@ impl Outage {
                 LinkError::SharedAddress.to_string()
             }
             LinkError::Refused(HelloRefusal::Yourself) => LinkError::AnotherNode.to_string(),
+            // The usual text advises an empty data directory.
+            LinkError::Refused(HelloRefusal::Gone) if !context.lifecycle.has_left() => {
+                "it has removed this node".to_owned()
+            }
             error => error.to_string(),
         };
         let is_due = self.logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL);
@@ -89,12 +94,15 @@ impl Outage {
             LinkError::Refused(refusal) => {
                 match refusal {
                     HelloRefusal::SameNode => context.fence_identity(address),
-                    HelloRefusal::Gone => context.fence_gone(),
+                    HelloRefusal::Gone => removals::record_removal(context, address),
+                    HelloRefusal::NoCommonVersion { oldest, .. } if *oldest > context.options.versions.newest => {
+                        context.refusals.newer_nodes.record(address);
+                    }
                     _ => {}
                 }
                 REFUSED_BACKOFF
             }
-            LinkError::Key(_) => BACKOFF_MAX,
+            LinkError::Key(_) | LinkError::Disputed => BACKOFF_MAX,
             _ => self.backoff(),
         }
     }

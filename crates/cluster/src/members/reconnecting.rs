@@ -132,8 +132,8 @@ async fn accept(context: &Context, node: NodeId, made: Result<(Link, Hello), Lin
     let (link, hello) = made?;
     match admission::accept_called(context, hello).await {
         Ok(found) if found == node => Ok(link),
-        Ok(_) | Err(HelloRefusal::Yourself) => Err(LinkError::AnotherNode),
-        Err(refusal) => Err(LinkError::Unwelcome(refusal)),
+        Ok(_) | Err(LinkError::Unwelcome(HelloRefusal::Yourself)) => Err(LinkError::AnotherNode),
+        Err(error) => Err(error),
     }
 }
 
@@ -157,6 +157,7 @@ async fn hold(context: &Arc<Context>, connection: Connection, node: NodeId, addr
         () = superseded(context, node, link.process().generation) => LinkError::Superseded,
         error = following::run(context, &link, node) => error,
         never = roster_sync::keep_telling(context, &link) => match never {},
+        never = roster_sync::keep_learning(context, &link) => match never {},
         never = offer_tunnels(context, &link, node) => match never {},
         never = keep_sampling(context, &link, node) => match never {},
         never = condition::keep_asking(context, &link, node) => match never {},

@@ -2,12 +2,16 @@
 //!
 //! Entries survive restarts. A member that is down remains a member, and one that has left or was removed is remembered as *gone*.
 //! Rosters merge entry by entry, in any order: gone is final, and otherwise the greater generation wins.
+//!
+//! The list has a limit. To make room, gone members move to the [`FormerMembers`], which keep little more than their ids.
 
 mod departures;
+mod eviction;
+mod former;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use plimsoll_domain::checked_clock::Reading;
 use plimsoll_domain::id::NodeId;
@@ -15,11 +19,14 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{ClockFilter, Moment, Offset, Skew};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::management::Report;
-use plimsoll_wire::peer::v1::{HelloRefusal, Member, ROSTER_MAX, RosterEntry, Wanted};
+use plimsoll_wire::peer::management::{Files, Report};
+use plimsoll_wire::peer::v1::{HelloRefusal, Member, RosterEntry, Wanted};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+pub(crate) use self::departures::Departures;
+use self::departures::Membership;
+pub(crate) use self::former::FormerMembers;
 use crate::mutex::lock;
 use crate::net::link::Link;
 use crate::net::transport::Tunnel;
@@ -95,6 +102,8 @@ pub(crate) struct Peer {
     pub(crate) time: Option<Sample>,
     /// Its latest report (`condition`), cleared with the connection.
     pub(crate) report: Report,
+    /// What it last reported about the files of packages (`condition`).
+    pub(crate) files: Files,
     /// All facts that it had stamped by then are here. Never goes back (`feed_in`).
     as_of: Option<Moment>,
     /// All facts that it has stamped up to this time are here, and it stamps no more as early (`feed_in`).
@@ -109,16 +118,14 @@ pub(crate) struct Peer {
     pub(crate) last_seen: Option<UnixNanos>,
     /// The same by the steady clock, or else when this node learned of it.
     pub(crate) heard_at: Instant,
+    /// For how long it had been absent when this node learned of it, according to other members (`standing`).
+    pub(crate) absent_before: Duration,
     /// Whether another node answers at its address (`reconnecting`).
     pub(crate) is_replaced: bool,
     /// Its latest error, for operators (set by `reconnecting`, cleared by `feed_in` too).
     pub(crate) trouble: Option<String>,
-    /// The roster's `departures` at the start of the latest complete reconciliation with it (`data_of_departed`).
-    reconciled_departures: u64,
-    /// The roster's `departures` when this node learned that it is gone, or 0 if that was before the start.
-    pub(crate) departure: u64,
-    /// Whether it is gone, and all its surviving facts are here (`data_of_departed`).
-    is_collected: bool,
+    /// Whether this node may lack facts that a departure has left behind. Only `departures` changes it.
+    membership: Membership,
 }
 
 impl Peer {
@@ -139,6 +146,7 @@ impl Peer {
             clock: ClockFilter::default(),
             time: None,
             report: Report::default(),
+            files: Files::default(),
             as_of: None,
             promised: None,
             fetched: Watermark::default(),
@@ -146,18 +154,12 @@ impl Peer {
             compared_wall_ahead: Skew::default(),
             last_seen: None,
             heard_at: Instant::now(),
+            absent_before: Duration::ZERO,
             is_replaced: false,
             has_stamps_ahead: false,
             trouble: None,
-            reconciled_departures: 0,
-            departure: 0,
-            is_collected: false,
+            membership: Membership::Present { reconciled: 0 },
         }
-    }
-
-    /// Whether it may have stamped facts that other members have and this node lacks.
-    pub(crate) fn counts_for_staleness(&self) -> bool {
-        !self.entry.gone || (!self.is_collected && !planted::has(Bug::DepartedUncounted))
     }
 
     /// Whether it has a connection to this node.
@@ -186,14 +188,47 @@ impl Peer {
 #[derive(Debug)]
 pub(crate) struct Roster {
     here: Member,
-    peers: Mutex<BTreeMap<NodeId, Peer>>,
-    /// How many members have gone, as far as this node knows. Written under the lock of the peers.
-    departures: AtomicU64,
-    /// Whether this node was restored, and other members may have facts that it has lost. That counts as a departure: of its former self.
-    lacks_own_facts: AtomicBool,
+    state: Mutex<State>,
     changed: watch::Sender<()>,
     entries_changed: watch::Sender<()>,
     acknowledged: watch::Sender<()>,
+}
+
+#[derive(Debug)]
+struct State {
+    peers: BTreeMap<NodeId, Peer>,
+    /// The most entries, including this node's own.
+    limit: usize,
+    departures: Departures,
+}
+
+impl State {
+    /// Merges the entry of another node, and returns whether that has changed anything.
+    fn merge(&mut self, entry: RosterEntry) -> bool {
+        let node = entry.member.node;
+        if self.departures.former.contains(node) {
+            return self.departures.former.insert((&entry).into());
+        }
+        if let Some(peer) = self.peers.get_mut(&node) {
+            let joined = join(&peer.entry, &entry);
+            let is_changed = joined != peer.entry;
+            peer.entry = joined;
+            self.departures.count_if_gone(peer);
+            return is_changed;
+        }
+        if self.is_full() && entry.gone && planted::has(Bug::DepartureDropped) {
+            self.departures.former.insert((&entry).into());
+            return false;
+        }
+        if self.is_full() && !self.evict_gone() {
+            // A member that runs will call this node, and then takes the place of a dead one.
+            return entry.gone && self.departures.count_unlisted((&entry).into());
+        }
+        let mut peer = Peer::new(entry);
+        self.departures.count_if_gone(&mut peer);
+        self.peers.insert(node, peer);
+        true
+    }
 }
 
 /// Whether merging changed anything.
@@ -205,19 +240,16 @@ pub(crate) enum Merged {
 
 impl Roster {
     /// Restores the stored roster of node `here`.
-    pub(crate) fn new(here: Member, stored: Vec<RosterEntry>) -> Self {
-        let others = stored.into_iter().filter(|entry| entry.member.node != here.node);
-        let peers: BTreeMap<_, _> = others.map(|entry| (entry.member.node, Peer::new(entry))).collect();
-        let gone = peers.values().filter(|peer| peer.entry.gone).count();
-        Self {
+    pub(crate) fn new(here: Member, stored: Vec<RosterEntry>, former: FormerMembers, limit: usize) -> Self {
+        let roster = Self {
             here,
-            peers: Mutex::new(peers),
-            departures: AtomicU64::new(gone as u64),
-            lacks_own_facts: AtomicBool::new(false),
+            state: Mutex::new(State { peers: BTreeMap::new(), limit, departures: Departures::new(former) }),
             changed: watch::Sender::new(()),
             entries_changed: watch::Sender::new(()),
             acknowledged: watch::Sender::new(()),
-        }
+        };
+        roster.merge(stored);
+        roster
     }
 
     /// This node.
@@ -225,18 +257,24 @@ impl Roster {
         &self.here
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        lock(&self.peers)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
     }
 
     /// Reads all peers, including those that are gone.
     pub(crate) fn view<T>(&self, read: impl FnOnce(&BTreeMap<NodeId, Peer>) -> T) -> T {
-        read(&self.lock())
+        read(&self.lock().peers)
+    }
+
+    /// The same, together with the departures at that moment.
+    pub(crate) fn view_with_departures<T>(&self, read: impl FnOnce(&BTreeMap<NodeId, Peer>, &Departures) -> T) -> T {
+        let state = self.lock();
+        read(&state.peers, &state.departures)
     }
 
     /// Counts the members that match, including this node.
     pub(crate) fn count_members(&self, matches: impl Fn(&Peer) -> bool) -> u32 {
-        let others = self.lock().values().filter(|peer| !peer.entry.gone && matches(peer)).count();
+        let others = self.lock().peers.values().filter(|peer| !peer.entry.gone && matches(peer)).count();
         u32::try_from(others + 1).unwrap_or(u32::MAX)
     }
 
@@ -247,7 +285,7 @@ impl Roster {
 
     /// Whether this node knows no other, not even one that is gone.
     pub(crate) fn is_empty(&self) -> bool {
-        self.lock().is_empty()
+        self.lock().peers.is_empty()
     }
 
     /// Whether a node is known, and is in another region.
@@ -256,11 +294,11 @@ impl Roster {
     }
 
     pub(crate) fn link(&self, node: NodeId) -> Option<Link> {
-        self.lock().get(&node)?.link.clone()
+        self.lock().peers.get(&node)?.link.clone()
     }
 
     pub(crate) fn links(&self) -> Vec<(NodeId, Link)> {
-        self.lock().iter().filter_map(|(node, peer)| Some((*node, peer.link.clone()?))).collect()
+        self.lock().peers.iter().filter_map(|(node, peer)| Some((*node, peer.link.clone()?))).collect()
     }
 
     pub(crate) fn set_last_seen(&self, node: NodeId, now: UnixNanos) {
@@ -271,16 +309,16 @@ impl Roster {
     }
 
     pub(crate) fn take_tunnel(&self, node: NodeId) -> Option<Tunnel> {
-        self.lock().get_mut(&node)?.tunnel.take()
+        self.lock().peers.get_mut(&node)?.tunnel.take()
     }
 
     pub(crate) fn peer<T>(&self, node: NodeId, read: impl FnOnce(&Peer) -> T) -> Option<T> {
-        self.lock().get(&node).map(read)
+        self.lock().peers.get(&node).map(read)
     }
 
     /// Updates a peer without waking any task.
     pub(crate) fn update(&self, node: NodeId, update: impl FnOnce(&mut Peer)) {
-        if let Some(peer) = self.lock().get_mut(&node) {
+        if let Some(peer) = self.lock().peers.get_mut(&node) {
             let before = (peer.entry.gone, peer.entry.member.generation);
             update(peer);
             debug_assert_eq!((peer.entry.gone, peer.entry.member.generation), before, "only a merge changes an entry");
@@ -320,90 +358,44 @@ impl Roster {
         self.acknowledged.subscribe()
     }
 
-    /// All entries, this node's own first.
+    /// All entries. This node's own is first, and gone members are last, in the order in which they went. A node that merges them then
+    /// evicts them in the same order.
     pub(crate) fn entries(&self) -> Vec<RosterEntry> {
         let here = RosterEntry { member: self.here.clone(), gone: false };
-        let peers = self.lock();
-        std::iter::once(here).chain(peers.values().map(|peer| peer.entry.clone())).collect()
+        let state = self.lock();
+        let mut peers = Vec::from_iter(state.peers.values());
+        peers.sort_by_key(|peer| peer.departure());
+        std::iter::once(here).chain(peers.into_iter().map(|peer| peer.entry.clone())).collect()
     }
 
-    /// Merges another roster. New entries that do not fit are left out.
+    /// Merges another roster. Members that do not fit are left out.
     pub(crate) fn merge(&self, entries: impl IntoIterator<Item = RosterEntry>) -> Merged {
-        let mut merged = Merged::Same;
-        let mut peers = self.lock();
-        for entry in entries {
-            let node = entry.member.node;
-            if node == self.here.node {
-                continue;
-            }
-            if peers.len() + 1 >= ROSTER_MAX && !peers.contains_key(&node) && !entry.gone {
-                evict_oldest_gone(&mut peers);
-            }
-            let is_full = peers.len() + 1 >= ROSTER_MAX;
-            match peers.get_mut(&node) {
-                None if is_full => {}
-                None => {
-                    self.departures.fetch_add(entry.gone.into(), Ordering::Relaxed);
-                    peers.insert(node, Peer::new(entry));
-                    merged = Merged::Changed;
-                }
-                Some(peer) => {
-                    let joined = join(&peer.entry, &entry);
-                    if joined != peer.entry {
-                        if joined.gone && !peer.entry.gone {
-                            peer.departure = self.departures.fetch_add(1, Ordering::Relaxed) + 1;
-                        }
-                        peer.entry = joined;
-                        merged = Merged::Changed;
-                    }
-                }
-            }
+        let mut is_changed = false;
+        let mut state = self.lock();
+        for entry in entries.into_iter().filter(|entry| entry.member.node != self.here.node) {
+            is_changed |= state.merge(entry);
         }
-        self.check(&peers);
-        drop(peers);
-        if merged == Merged::Changed {
-            self.entries_changed.send_replace(());
-            self.changed.send_replace(());
+        self.check(&state);
+        drop(state);
+        if !is_changed {
+            return Merged::Same;
         }
-        merged
-    }
-
-    /// Evicts a gone or dead member if the roster is full, and returns whether the newcomer fits. A dead member may join again
-    /// later.
-    pub(crate) fn make_room(&self, newcomer: NodeId, is_dead: impl Fn(&Peer) -> bool) -> bool {
-        let mut peers = self.lock();
-        if peers.contains_key(&newcomer) || peers.len() + 1 < ROSTER_MAX {
-            return true;
-        }
-        evict_oldest_gone(&mut peers);
-        if peers.len() + 1 < ROSTER_MAX {
-            return true;
-        }
-        let dead = peers.iter().filter(|(_, peer)| is_dead(peer));
-        let rank = |peer: &Peer| (!peer.is_replaced, peer.last_seen, peer.entry.member.generation);
-        let Some(node) = dead.min_by_key(|(_, peer)| rank(peer)).map(|(node, _)| *node) else { return false };
-        peers.remove(&node);
-        self.check(&peers);
-        drop(peers);
-        tracing::warn!(
-            peer = %node,
-            "the cluster has its limit of {ROSTER_MAX} members: a new one replaced a member that was down for long. \
-             Remove dead members with `plimsoll cluster forget`"
-        );
+        self.entries_changed.send_replace(());
         self.changed.send_replace(());
-        true
+        Merged::Changed
     }
 
     /// Refuses a node that is gone.
     pub(crate) fn admits(&self, node: NodeId) -> Result<(), HelloRefusal> {
-        let is_gone = self.peer(node, |peer| peer.entry.gone) == Some(true);
-        if is_gone { Err(HelloRefusal::Gone) } else { Ok(()) }
+        let state = self.lock();
+        let is_gone = state.peers.get(&node).is_some_and(|peer| peer.entry.gone);
+        if is_gone || state.departures.former.contains(node) { Err(HelloRefusal::Gone) } else { Ok(()) }
     }
 
     /// The filter with which to follow a connected peer, or `None` to not follow it. Only connected neighbours count, so a relay that is
     /// cut off is replaced at once.
     pub(crate) fn filter_for(&self, node: NodeId) -> Option<Wanted> {
-        let peers = self.lock();
+        let peers = &self.lock().peers;
         if peers.get(&node)?.entry.gone {
             return None;
         }
@@ -416,33 +408,18 @@ impl Roster {
     }
 
     /// Checks the invariants. Debug builds, and so tests and the simulation, run it after each change.
-    fn check(&self, peers: &BTreeMap<NodeId, Peer>) {
-        debug_assert!(peers.len() <= ROSTER_MAX, "{} peers", peers.len());
-        debug_assert!(
-            peers.values().filter(|peer| peer.entry.gone).count() as u64 <= self.departures.load(Ordering::Relaxed),
-            "each departure is counted"
-        );
-        peers.iter().for_each(|(node, peer)| self.check_peer(*node, peer));
+    fn check(&self, state: &State) {
+        debug_assert!(state.peers.len() < state.limit, "{} peers", state.peers.len());
+        for (node, peer) in &state.peers {
+            self.check_peer(*node, peer);
+            debug_assert!(!state.departures.former.contains(*node), "{node} is listed, and so no former member");
+            state.departures.check(peer);
+        }
     }
 
     fn check_peer(&self, node: NodeId, peer: &Peer) {
         debug_assert_ne!(node, self.here.node, "a node is not its own peer");
         debug_assert_eq!(node, peer.entry.member.node, "a peer is filed under its id");
-        debug_assert!(
-            peer.reconciled_departures <= self.departures.load(Ordering::Relaxed),
-            "{node} is reconciled only for known departures"
-        );
-        debug_assert!(peer.entry.gone || !peer.is_collected, "{node} is a member, and counts for staleness");
-    }
-}
-
-/// Evicts the gone member that started first, preferring those whose facts are all here.
-fn evict_oldest_gone(peers: &mut BTreeMap<NodeId, Peer>) {
-    let gone = peers.iter().filter(|(_, peer)| peer.entry.gone);
-    if let Some(node) =
-        gone.min_by_key(|(_, peer)| (peer.counts_for_staleness(), peer.entry.member.generation)).map(|(node, _)| *node)
-    {
-        peers.remove(&node);
     }
 }
 
@@ -473,116 +450,4 @@ pub(crate) mod fixture {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::fixture::member;
-    use super::*;
-
-    fn entries() -> impl Strategy<Value = Vec<RosterEntry>> {
-        let entry = (2..6_u64, 0..4_u64, any::<bool>())
-            .prop_map(|(node, generation, gone)| RosterEntry { member: member(node, generation), gone });
-        prop::collection::vec(entry, 0..12)
-    }
-
-    fn merged(parts: &[&Vec<RosterEntry>]) -> Vec<RosterEntry> {
-        let roster = Roster::new(member(1, 1), Vec::new());
-        for part in parts {
-            roster.merge(part.iter().cloned());
-        }
-        roster.entries()
-    }
-
-    proptest! {
-        #[test]
-        fn roster_merges_are_order_independent_and_idempotent(one in entries(), two in entries(), three in entries()) {
-            let expected = merged(&[&one, &two, &three]);
-            prop_assert_eq!(&merged(&[&three, &one, &two]), &expected);
-            prop_assert_eq!(&merged(&[&two, &two, &three, &one]), &expected);
-        }
-    }
-
-    #[test]
-    fn a_departed_member_is_not_revived_by_a_newer_generation() {
-        let roster = Roster::new(member(1, 1), Vec::new());
-        let entry = |generation, gone| RosterEntry { member: member(2, generation), gone };
-        assert_eq!(roster.merge([entry(1, true)]), Merged::Changed);
-        assert_eq!(roster.merge([entry(9, false)]), Merged::Changed);
-        assert_eq!(roster.admits(NodeId::new(2)), Err(HelloRefusal::Gone));
-        assert_eq!(roster.merge([entry(9, false), RosterEntry { member: member(1, 7), gone: true }]), Merged::Same);
-        assert_eq!(roster.here().generation, 1, "peers cannot change this node's entry");
-    }
-
-    fn entry(node: u64, gone: bool) -> RosterEntry {
-        RosterEntry { member: member(node, 1), gone }
-    }
-
-    fn counts_for_staleness(roster: &Roster, node: u64) -> bool {
-        roster.peer(NodeId::new(node), Peer::counts_for_staleness).unwrap()
-    }
-
-    #[test]
-    fn a_departed_member_counts_for_staleness_until_all_peers_are_reconciled() {
-        let roster = Roster::new(member(1, 1), vec![entry(2, false), entry(3, false), entry(4, false)]);
-        assert!(roster.finish_departures() && counts_for_staleness(&roster, 2), "no member has left");
-        roster.merge([entry(2, true)]);
-        assert!(!roster.finish_departures() && counts_for_staleness(&roster, 2));
-        roster.set_reconciled(NodeId::new(3), 1);
-        assert!(!roster.finish_departures() && counts_for_staleness(&roster, 2), "node 4 may have what 2 had");
-        roster.set_reconciled(NodeId::new(4), 1);
-        assert!(roster.finish_departures() && !counts_for_staleness(&roster, 2) && counts_for_staleness(&roster, 3));
-    }
-
-    /// What node 2 had is at 3, and then at 4, which was compared with in between.
-    #[test]
-    fn a_second_departure_restarts_the_reconciliation_for_the_first() {
-        let roster = Roster::new(member(1, 1), vec![entry(2, false), entry(3, false), entry(4, false)]);
-        roster.merge([entry(2, true)]);
-        roster.set_reconciled(NodeId::new(4), 1);
-        roster.merge([entry(3, true)]);
-        roster.set_reconciled(NodeId::new(4), 1);
-        assert!(
-            !roster.finish_departures() && counts_for_staleness(&roster, 2) && counts_for_staleness(&roster, 3),
-            "4 was compared with before 3 went"
-        );
-        roster.set_reconciled(NodeId::new(4), 2);
-        assert!(roster.finish_departures() && !counts_for_staleness(&roster, 2) && !counts_for_staleness(&roster, 3));
-        roster.merge([entry(4, true)]);
-        assert!(roster.finish_departures() && !counts_for_staleness(&roster, 4), "no peer is left to reconcile with");
-    }
-
-    #[test]
-    fn a_departure_loaded_at_startup_counts_until_all_peers_are_reconciled() {
-        let roster = Roster::new(member(1, 1), vec![entry(2, true), entry(3, false)]);
-        assert!(!roster.finish_departures() && counts_for_staleness(&roster, 2));
-        assert_eq!(roster.to_reconcile().0, 1);
-        roster.set_reconciled(NodeId::new(3), 1);
-        assert!(roster.finish_departures() && !counts_for_staleness(&roster, 2));
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[should_panic(expected = "only a merge changes an entry")]
-    fn the_check_finds_a_member_that_is_brought_back() {
-        Roster::new(member(1, 1), vec![entry(2, true)]).update(NodeId::new(2), |peer| peer.entry.gone = false);
-    }
-
-    #[test]
-    #[cfg(debug_assertions)]
-    #[should_panic(expected = "only for known departures")]
-    fn the_check_finds_a_departure_that_has_not_happened() {
-        Roster::new(member(1, 1), vec![entry(2, false)]).set_reconciled(NodeId::new(2), 1);
-    }
-
-    #[test]
-    fn a_roster_has_a_bound() {
-        let roster = Roster::new(member(1, 1), Vec::new());
-        roster.merge((2..5_000).map(|node| RosterEntry { member: member(node, 1), gone: false }));
-        assert_eq!(roster.entries().len(), ROSTER_MAX);
-        roster.merge([RosterEntry { member: member(2, 1), gone: true }]);
-        roster.merge([RosterEntry { member: member(9_000, 1), gone: false }]);
-        assert_eq!(roster.entries().len(), ROSTER_MAX);
-        let known = |node| roster.peer(NodeId::new(node), |_| ()).is_some();
-        assert!(known(9_000) && !known(2), "a departed member is evicted to make room");
-    }
-}
+mod tests;

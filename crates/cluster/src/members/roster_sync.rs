@@ -5,13 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
+use plimsoll_domain::split_mix::mix;
 use plimsoll_store::error::{Fence, WriteError};
-use plimsoll_wire::peer::TAKES_ROSTER_CHANGES;
+use plimsoll_wire::peer::membership::{AskDeparted, Departed, DepartedMember, Frame as _, Removers};
 use plimsoll_wire::peer::v1::{Kept, RosterEntry, decode_roster, encode_cluster_id, encode_kept, encode_roster};
+use plimsoll_wire::peer::{TAKES_ROSTER_CHANGES, TELLS_MEMBERSHIP};
 use tokio::time::sleep;
 
-use crate::context::Context;
+use crate::context::{Context, refusals};
 use crate::members::cluster_id::{self, Claim};
+use crate::members::roster::FormerMembers;
+use crate::members::standing;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
@@ -20,6 +24,11 @@ pub(crate) const ROSTER_NOTE: &str = "cluster";
 
 /// How long a peer may take to exchange rosters.
 pub(super) const EXCHANGE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The list of departed members can have megabytes.
+const DEPARTED_TIME_MAX: Duration = Duration::from_secs(30);
+
+const LEARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The pause after storing has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -34,6 +43,9 @@ pub(crate) struct Snapshot {
     identity: Claim,
     is_ready: bool,
     fence: Option<Fence>,
+    has_left: bool,
+    former: FormerMembers,
+    removers: Removers,
 }
 
 impl Snapshot {
@@ -43,6 +55,9 @@ impl Snapshot {
             identity: context.identity.claim(),
             is_ready: context.lifecycle.is_ready(),
             fence: context.projections.fence(),
+            has_left: context.lifecycle.has_left(),
+            former: context.roster.former(),
+            removers: context.refusals.stored_form(),
         }
     }
 }
@@ -71,6 +86,16 @@ pub(crate) async fn store(context: &Context) -> Result<(), WriteError> {
         notes.push((cluster_id::NOTE, id));
     }
     notes.extend(identity.replaces.map(|former| (cluster_id::REPLACED_NOTE, encode_cluster_id(former))));
+    // Read after the entries, so that a member that is evicted meanwhile is not missing from both.
+    let mut rare = context.roster.former().notes();
+    rare.push((refusals::NOTE.to_owned(), context.refusals.stored_form().encode()));
+    for (name, note) in &rare {
+        // Most clusters never need these notes. An empty list has the same frame for both.
+        let before = context.projections.note(name)?.unwrap_or_else(|| Departed::default().encode());
+        if before != *note {
+            notes.push((name, note.clone()));
+        }
+    }
     context.projections.set_notes(notes).await
 }
 
@@ -103,9 +128,49 @@ pub(crate) async fn exchange(context: &Context, link: &Link) -> Result<(), LinkE
     send_and_merge(context, link, &context.roster.entries()).await
 }
 
-/// Merges the whole roster of a peer.
+/// Merges the whole roster of a peer, and the departed members that it no longer lists.
 pub(crate) async fn fetch(context: &Context, link: &Link) -> Result<(), LinkError> {
-    send_and_merge(context, link, &[]).await
+    send_and_merge(context, link, &[]).await?;
+    fetch_departed(context, link).await
+}
+
+/// Learns of the departures that a full roster no longer shows.
+pub(crate) async fn fetch_departed(context: &Context, link: &Link) -> Result<(), LinkError> {
+    if link.version() < TELLS_MEMBERSHIP || !context.roster.has_evicted() {
+        return Ok(());
+    }
+    let ask = AskDeparted { digest: digest_of(&context.roster.all_departed()) };
+    let Departed(departed) =
+        link.ask_for(Endpoint::Departed, ask.encode(), DEPARTED_TIME_MAX, Departed::decode).await?;
+    context.roster.merge_departed(&departed);
+    if departed.iter().any(|member| member.node == context.node()) {
+        context.fence_gone();
+    }
+    Ok(())
+}
+
+/// Answers the request `departed`.
+pub(crate) fn departed(context: &Context, ask: AskDeparted) -> Departed {
+    let departed = context.roster.all_departed();
+    if digest_of(&departed) == ask.digest { Departed::default() } else { Departed(departed) }
+}
+
+fn digest_of(departed: &[DepartedMember]) -> u64 {
+    departed.iter().fold(0, |digest, member| mix(mix(digest ^ member.node.number()) ^ member.generation))
+}
+
+/// Learns from a peer what the entries of its roster do not say.
+pub(crate) async fn keep_learning(context: &Context, link: &Link) -> Infallible {
+    loop {
+        if let Err(error) = standing::learn_absences(context, link).await {
+            tracing::debug!(%error, "cannot ask for the members that are absent");
+        }
+        sleep(LEARNING_INTERVAL).await;
+        // A roster that is full of dead members evicts a gone one so soon that its entry may never be sent.
+        if let Err(error) = fetch_departed(context, link).await {
+            tracing::debug!(%error, "cannot fetch the departed members");
+        }
+    }
 }
 
 async fn send_and_merge(context: &Context, link: &Link, entries: &[RosterEntry]) -> Result<(), LinkError> {

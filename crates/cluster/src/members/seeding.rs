@@ -85,13 +85,13 @@ fn is_ipv6(address: &str) -> bool {
 }
 
 const fn has_answered(met: &Result<NodeId, LinkError>) -> bool {
-    matches!(met, Ok(_) | Err(LinkError::Refused(_) | LinkError::Unwelcome(_)))
+    matches!(met, Ok(_) | Err(LinkError::Refused(_) | LinkError::Unwelcome(_) | LinkError::Disputed))
 }
 
 /// Returns the node that has answered, which may be this one.
 async fn meet(context: &Context, call: Call<'_>) -> Result<NodeId, LinkError> {
     match Link::connect(&context.dialer, call, || context.greeting(true)).await {
-        Ok((_, hello)) => admission::accept_called(context, hello).await.map_err(LinkError::Unwelcome),
+        Ok((_, hello)) => admission::accept_called(context, hello).await.inspect(|_| context.refusals.clear(call.name)),
         Err(LinkError::Refused(HelloRefusal::Yourself)) => Ok(context.node()),
         Err(error) => Err(error),
     }

@@ -21,6 +21,10 @@ pub(crate) enum Endpoint {
     RosterChanges,
     /// Asks to which of some members the node is connected.
     Connected,
+    /// Fetches the members that have left or were removed, including those that the roster no longer lists.
+    Departed,
+    /// Asks for how long the node has not heard from the members without a connection.
+    Absent,
     /// Delivers datagrams of the failure detector.
     Swim,
     /// Reads the node's clock.
@@ -83,6 +87,8 @@ const NAMES: &[(Endpoint, &str)] = &[
     (Endpoint::Roster, "roster"),
     (Endpoint::RosterChanges, "roster-changes"),
     (Endpoint::Connected, "connected"),
+    (Endpoint::Departed, "departed"),
+    (Endpoint::Absent, "absent"),
     (Endpoint::Swim, "swim"),
     (Endpoint::Time, "time"),
     (Endpoint::Condition, "condition"),

@@ -38,6 +38,9 @@ pub(crate) const CONNECTION_WINDOW: u32 = 2 << 20;
 /// The header with the caller's purge horizon, if it has one.
 pub(crate) const HORIZON_HEADER: &str = "plimsoll-horizon";
 
+/// A header of `hello` from a node that goes on although some members have removed it: see `members::removals`.
+pub(crate) const OUTVOTED_HEADER: &str = "plimsoll-outvoted";
+
 /// The usual timeouts: for TCP, and for TLS and `hello` together.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -87,6 +90,7 @@ pub(crate) struct Link {
     /// Sent with `hello` and `roster`, and updated from their responses.
     identity: Arc<ClusterIdentity>,
     calls_seed: bool,
+    has_outvoted: bool,
     /// What the peer has heard from this node, or has said itself.
     pub(crate) told: Arc<tokio::sync::Mutex<Told>>,
 }
@@ -127,6 +131,8 @@ pub(crate) struct Greeting {
     pub(crate) calls_seed: bool,
     /// Whether to send keep-alive pings. Connections with feeds have heartbeats instead.
     pub(crate) is_pinged: bool,
+    /// Whether to send [`OUTVOTED_HEADER`].
+    pub(crate) has_outvoted: bool,
 }
 
 impl fmt::Debug for Link {
@@ -170,7 +176,7 @@ impl Link {
         greeting: Greeting,
         time_max: Duration,
     ) -> Result<(Self, Hello), LinkError> {
-        let Greeting { hello, identity, calls_seed, is_pinged } = greeting;
+        let Greeting { hello, identity, calls_seed, is_pinged, has_outvoted } = greeting;
         let mut http2 = http2::Builder::new(TokioExecutor::new());
         http2.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
         http2.reset_stream_duration(LATE_FRAMES_IGNORED_FOR);
@@ -195,6 +201,7 @@ impl Link {
             horizon: Horizon::default(),
             identity,
             calls_seed,
+            has_outvoted,
             told: Arc::default(),
         };
         loop {
@@ -377,6 +384,9 @@ impl Link {
             endpoint.carries_cluster_id().then(|| Claim { calls_seed: self.calls_seed, ..self.identity.claim() });
         if let Some(claim) = claim {
             request = request.header(cluster_id::HEADER, claim.to_string());
+        }
+        if self.has_outvoted && endpoint == Endpoint::Hello {
+            request = request.header(OUTVOTED_HEADER, "yes");
         }
         let request = request.body(body);
         let request = request.expect("the paths are known, and of letters, and so are the headers");

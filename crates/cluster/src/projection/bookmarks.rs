@@ -1,15 +1,12 @@
 //! Translates a position that another member has given to a reader. It finds where to continue in this node's feed, and whether this
 //! node has every fact that the reader may have seen.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::{Bookmark, ClosedTime, Portable, Position};
-use plimsoll_wire::peer::ABBREVIATES_DEPARTED;
-use plimsoll_wire::peer::v1::ROSTER_MAX;
 use thiserror::Error;
 use tokio::time::sleep;
 
@@ -21,9 +18,6 @@ use crate::projection::promises;
 
 /// How often a waiting read looks at the closed time, and tries again to fetch.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// A position stays abbreviated correctly while this many members join a full roster. After that its reader gets some changes again.
-const EVICTIONS_SURVIVED: usize = 16;
 
 /// A time that no closed time ever reaches. Positions are released as text, and their format has no other way to say so.
 const NEVER_REACHED: UnixNanos = UnixNanos::new(u64::MAX);
@@ -81,7 +75,9 @@ impl Cluster {
     /// Whether a closed time includes every member. A member that is missing has joined since, and may have brought old facts.
     pub fn all_members_are_in(&self, closed: &ClosedTime) -> bool {
         closed.includes(self.node())
-            && self.context.roster.view(|peers| peers.keys().all(|node| closed.includes(*node)))
+            && self.context.roster.view_with_departures(|peers, departures| {
+                peers.keys().all(|node| closed.includes(*node)) && closed.includes_all(departures.former.ids())
+            })
     }
 
     /// The part of a position that other members can use. `seen` covers the facts that the reader had before this response.
@@ -89,24 +85,13 @@ impl Cluster {
         let end = self.context.projections.progress();
         // If a member has joined since `seen`, no closed time of the earlier members covers its facts.
         let latest = if self.all_members_are_in(&seen) { end.latest } else { NEVER_REACHED };
-        Portable { seen: self.abbreviated(seen), end: end.durable, latest }
-    }
-
-    /// Once a member's data is collected, all other members have been told that it is gone.
-    fn abbreviated(&self, seen: ClosedTime) -> ClosedTime {
-        let collected = self.context.roster.departed(|peer| !peer.counts_for_staleness());
-        if collected.is_empty() || self.has_member_before(ABBREVIATES_DEPARTED) {
-            return seen;
-        }
-        // A full roster evicts the oldest of them, and a digest that covers an evicted member cannot be expanded.
-        let evicted_soon = (self.context.roster.view(BTreeMap::len) + EVICTIONS_SURVIVED).saturating_sub(ROSTER_MAX);
-        seen.abbreviated(collected.get(evicted_soon..).unwrap_or_default())
+        Portable { seen: promises::abbreviated(&self.context, seen), end: end.durable, latest }
     }
 
     /// A reader's position with all members named again. The other methods need it in that form.
     pub fn expanded(&self, bookmark: &Bookmark) -> Bookmark {
-        let departed = self.context.roster.departed(|_| true);
-        let expand = |portable: Portable| Portable { seen: portable.seen.expanded(&departed), ..portable };
+        let roster = &self.context.roster;
+        let expand = |portable: Portable| Portable { seen: promises::expanded(roster, portable.seen), ..portable };
         Bookmark { position: bookmark.position, portable: bookmark.portable.clone().map(expand) }
     }
 

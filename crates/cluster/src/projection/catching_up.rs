@@ -71,7 +71,7 @@ pub(super) async fn catch_up_with(context: &Context, node: NodeId) -> Result<(),
 /// Waits until the feeds have brought what a member had. Under load that is much quicker than comparing all facts.
 async fn feed_reaches(context: &Context, node: NodeId, tip: &Tip) {
     // No feed brings the facts of a departed member, or those that this node has lost in a restore.
-    if context.roster.lacks_own_facts() || !context.roster.departed(Peer::counts_for_staleness).is_empty() {
+    if context.roster.has_facts_to_collect() {
         return pending().await;
     }
     let has_reached =

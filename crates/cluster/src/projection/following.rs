@@ -10,6 +10,7 @@ use plimsoll_wire::peer::v1::Wanted;
 use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
+use crate::members::roster_sync;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 use crate::projection::feed_in::{FeedEnd, follow};
@@ -31,6 +32,10 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Follows a peer's feed, and starts again whenever its filter changes. Returns why the connection has failed.
 pub(crate) async fn run(context: &Context, link: &Link, node: NodeId) -> LinkError {
+    // The feed must not make this node look current while it has missed a departure.
+    if let Err(error) = roster_sync::fetch_departed(context, link).await {
+        return error;
+    }
     first_copy::run(context, link, node).await;
     let mut changed = context.roster.watch();
     let mut back_off = FEED_BACK_OFF;

@@ -58,12 +58,13 @@ impl Freshness {
         if context.lifecycle.awaits_contact() {
             return Self::default();
         }
-        // Until then there may be unknown members, and facts that no feed brings.
-        let has_caught_up = context.lifecycle.is_ready() && !context.roster.lacks_own_facts();
+        // Otherwise there may be members that this node has not met, or has removed although they run.
+        let knows_all_members = context.lifecycle.is_ready() && context.refusals.outvoters.addresses().is_empty();
         let here = &context.roster.here().region;
         let silence_max = context.options.silence_max();
         let lag_max = silence_max.max(LAG_TOLERATED);
-        context.roster.view(|peers| {
+        context.roster.view_with_departures(|peers, departures| {
+            let has_caught_up = knows_all_members && !departures.lacks_unlisted_facts();
             let mut staleness = has_caught_up.then_some(Duration::ZERO);
             let mut regions: BTreeMap<&Region, RegionContact> = BTreeMap::new();
             let mut degraded = BTreeSet::new();

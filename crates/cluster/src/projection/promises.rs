@@ -11,11 +11,12 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::ClosedTime;
-use plimsoll_wire::peer::HAS_PROMISES;
 use plimsoll_wire::peer::v1::{Promise, Wanted};
+use plimsoll_wire::peer::{ABBREVIATES_DEPARTED, HAS_PROMISES};
 
 use super::earlier_releases;
-use crate::context::Context;
+use crate::context::{Abbreviation, Context};
+use crate::members::roster::{Peer, Roster};
 use crate::mutex::lock;
 
 /// How often the closed time is stored, if it has changed. After a restart it is at most this much older.
@@ -33,12 +34,46 @@ fn promised_by_all(context: &Context) -> Option<ClosedTime> {
         return None;
     }
     let own = own_promise(context)?;
-    context.roster.view(|peers| {
+    context.roster.view_with_departures(|peers, departures| {
+        if departures.lacks_unlisted_facts() {
+            return None;
+        }
         let mut awaited =
             peers.values().filter(|peer| peer.counts_for_staleness() && !planted::has(Bug::ClosedTooEarly));
         let time = awaited.try_fold(own, |time, peer| Some(time.min(peer.promised?)))?;
-        Some(ClosedTime::new(time, peers.keys().copied().chain([context.node()])))
+        let closed = ClosedTime::new(time, peers.keys().copied().chain([context.node()]));
+        Some(closed.with_former(Arc::clone(departures.former.ids())))
     })
+}
+
+/// The form of a closed time for positions, and for the disk. Once a member's data is collected, all other members have been told that it
+/// is gone, so a digest can stand for it.
+pub(crate) fn abbreviated(context: &Context, closed: ClosedTime) -> ClosedTime {
+    let is_collected = |peer: &Peer| !peer.counts_for_staleness();
+    let collected = context.roster.view(|peers| peers.values().filter(|peer| is_collected(peer)).count());
+    if earlier_releases::has_any_before(context, ABBREVIATES_DEPARTED) {
+        return closed;
+    }
+    let mut latest = lock(&context.abbreviation);
+    latest.take_if(|latest| latest.collected != collected || !latest.long.has_members_of(&closed));
+    let time = closed.time;
+    let abbreviation = latest.get_or_insert_with(|| {
+        let departed = Vec::from_iter(context.roster.departed(is_collected).iter().map(|member| member.node));
+        let mut present = vec![context.node()];
+        context.roster.view(|peers| {
+            present.extend(peers.iter().filter(|(_, peer)| !is_collected(peer)).map(|(node, _)| *node));
+        });
+        Abbreviation { short: closed.abbreviated(&departed, &present), long: closed, collected }
+    });
+    let mut short = abbreviation.short.clone();
+    short.time = time;
+    short
+}
+
+/// Undoes [`abbreviated`].
+pub(crate) fn expanded(roster: &Roster, closed: ClosedTime) -> ClosedTime {
+    let departed = Vec::from_iter(roster.all_departed().iter().map(|member| member.node));
+    closed.expanded(&departed, roster.former().ids())
 }
 
 /// A restored node cannot say that others have all its facts, as it does not know them all.
@@ -54,7 +89,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         if closed != *lock(&context.closed_time) {
             lock(&context.closed_time).clone_from(&closed);
             // A failed write is harmless: the stored time is older, but still valid.
-            if let Err(error) = context.projections.store_closed_time(&closed).await {
+            if let Err(error) = context.projections.store_closed_time(&abbreviated(&context, closed)).await {
                 tracing::debug!(%error, "cannot store the closed time");
             }
         }

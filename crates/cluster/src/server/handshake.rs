@@ -15,8 +15,8 @@ use tokio::sync::SetOnce;
 use super::request::{Refused, frame_of};
 use crate::context::Context;
 use crate::members::cluster_id::{self, Claim};
-use crate::members::{admission, seed_survey};
-use crate::net::link::{Body, RefusedByUs, whole};
+use crate::members::{admission, removals, seed_survey};
+use crate::net::link::{Body, OUTVOTED_HEADER, RefusedByUs, whole};
 use crate::net::transport::Tunnel;
 
 /// The state of one incoming connection.
@@ -46,6 +46,7 @@ impl Drop for Caller {
 
 pub(super) async fn hello(context: &Context, caller: &Caller, request: Request<Incoming>) -> Result<Body, Refused> {
     let claim = cluster_id::claim_in(request.headers());
+    let has_outvoted = request.headers().contains_key(OUTVOTED_HEADER);
     let hello = decode_hello(&frame_of(request.into_body()).await?)?;
     if admission::is_survey(&hello, claim) {
         return Ok(whole(encode_welcome(&Welcome::Refused(admission::other_cluster(context)))));
@@ -53,7 +54,15 @@ pub(super) async fn hello(context: &Context, caller: &Caller, request: Request<I
     if seed_survey::objection(context).await.is_some() {
         return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
     }
-    let welcome = match admit(context, &hello, claim).await {
+    let admitted = admit(context, &hello, claim).await;
+    if has_outvoted && admitted == Err(HelloRefusal::Gone) {
+        context.refusals.outvoters.record(&hello.member.peer);
+    }
+    // No refusal fits, and `Gone` would be one more removal.
+    if admitted.is_ok() && removals::check(context, &hello).is_err() {
+        return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
+    }
+    let welcome = match admitted {
         // Protocol 4 cannot decode this refusal.
         Err(HelloRefusal::Full) if hello.member.versions.newest < LENDS => {
             return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));

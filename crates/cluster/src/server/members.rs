@@ -4,6 +4,7 @@ use http::StatusCode;
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::management::{AskReport, AskTokens, Frame as _, InitRequest, Tokens};
+use plimsoll_wire::peer::membership::{AskDeparted, Frame as _};
 use plimsoll_wire::peer::v1::{
     decode_datagrams, decode_nodes, decode_roster, encode_datagrams, encode_nodes, encode_roster,
 };
@@ -12,9 +13,9 @@ use tokio::sync::oneshot;
 use super::request::{Refused, frame_of};
 use crate::context::Context;
 use crate::managed_tokens::replication;
-use crate::members::condition;
 use crate::members::failure_detector::input::Input;
 use crate::members::init::promise;
+use crate::members::{condition, roster_sync, standing};
 use crate::net::link::{Body, whole};
 
 pub(super) async fn roster(context: &Context, body: Incoming) -> Result<Body, Refused> {
@@ -35,6 +36,15 @@ pub(super) async fn connected(context: &Context, body: Incoming) -> Result<Body,
     Ok(whole(encode_nodes(&nodes)))
 }
 
+pub(super) async fn departed(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let ask = AskDeparted::decode(&frame_of(body).await?)?;
+    Ok(whole(roster_sync::departed(context, ask).encode()))
+}
+
+pub(super) fn absent(context: &Context) -> Body {
+    whole(standing::absences(context).encode())
+}
+
 pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
     let datagrams = decode_datagrams(&frame_of(body).await?)?;
     let (reply, answer) = oneshot::channel();
@@ -46,8 +56,8 @@ pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Res
 }
 
 pub(super) async fn report(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    let ask = AskReport::decode(&frame_of(body).await?)?;
-    Ok(whole(condition::report(context, ask).await.encode()))
+    let (ask, version) = AskReport::decode_with_version(&frame_of(body).await?)?;
+    Ok(whole(condition::report(context, ask).await.encode_for(condition::files(context), version)))
 }
 
 pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refused> {

@@ -1,5 +1,6 @@
 //! `plimsoll cluster forget`: removes one dead member, or all that have been down for some time.
 
+use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
@@ -22,8 +23,9 @@ const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]
 pub(crate) struct ForgetArguments {
-    /// The id of the member, or its first digits, from `plimsoll status`.
-    #[arg(value_name = "NODE", required_unless_present = "down_for", conflicts_with_all = ["down_for", "yes"])]
+    /// The id of the member, or its first digits, from `plimsoll status`. If the node reaches fewer than half of the members, the command
+    /// warns, and asks on a terminal.
+    #[arg(value_name = "NODE", required_unless_present = "down_for", conflicts_with = "down_for")]
     node_id: Option<String>,
     /// Remove all members that have been down for at least this long, such as 30m, 12h or 7d. The command lists them and asks first. It
     /// refuses unless the node reaches most members, because the node could be the one that is cut off.
@@ -36,7 +38,9 @@ pub(crate) struct ForgetArguments {
 
 pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &mut Printer) -> Result<(), Failure> {
     if let Some(wanted) = &arguments.node_id {
-        return forget(client, &[complete_id(client, wanted).await?], printer).await;
+        let node_id = complete_id(client, wanted).await?;
+        warn_if_cut_off(client, &node_id, arguments.yes, printer).await?;
+        return forget(client, &[node_id], printer).await;
     }
     let down_for = Duration::from_secs(arguments.down_for.expect("clap requires it without a node"));
     let mut dead = look_for_dead(client, down_for).await?;
@@ -53,6 +57,46 @@ pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &
         dead.retain(|member| still_dead.iter().any(|other| other.node_id == member.node_id));
     }
     forget(client, &Vec::from_iter(dead.into_iter().map(|member| member.node_id)), printer).await
+}
+
+/// Scripts remove dead members at the last survivor too, so without a terminal this only warns.
+async fn warn_if_cut_off(client: &Client, node_id: &str, is_sure: bool, printer: &mut Printer) -> Result<(), Failure> {
+    // The removal reports its own errors.
+    let Ok(status) = client.cluster().await else { return Ok(()) };
+    let is_present = |member: &ClusterMember| member.node_id == node_id && member.state() != MemberState::Gone;
+    let reach = Reach::of(&status.members);
+    if !status.members.iter().any(is_present) || reach.reached * 2 >= reach.size {
+        return Ok(());
+    }
+    printer.remark(format!("warning: {reach}. If the member is still running, removing it here splits the cluster"));
+    if is_sure || !can_ask(printer) || is_confirmed("Are you sure that the member is lost for good?", printer)? {
+        return Ok(());
+    }
+    Err(Failure::Refused { detail: "no member was removed".to_owned() })
+}
+
+/// How many members a node reaches. Both numbers include the node itself, and the size includes members that are long dead.
+struct Reach {
+    reached: usize,
+    size: usize,
+}
+
+impl Reach {
+    fn of(others: &[ClusterMember]) -> Self {
+        let others = || others.iter().filter(|member| member.state() != MemberState::Gone);
+        let reached = others().filter(|member| member.connected && member.silent_ms.is_none());
+        Self { reached: reached.count() + 1, size: others().count() + 1 }
+    }
+}
+
+impl fmt::Display for Reach {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { reached, size } = self;
+        write!(
+            formatter,
+            "this node reaches only {reached} of {size} members, including itself, so it may be the one that is cut off"
+        )
+    }
 }
 
 async fn forget(client: &Client, node_ids: &[String], printer: &mut Printer) -> Result<(), Failure> {
@@ -91,15 +135,9 @@ async fn look_for_dead(client: &Client, down_for: Duration) -> Result<Vec<Cluste
 }
 
 fn dead_members(mut others: Vec<ClusterMember>, down_for: Duration) -> Result<Vec<ClusterMember>, Failure> {
-    others.retain(|member| member.state() != MemberState::Gone);
-    let size = others.len() + 1;
-    let reached = others.iter().filter(|member| member.connected && member.silent_ms.is_none()).count() + 1;
-    if reached * 2 <= size {
-        let detail = format!(
-            "this node reaches only {reached} of {size} members, including itself, so it may be the one that is cut off. Ask another \
-             node, or remove the members one by one with `plimsoll cluster forget NODE`"
-        );
-        return Err(Failure::Refused { detail });
+    let reach = Reach::of(&others);
+    if reach.reached * 2 <= reach.size {
+        return Err(Failure::Refused { detail: format!("{reach}. Check the network, or ask another node") });
     }
     others.retain(|member| downtime(member) >= Some(down_for));
     Ok(others)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{
-    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState,
+    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState, OldestRelease,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -192,11 +192,12 @@ fn show(
         let summary = summary(status, differences);
         let seeds = seed_lines(status);
         Lines::of(&format!(
-            "{}\n\n{summary}{seeds}{}{}{}",
+            "{}\n\n{summary}{seeds}{}{}{}{}",
             tables(status, differences, listing),
             ledger
                 .as_deref()
                 .unwrap_or("\nthis node runs without the ledger: it has --only projections, or its log says why"),
+            release_line(status),
             reports::text(status),
             tokens::text(status)
         ))
@@ -329,6 +330,12 @@ pub(super) fn name_of(status: &ClusterStatus, node_id: &str) -> String {
     status.names().find(|name| name.node_id == node_id).map_or_else(|| node_id.to_owned(), |name| name.to_string())
 }
 
+fn release_line(status: &ClusterStatus) -> String {
+    let Some(OldestRelease { version, raised_by }) = &status.oldest_release else { return String::new() };
+    let cause = raised_by.as_ref().map(|cause| format!(", because of {cause}")).unwrap_or_default();
+    format!("\nthe oldest release that can read the data is {version}{cause}")
+}
+
 fn seed_lines(status: &ClusterStatus) -> String {
     let lines = status
         .unreachable_seeds
@@ -413,7 +420,11 @@ fn problems(status: &ClusterStatus, differences: &Differences) -> Vec<String> {
     let trouble = status.trouble.as_ref().map(|trouble| format!("this node: {trouble}"));
     let present = status.members.iter().filter(|member| !is_gone(member));
     let others = present.filter_map(|member| what_is_wrong(member, status, differences));
-    here.into_iter().chain(trouble).chain(others).collect()
+    let files = (status.files_short_of_copies > 0).then(|| {
+        let files = counted(status.files_short_of_copies, "file");
+        format!("too few copies of {files} of packages are on living members: do not stop another node")
+    });
+    here.into_iter().chain(trouble).chain(files).chain(others).collect()
 }
 
 /// What is wrong with a member, by name; `None` if all is well.
@@ -473,6 +484,8 @@ mod tests {
     fn status(members: Vec<ClusterMember>) -> ClusterStatus {
         ClusterStatus {
             unreachable_seeds: Vec::new(),
+            files_short_of_copies: 0,
+            oldest_release: None,
             sources: Vec::new(),
             backlog: None,
             issuers: Vec::new(),

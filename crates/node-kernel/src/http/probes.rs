@@ -112,7 +112,7 @@ async fn startupz(app: App) -> Response {
 
 async fn rollout_obstacle(app: &App) -> Option<String> {
     if let Some(cluster) = &app.cluster {
-        if !cluster.is_ready() {
+        if !cluster.is_ready() || cluster.outdated().is_some() {
             return trouble(app).or_else(|| Some("this node is catching up with its cluster".to_owned()));
         }
         // Such a node is not cut off: its own version or settings keep it out.
@@ -163,7 +163,8 @@ fn decisive(reasons: impl IntoIterator<Item = Kind>) -> Option<Kind> {
 pub fn unready(app: &App) -> Option<Kind> {
     let failed = || app.projections.failure().map(kind_of);
     let stopping = || (*app.stopping.borrow() || app.is_draining()).then_some(Kind::NotReady);
-    let joining = || app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready()).then_some(Kind::NotReady);
+    let lacks_data = |cluster: &Cluster| !cluster.is_ready() || cluster.outdated().is_some();
+    let joining = || app.cluster.as_ref().is_some_and(lacks_data).then_some(Kind::NotReady);
     let fenced = || {
         app.projections.fence().map(|fence| match fence {
             Fence::Clock | Fence::Ahead => Kind::ClockFenced,
@@ -208,7 +209,10 @@ pub fn trouble(app: &App) -> Option<String> {
     }
     let unheard =
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
-    let of_cluster = |cluster: &Cluster| cluster.unacknowledged_for().map(unheard).or_else(|| cluster.seed_refusal());
+    let of_cluster = |cluster: &Cluster| {
+        let refused = cluster.disputed_removal().or_else(|| cluster.outdated());
+        refused.or_else(|| cluster.unacknowledged_for().map(unheard)).or_else(|| cluster.seed_refusal())
+    };
     let of_restore = app.cluster.as_ref().and_then(Cluster::restore_conflict);
     let awaited_cluster = app.cluster.as_ref().filter(|_| of_restore.is_none()).and_then(Cluster::awaited_cluster);
     let of_cluster = of_restore.or_else(|| app.cluster.as_ref().and_then(of_cluster)).or_else(|| ledger_trouble(app));

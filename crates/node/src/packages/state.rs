@@ -7,7 +7,7 @@ use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::concurrency_limits::ConcurrencyLimit;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::turns::Turns;
-use plimsoll_node_kernel::metrics::text_format::counter;
+use plimsoll_node_kernel::metrics::text_format::{counter, gauge};
 use plimsoll_node_kernel::tasks::health::Product;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::blobs::Blobs;
@@ -99,5 +99,8 @@ impl Packages {
     pub(crate) fn render_metrics(&self, text: &mut String) {
         counter(text, "plimsoll_damaged_files_total", "Damaged files of packages that were found on this disk.")
             .value(self.blobs.as_ref().map_or(0, BlobStore::damaged));
+        let help = "Files of packages with fewer copies on living members than blob_copies. It is a lower bound.";
+        gauge(text, "plimsoll_files_short_of_copies", help)
+            .value(self.blobs.as_ref().map_or(0, BlobStore::files_short_of_copies));
     }
 }

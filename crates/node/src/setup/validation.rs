@@ -49,6 +49,10 @@ pub struct ValidationSetup {
     pub commit: Option<&'static str>,
     /// For simulations: makes the writer's groups and the change feed's segments, blocks and cache so small that a few writes fill them.
     pub has_small_batches: bool,
+    /// For simulations: a lower limit for the list of members, which includes those that are gone.
+    pub members_max: Option<usize>,
+    /// Whether the node takes back the members that it has removed, as with `serve --reunite`.
+    pub reunites: bool,
 }
 
 impl fmt::Debug for ValidationSetup {

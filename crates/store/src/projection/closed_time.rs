@@ -5,6 +5,7 @@
 //! it over restarts, with marks that say where in the log to begin looking.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::mix;
@@ -28,7 +29,13 @@ pub struct ClosedTime {
     pub time: UnixNanos,
     /// The last 16 bits of their ids, ascending. A whole id for each would make every event of a large cluster kilobytes long.
     members: Vec<u16>,
+    /// Departed members that the roster no longer lists. There can be thousands, whose tags would match those of many newcomers. Only an
+    /// [abbreviation](Self::abbreviated) brings them into a text, or onto the disk.
+    former: FormerIds,
 }
+
+/// The ids of departed members that the roster no longer lists. Most closed times share one set.
+pub type FormerIds = Arc<BTreeSet<NodeId>>;
 
 impl ClosedTime {
     pub fn new(time: UnixNanos, members: impl IntoIterator<Item = NodeId>) -> Self {
@@ -38,7 +45,13 @@ impl ClosedTime {
     pub(crate) fn of_tags(time: UnixNanos, mut members: Vec<u16>) -> Self {
         members.sort_unstable();
         members.dedup();
-        Self { time, members }
+        Self { time, members, former: FormerIds::default() }
+    }
+
+    /// The same, with the facts of these members too.
+    #[must_use]
+    pub fn with_former(self, former: FormerIds) -> Self {
+        Self { former, ..self }
     }
 
     pub(crate) fn tags(&self) -> &[u16] {
@@ -51,7 +64,16 @@ impl ClosedTime {
     }
 
     pub fn includes(&self, member: NodeId) -> bool {
-        self.has_tag(tag(member))
+        self.has_tag(tag(member)) || self.former.contains(&member)
+    }
+
+    pub fn includes_all(&self, former: &FormerIds) -> bool {
+        Arc::ptr_eq(&self.former, former) || former.iter().all(|node| self.includes(*node))
+    }
+
+    /// Whether both name the same members in the same way.
+    pub fn has_members_of(&self, other: &Self) -> bool {
+        self.members == other.members && self.former == other.former
     }
 
     fn has_tag(&self, tag: u16) -> bool {
@@ -65,41 +87,67 @@ impl ClosedTime {
 
     /// Whether it covers all that the members of `other` have stamped up to a time.
     pub fn reaches(&self, time: UnixNanos, other: &Self) -> bool {
-        self.time >= time && other.members.iter().all(|tag| self.has_tag(*tag))
+        self.time >= time && other.members.iter().all(|tag| self.has_tag(*tag)) && self.includes_all(&other.former)
     }
 
     /// Names these members by one digest, so that positions do not grow as members come and go. `departed` is in an order that all
-    /// nodes share.
+    /// nodes share, and has the former members too. `present` are the other members.
     ///
     /// The digest has the form of tags. A node that cannot [expand](Self::expanded) it takes them for members that it does not know, and
     /// so assumes that the reader has seen less.
     #[must_use]
-    pub fn abbreviated(self, departed: &[NodeId]) -> Self {
-        let named = Vec::from_iter(departed.iter().copied().filter(|node| self.includes(*node)));
+    pub fn abbreviated(&self, departed: &[NodeId], present: &[NodeId]) -> Self {
+        // A tag that a present member shares must stay, and then stands for the departed member too.
+        let shared = BTreeSet::from_iter(present.iter().copied().map(tag).filter(|tag| self.has_tag(*tag)));
+        let is_abbreviated =
+            |node: &NodeId| self.former.contains(node) || (self.has_tag(tag(*node)) && !shared.contains(&tag(*node)));
+        let named = Vec::from_iter(departed.iter().copied().filter(is_abbreviated));
         let is_unambiguous = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| !self.has_tag(*tag));
         let longest = digests_of_prefixes(&named).skip(DIGEST_TAGS).filter(is_unambiguous).last();
-        let Some((count, digest)) = longest else { return self };
-        let replaced = BTreeSet::from_iter(named[..count].iter().copied().map(tag));
-        let kept = self.members.into_iter().filter(|tag| !replaced.contains(tag));
-        Self::of_tags(self.time, kept.chain(digest).collect())
+        let (count, digest) = longest.map_or((0, None), |(count, digest)| (count, Some(digest)));
+        let (replaced, rest) = named.split_at(count);
+        let replaced = BTreeSet::from_iter(replaced.iter().copied().map(tag).filter(|tag| !shared.contains(tag)));
+        let kept = self.members.iter().copied().filter(|tag| !replaced.contains(tag));
+        let tags = kept.chain(rest.iter().copied().map(tag)).chain(digest.into_iter().flatten());
+        Self::of_tags(self.time, tags.collect())
     }
 
-    /// Undoes [`Self::abbreviated`], given the members that have departed by now. Those that started later come last, so the digest is
-    /// that of a prefix of the ones that are not named.
+    /// Undoes [`Self::abbreviated`], given the members that have departed by now, and the former ones among them. Those that started later
+    /// come last, so the digest is that of a prefix of the ones that are not named.
     #[must_use]
-    pub fn expanded(self, departed: &[NodeId]) -> Self {
-        let unnamed = Vec::from_iter(departed.iter().copied().filter(|node| !self.includes(*node)));
-        let is_named = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| self.has_tag(*tag));
-        let Some((count, digest)) = digests_of_prefixes(&unnamed).skip(DIGEST_TAGS).find(is_named) else { return self };
+    pub fn expanded(self, departed: &[NodeId], former: &FormerIds) -> Self {
+        // A former member whose tag matches was either named, or matches by chance. The second is likelier, unless the position is old.
+        let mostly_by_chance = |node: &NodeId| former.contains(node) || !self.includes(*node);
+        let none_by_chance = |node: &NodeId| !self.includes(*node);
+        let found = self.find_digest(departed.iter().copied().filter(mostly_by_chance));
+        let found = found.or_else(|| self.find_digest(departed.iter().copied().filter(none_by_chance)));
+        let Some((abbreviated, digest)) = found else { return self };
+        let (own_former, listed): (BTreeSet<_>, BTreeSet<_>) =
+            abbreviated.into_iter().partition(|node| former.contains(node));
         let kept = self.members.into_iter().filter(|tag| !digest.contains(tag));
-        Self::of_tags(self.time, kept.chain(unnamed[..count].iter().copied().map(tag)).collect())
+        let former = if own_former.len() == former.len() { Arc::clone(former) } else { Arc::new(own_former) };
+        Self::of_tags(self.time, kept.chain(listed.into_iter().map(tag)).collect()).with_former(former)
+    }
+
+    /// The prefix of some members whose digest is among the tags.
+    fn find_digest(&self, candidates: impl Iterator<Item = NodeId>) -> Option<(Vec<NodeId>, Digest)> {
+        let mut nodes = Vec::from_iter(candidates);
+        let is_named = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| self.has_tag(*tag));
+        let (count, digest) = digests_of_prefixes(&nodes).skip(DIGEST_TAGS).find(is_named)?;
+        nodes.truncate(count);
+        Some((nodes, digest))
     }
 
     /// What both cover.
     #[must_use]
     pub fn common(&self, other: &Self) -> Self {
         let members = self.members.iter().copied().filter(|tag| other.has_tag(*tag));
-        Self { time: self.time.min(other.time), members: members.collect() }
+        let former = if other.includes_all(&self.former) {
+            Arc::clone(&self.former)
+        } else {
+            Arc::new(self.former.iter().copied().filter(|node| other.includes(*node)).collect())
+        };
+        Self { time: self.time.min(other.time), members: members.collect(), former }
     }
 }
 
@@ -119,7 +167,7 @@ const fn tag(node: NodeId) -> u16 {
 }
 
 impl Projections {
-    /// The latest closed time that was stored.
+    /// The latest closed time that was stored. It may be abbreviated.
     pub fn stored_closed_time(&self) -> Result<ClosedTime, ReadError> {
         let (time, members) = layout::read_meta(&*self.engine, layout::CLOSED, v1::decode_closed_time)?;
         Ok(ClosedTime::of_tags(time, members))
@@ -164,15 +212,29 @@ mod tests {
         assert!(!closed.covers(stamp(3, 7), stamp(4, 1)));
     }
 
+    /// Some tags of so many members match those of the present ones, or of the digest.
     #[test]
-    fn members_that_are_left_out_of_the_digest_may_be_evicted() {
-        let nodes = Vec::from_iter((1..=20).map(NodeId::new));
-        let closed = ClosedTime::new(UnixNanos::new(1), nodes.iter().copied());
-        let short = closed.clone().abbreviated(&nodes[5..]);
-        assert_eq!(short.members.len(), 5 + DIGEST_TAGS);
-        for evicted in 0..=5 {
-            assert_eq!(short.clone().expanded(&nodes[evicted..]), closed);
+    fn thousands_of_former_members_are_covered_by_a_short_text_at_a_node_that_lists_others() {
+        for round in 0..20 {
+            let nodes = Vec::from_iter((0..5_000).map(|number| NodeId::new(mix(round << 32 | number))));
+            let (departed, present) = nodes.split_at(4_990);
+            let former = |count: usize| Arc::new(BTreeSet::from_iter(departed[..count].iter().copied()));
+            let closed = ClosedTime::new(UnixNanos::new(1), nodes[4_750..].iter().copied()).with_former(former(4_750));
+            let short = closed.abbreviated(departed, present);
+            assert!(short.members.len() <= present.len() + 2 * DIGEST_TAGS, "{}", short.members.len());
+            let expanded = short.expanded(departed, &former(4_753));
+            assert!(nodes.iter().all(|node| expanded.includes(*node)), "round {round}");
+            let newcomers = (0..10_000).map(|number| NodeId::new(mix(u64::MAX - number)));
+            assert!(newcomers.filter(|node| expanded.includes(*node)).count() < 100);
         }
+    }
+
+    #[test]
+    fn a_member_that_was_named_may_have_become_a_former_one() {
+        let nodes = Vec::from_iter((1..=20).map(NodeId::new));
+        let short = ClosedTime::new(UnixNanos::new(1), nodes.iter().copied()).abbreviated(&nodes[1..], &nodes[..1]);
+        let expanded = short.expanded(&nodes, &Arc::new(nodes.iter().copied().collect()));
+        assert!(nodes.iter().all(|node| expanded.includes(*node)));
     }
 
     proptest! {
@@ -186,9 +248,9 @@ mod tests {
             let nodes = Vec::from_iter(numbers.into_iter().map(NodeId::new));
             let (collected, known) = (collected.min(nodes.len()), known.min(nodes.len()));
             let closed = ClosedTime::new(UnixNanos::new(1), nodes.iter().copied());
-            let short = closed.clone().abbreviated(&nodes[..collected]);
+            let short = closed.abbreviated(&nodes[..collected], &nodes[collected..]);
             prop_assert!(short.members.len() <= nodes.len() - collected + 2 * DIGEST_TAGS);
-            let expanded = short.clone().expanded(&nodes[..known]);
+            let expanded = short.clone().expanded(&nodes[..known], &FormerIds::default());
             prop_assert!(expanded == closed || (known < collected && expanded == short));
         }
 

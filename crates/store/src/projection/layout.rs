@@ -43,6 +43,8 @@ use crate::error::ReadError;
 
 /// Meta: the format of the store, a number.
 pub(crate) const FORMAT: &[u8] = b"format";
+/// Meta: what raised the format to 7 or more, and when, as text for operators.
+pub(crate) const FORMAT_CAUSE: &[u8] = b"format-cause";
 /// Meta: the node and the incarnation.
 pub(crate) const IDENTITY: &[u8] = b"identity";
 /// Meta: the clock's high-water mark, in nanoseconds.

@@ -4,6 +4,7 @@
 //! could lose: where it meets a change that is committed and not yet synced, it waits for the sync that covers it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
@@ -18,7 +19,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::engine::{Direction, Engine, KeyRange, Table};
 use crate::error::{ReadError, StoreFailure, WriteError};
-use crate::format::{self, Format, FormatError};
+use crate::format::{self, Format, FormatError, Readers};
 use crate::options::Options;
 use crate::projection::commit::committer::Committer;
 use crate::projection::commit::held_back::Series;
@@ -105,6 +106,17 @@ impl Projections {
 
     pub const fn format(&self) -> Format {
         self.format
+    }
+
+    /// The releases that can read the facts that the store has now.
+    pub fn readers(&self) -> Readers {
+        Readers::of(self.shared.format.load(Ordering::Relaxed))
+    }
+
+    /// Why earlier releases than [`Projections::readers`] cannot read them. `None` if it was not recorded.
+    pub fn format_cause(&self) -> Result<Option<String>, ReadError> {
+        let cause = self.engine.get(Table::Meta, layout::FORMAT_CAUSE)?;
+        Ok(cause.map(|text| String::from_utf8_lossy(&text).into_owned()))
     }
 
     /// How far the writer has come.

@@ -94,6 +94,8 @@ pub(crate) struct Shared {
     pub(crate) purged_until: AtomicU64,
     /// Set by the writer when a tombstone from before that cut-off arrives.
     pub(crate) has_late_tombstone: AtomicBool,
+    /// The format of the data directory. It rises just before the fact that needs it is committed.
+    pub(crate) format: AtomicU64,
     /// Asks the cluster, if the node is in one.
     pub(crate) all_read_amendments: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     pub(crate) compactions: Compactions,
@@ -137,6 +139,7 @@ impl Shared {
             last_erasure: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
+            format: AtomicU64::new(0),
             all_read_amendments: OnceLock::new(),
             compactions,
             writing: Stopwatch::default(),

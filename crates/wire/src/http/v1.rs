@@ -37,7 +37,8 @@ use attributes::AttributeValue;
 pub use attributes::{Attributes, IntoAttribute, RefName};
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 pub use cluster::{
-    ClusterFormed, ClusterMember, ClusterStatus, IssuerStatus, MemberName, RefusedTokens, UnreachableSeed,
+    ClusterFormed, ClusterMember, ClusterStatus, IssuerStatus, MemberName, OldestRelease, RefusedTokens,
+    UnreachableSeed,
 };
 pub use compaction::{ClusterCompaction, MemberCompaction};
 pub use comparison::{ComparedChange, Comparison, ComparisonSide};

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::v1::Condition;
-use super::{FrameError, HAS_PREFIXES, MANAGES_TOKENS};
+use super::{FrameError, HAS_PREFIXES, MANAGES_TOKENS, TELLS_MEMBERSHIP};
 use crate::compact;
 use crate::record::token::{LimitedEntry, StoredEntry};
 
@@ -22,6 +22,9 @@ const SCHEMA: u8 = 20;
 
 /// The version that brought pages of [`Tokens`] with prefixes.
 const LIMITED_SCHEMA: u8 = 23;
+
+/// The version that brought reports with [`Files`].
+const FILES_SCHEMA: u8 = 23;
 
 /// The most entries in a page of [`Tokens`]. An entry has less than 400 bytes, apart from its prefixes.
 pub const TOKENS_PER_PAGE: usize = 1_000;
@@ -62,6 +65,50 @@ pub struct Report {
     pub settings: Vec<(String, u64)>,
     /// The settings whose last reload has failed.
     pub failed_reloads: Vec<String>,
+}
+
+/// What a member reports about the files of packages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Files {
+    /// It runs only projections.
+    NotKept,
+    /// It lacks this many of the files that it should keep.
+    Missing(u64),
+}
+
+impl Default for Files {
+    fn default() -> Self {
+        Self::Missing(0)
+    }
+}
+
+impl AskReport {
+    /// Writes the frame for a peer of this version. Its schema tells the peer whether the caller can read [`Files`].
+    pub fn encode_for(&self, version: u16) -> Vec<u8> {
+        super::encode(if version < TELLS_MEMBERSHIP { SCHEMA } else { FILES_SCHEMA }, self)
+    }
+
+    /// Returns the request, and a version that its caller speaks.
+    pub fn decode_with_version(frame: &[u8]) -> Result<(Self, u16), FrameError> {
+        if let [_, FILES_SCHEMA, ..] = frame {
+            return Ok((super::decode(FILES_SCHEMA, frame)?, TELLS_MEMBERSHIP));
+        }
+        Ok((Self::decode(frame)?, MANAGES_TOKENS))
+    }
+}
+
+impl Report {
+    /// Writes the frame for a peer of this version.
+    pub fn encode_for(&self, files: Files, version: u16) -> Vec<u8> {
+        if version < TELLS_MEMBERSHIP { self.encode() } else { super::encode(FILES_SCHEMA, &(self, files)) }
+    }
+
+    pub fn decode_with_files(frame: &[u8]) -> Result<(Self, Files), FrameError> {
+        if let [_, FILES_SCHEMA, ..] = frame {
+            return super::decode(FILES_SCHEMA, frame);
+        }
+        Ok((Self::decode(frame)?, Files::default()))
+    }
 }
 
 /// Asks for a page of the entries that the caller may lack.

@@ -1,11 +1,12 @@
 //! Parses `[node]`, the settings of every node, by the product's own rules.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use plimsoll_node::config::{Config, ConfigError, SETTINGS, Setting, Sources};
 
 use super::reader::{Item, Reader, hint};
-use crate::scenario::later_keys::SMALL_BATCHES;
+use crate::scenario::later_keys::{MEMBERS_MAX, SMALL_BATCHES};
 use crate::scenario::{DiskKind, Settings, queues};
 
 /// Settings that are the simulation's.
@@ -48,8 +49,12 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
     if let Some(fraction) = table.item(SMALL_BATCHES).and_then(|item| item.number(0.0..=1.0)) {
         settings.product.insert(SMALL_BATCHES.to_owned(), fraction.to_string());
     }
+    if let Some(limit) = table.item(MEMBERS_MAX).and_then(|item| whole_number(&item, &(3..=256))) {
+        settings.product.insert(MEMBERS_MAX.to_owned(), limit.to_string());
+    }
     let mut is_sound = true;
-    for (key, item) in table.all().iter().filter(|(key, _)| !["disk", SMALL_BATCHES, queues::TABLE].contains(key)) {
+    let own_keys = ["disk", SMALL_BATCHES, MEMBERS_MAX, queues::TABLE];
+    for (key, item) in table.all().iter().filter(|(key, _)| !own_keys.contains(key)) {
         match text_of(key, item) {
             Some(text) => _ = settings.product.insert((*key).to_owned(), text),
             None => is_sound = false,
@@ -66,18 +71,19 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
 fn read_queues(mut table: Reader<'_>) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
     for (key, bounds, default) in queues::KEYS {
-        let read = |item: Item<'_>| {
-            let number = item.plain()?.parse().ok().filter(|number| bounds.contains(number));
-            if number.is_none() {
-                item.wrong(format!("must be a whole number from {} to {}", bounds.start(), bounds.end()));
-            }
-            number
-        };
-        let number: u32 = table.item(key).and_then(read).unwrap_or(default);
+        let number = table.item(key).and_then(|item| whole_number(&item, &bounds)).unwrap_or(default);
         settings.insert(format!("{}.{key}", queues::TABLE), number.to_string());
     }
     table.finish();
     settings
+}
+
+fn whole_number(item: &Item<'_>, bounds: &RangeInclusive<u32>) -> Option<u32> {
+    let number = item.plain()?.parse().ok().filter(|number| bounds.contains(number));
+    if number.is_none() {
+        item.wrong(format!("must be a whole number from {} to {}", bounds.start(), bounds.end()));
+    }
+    number
 }
 
 /// A setting that keeps its own rule.

@@ -12,6 +12,7 @@ fn table(regions: &[&str], voters: &[u64]) -> Table {
         caught_up: nodes().map(|(number, _)| SeatId::new(number)).collect(),
         members: nodes().map(|(number, region)| (NodeId::new(number), Region::parse(*region).unwrap())).collect(),
         fit: nodes().map(|(number, _)| NodeId::new(number)).collect(),
+        long_dead: BTreeSet::new(),
         dead: BTreeSet::new(),
         leader: SeatId::new(1),
         is_joint: false,
@@ -28,10 +29,11 @@ fn any_table() -> impl Strategy<Value = Table> {
     let region = (0..3).prop_map(|number| Region::parse(format!("region-{number}")).unwrap());
     let raft = (btree_map(seat(), node(), 0..7), btree_set(seat(), 0..5), btree_set(seat(), 0..7), any::<bool>());
     let cluster = (btree_map(node(), region, 3..7), btree_map(node(), proptest::option::of(seat()), 0..7));
-    let living = (btree_set(node(), 0..7), btree_set(seat(), 0..3), seat());
+    let living = (btree_set(node(), 0..7), btree_set(node(), 0..3), btree_set(seat(), 0..3), seat());
     (raft, cluster, living).prop_map(
-        |((seats, voters, caught_up, is_joint), (members, reported), (fit, dead, leader))| Table {
+        |((seats, voters, caught_up, is_joint), (members, reported), (fit, long_dead, dead, leader))| Table {
             fit,
+            long_dead,
             dead,
             leader,
             seats,
@@ -235,4 +237,14 @@ fn the_vote_of_a_dead_voter_moves_only_to_a_member_that_is_up_and_has_caught_up(
     table.caught_up.remove(&SeatId::new(4));
     table.fit.remove(&NodeId::new(5));
     assert_eq!(table.next_change(), None);
+}
+
+#[test]
+fn a_learner_that_is_long_dead_does_not_keep_a_voter_from_leaving() {
+    let mut table = table(&["eu", "us", "ap", "eu"], &[1, 2, 3]);
+    table.members.remove(&NodeId::new(3));
+    table.fit.remove(&NodeId::new(4));
+    assert_eq!(table.next_change(), None, "the learner may only be restarting");
+    table.long_dead.insert(NodeId::new(4));
+    assert_eq!(table.next_change(), set_voters(&[1]));
 }

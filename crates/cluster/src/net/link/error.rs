@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use http::StatusCode;
 use plimsoll_store::error::{ReadError, WriteError};
-use plimsoll_wire::peer::FrameError;
 use plimsoll_wire::peer::v1::{HelloRefusal, ROSTER_MAX};
+use plimsoll_wire::peer::{FrameError, OLDEST};
 use thiserror::Error;
 
 use crate::net::tls::KeyMismatch;
@@ -61,6 +61,8 @@ pub(crate) enum LinkError {
     Unwelcome(HelloRefusal),
     #[error("another node has its address now: if it will not come back, remove it with `plimsoll cluster forget`")]
     AnotherNode,
+    #[error("it has removed members that are running")]
+    Disputed,
     #[error("it sent an unexpected answer: {0}")]
     Unexpected(&'static str),
     #[error("it closed the connection")]
@@ -102,6 +104,10 @@ impl fmt::Display for RefusedByUs<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             HelloRefusal::OtherCluster { .. } => formatter.write_str("it belongs to another cluster"),
+            HelloRefusal::NoCommonVersion { oldest, .. } if *oldest > OLDEST => write!(
+                formatter,
+                "its release cannot read the data of this cluster, which needs version {oldest} of the peer protocol: upgrade it"
+            ),
             HelloRefusal::NoCommonVersion { .. } => {
                 formatter.write_str("it supports no version of the peer protocol that this node supports")
             }
@@ -125,6 +131,11 @@ impl fmt::Display for RefusedByPeer<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             HelloRefusal::OtherCluster { cluster } => write!(formatter, "it belongs to another cluster, {cluster:?}"),
+            HelloRefusal::NoCommonVersion { oldest, .. } if *oldest > OLDEST => write!(
+                formatter,
+                "this node's release cannot read the data of the cluster, which needs version {oldest} of the peer protocol: \
+                 upgrade this node"
+            ),
             HelloRefusal::NoCommonVersion { oldest, newest } => {
                 write!(formatter, "it supports versions {oldest} to {newest} of the peer protocol")
             }

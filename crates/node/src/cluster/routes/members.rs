@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::future::{OptionFuture, join};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
+use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
@@ -20,7 +21,7 @@ use plimsoll_node_kernel::http::probes::trouble;
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1::{
-    self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, UnreachableSeed,
+    self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, OldestRelease, UnreachableSeed,
 };
 use plimsoll_wire::problem::Kind;
 
@@ -119,6 +120,11 @@ pub(super) async fn get_cluster(
         issuers: app.access.issuers().status(|tenant| operator.may_see(tenant)),
         refused_tokens: app.access.issuers().recent_refusals(|tenant| operator.may_see(tenant)),
         unreachable_seeds: unmet_seeds.map(|(address, reason)| UnreachableSeed { address, reason }).collect(),
+        files_short_of_copies: overview.blobs.as_ref().map_or(0, BlobStore::files_short_of_copies),
+        oldest_release: Some(OldestRelease {
+            version: app.projections.readers().release.to_owned(),
+            raised_by: unless_damaged(&app, app.projections.format_cause())?,
+        }),
     };
     Ok(json(&status))
 }

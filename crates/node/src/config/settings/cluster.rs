@@ -98,7 +98,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         value: "S",
         default: "60",
         meaning: "How long a voter of the ledger may be down before its vote moves to another member, from 1 to 86400 seconds; 0 for \
-                  never. Keep it above the time of a restart. Use the same value on every node.",
+                  never. After this time, or 60 seconds with 0, other members also take over the files of a dead member. Keep it above \
+                  the time of a restart. Use the same value on every node.",
         has_flag: true,
         set: |config, text| {
             config.validation.voter_replacement = match number(text, 0, 86_400)? {

@@ -98,12 +98,14 @@ impl Committer {
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
         let compactions = Compactions::open(&*engine, &options)?;
         let shared = Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges, compactions);
+        let format = layout::read_meta(&*engine, layout::FORMAT, v1::decode_number)?;
+        shared.format.store(format, Ordering::Relaxed);
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         let state = State {
             node: identity.node,
             clock: Clock::resume(identity.node, high_water, options.drift_max),
             heads: head_cache::cache(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
-            format: layout::read_meta(&*engine, layout::FORMAT, v1::decode_number)?,
+            format,
             had_facts: sequence > 0,
             options,
             sequence,
@@ -299,8 +301,13 @@ impl Group<'_> {
         if self.state.format < format {
             self.state.format = format;
             self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format));
+            self.state.shared.format.fetch_max(format, Ordering::Relaxed);
+            let cause = format::feature_of(fact).map(|feature| format!("{feature}, at {}", fact.last.time));
+            if let Some(cause) = &cause {
+                self.staging.put(Table::Meta, layout::FORMAT_CAUSE.to_vec(), cause.clone().into_bytes());
+            }
             if self.state.had_facts {
-                tracing::info!(format, "earlier releases can no longer open this data directory");
+                tracing::info!(format, cause, "earlier releases can no longer open this data directory");
             }
         }
     }

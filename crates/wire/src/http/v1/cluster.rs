@@ -58,6 +58,23 @@ pub struct ClusterStatus {
     /// The seeds that this node has not reached since its start, and that are not the address of a member.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable_seeds: Vec<UnreachableSeed>,
+    /// At least this many files of packages have fewer copies on living members than `blob_copies`.
+    #[serde(default)]
+    pub files_short_of_copies: u64,
+    /// How far this node can be downgraded. Releases before 0.1.9 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oldest_release: Option<OldestRelease>,
+}
+
+/// The oldest release that can read the data of a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OldestRelease {
+    /// Its version. It is never below 0.1.6, although earlier releases can read some data.
+    #[schema(example = "0.1.9")]
+    pub version: String,
+    /// The first write that earlier releases cannot read, and its time, in words. Absent if there is none, or if 0.1.8 stored it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub raised_by: Option<String>,
 }
 
 impl ClusterStatus {
