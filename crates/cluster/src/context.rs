@@ -172,7 +172,7 @@ impl Context {
             cluster: self.options.cluster.clone(),
             instance: self.instance,
             member: self.roster.here().clone(),
-            roster: self.roster.entries(),
+            roster: self.refusals.undisputed(self.roster.entries()),
         }
     }
 
@@ -183,7 +183,7 @@ impl Context {
             identity: Arc::clone(&self.identity),
             calls_seed,
             is_pinged: false,
-            has_outvoted: self.refusals.has_outvoted_all(),
+            has_outvoted: self.refusals.has_outvoted_all() && !self.lifecycle.has_left(),
         }
     }
 

@@ -130,6 +130,7 @@ impl Followed {
                 format!("missed change: the feed of n{node} has left out {artifact} at {token}")
             };
             if !self.broken.contains(&message) {
+                tracing::warn!(prefix = self.prefix, known = ?self.known.get(&artifact), ?version, "{message}");
                 self.broken.push(message);
             }
         }

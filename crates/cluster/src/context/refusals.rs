@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::membership::{Frame as _, Remover, Removers};
-use plimsoll_wire::peer::v1::ROSTER_MAX;
+use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry};
 use tokio::time::Instant;
 
 use crate::error::ClusterError;
@@ -65,6 +65,15 @@ impl Refusals {
     pub(crate) fn has_outvoted_all(&self) -> bool {
         let removers = lock(&self.removers);
         !removers.is_empty() && removers.values().all(|removal| *removal == Removal::Outvoted)
+    }
+
+    /// The entries that other nodes may be told. A node that was outvoted passes on no removal: one that has just started could not
+    /// know better, and would take its side.
+    pub(crate) fn undisputed(&self, mut entries: Vec<RosterEntry>) -> Vec<RosterEntry> {
+        if !self.outvoters.addresses().is_empty() {
+            entries.retain(|entry| !entry.gone);
+        }
+        entries
     }
 
     /// Records a handshake that has succeeded.

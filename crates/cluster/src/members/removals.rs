@@ -3,8 +3,9 @@
 //! A node that is cut off sees all others as dead, and its operator may remove them. So a removal does not count against a majority:
 //!
 //! - A node that is connected to most members *outvotes* its removers, and goes on without them until an operator reunites the two sides.
-//! - Otherwise it refuses posts. Once half of all members have removed it, no majority is possible, and it is gone for good.
-//! - No node accepts a roster in which a connected member is gone that still takes posts. That member decides for itself.
+//! - Otherwise it refuses posts. Once most members have removed it, it is gone for good.
+//! - No node accepts a handshake in which a connected member is gone that still takes posts. That member decides for itself.
+//! - A node that was outvoted passes on no removal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,18 +50,15 @@ pub(crate) fn check(context: &Context, hello: &Hello) -> Result<(), Disputed> {
 
 /// Records that the node at an address has removed this one.
 pub(crate) fn record_removal(context: &Context, address: &str) {
+    if context.lifecycle.has_left() {
+        return;
+    }
     context.refusals.calling_removers.record(address);
-    let was_refusing = context.refusals.has_standing_removal();
     let mut removers = lock(&context.refusals.removers);
     if removers.contains_key(address) || removers.len() >= ROSTER_MAX {
         return;
     }
     removers.insert(address.to_owned(), Removal::Standing);
-    // A node that is working need not wait for the dead, but one that has just come back has not seen who is dead.
-    let votes = Votes::count(context, &removers);
-    if !was_refusing && votes.are_most_of(votes.living) {
-        outvote(&mut removers);
-    }
     drop(removers);
     judge(context);
     // `roster_sync` stores the removers together with the roster.
@@ -74,13 +72,13 @@ pub(crate) fn judge(context: &Context) {
     }
     let mut removers = lock(&context.refusals.removers);
     let votes = Votes::count(context, &removers);
-    if votes.are_most_of(votes.all) {
+    if 2 * votes.against > votes.all {
+        drop(removers);
+        context.fence_gone();
+    } else if 2 * votes.supporting > votes.living {
         outvote(&mut removers);
         drop(removers);
         context.roster.notify();
-    } else if 2 * votes.against >= votes.all {
-        drop(removers);
-        context.fence_gone();
     } else if !matches!(context.projections.fence(), Some(Fence::NoMember | Fence::Identity)) {
         tracing::error!("another node has removed this one: it refuses writes unless it reaches most members");
         context.projections.set_fence(Some(Fence::NoMember));
@@ -95,10 +93,28 @@ fn outvote(removers: &mut BTreeMap<String, Removal>) {
     removers.values_mut().for_each(|removal| *removal = Removal::Outvoted);
 }
 
+/// Once a remover has been removed itself, there is nothing left to dispute.
+fn forget_departed_removers(context: &Context) {
+    if !context.refusals.has_outvoted_all() {
+        return;
+    }
+    let entries = context.roster.entries();
+    let has_departed = |address: &String| {
+        let mut members = entries.iter().filter(|entry| entry.member.peer == *address).peekable();
+        members.peek().is_some() && members.all(|entry| entry.gone)
+    };
+    let departed = Vec::from_iter(lock(&context.refusals.removers).keys().filter(|address| has_departed(address)).cloned());
+    for address in departed {
+        context.refusals.clear(&address);
+        context.roster.notify();
+    }
+}
+
 /// Accepts posts again once no removal stands.
 pub(crate) async fn run(context: Arc<Context>) {
     loop {
         judge(&context);
+        forget_departed_removers(&context);
         // A leave sets the same fence.
         if let Ok(_no_leave) = context.lifecycle.leave_attempt.try_lock()
             && context.projections.fence() == Some(Fence::NoMember)
@@ -180,9 +196,5 @@ impl Votes {
             votes.against += 1;
         }
         votes
-    }
-
-    fn are_most_of(&self, members: usize) -> bool {
-        2 * self.supporting > members
     }
 }

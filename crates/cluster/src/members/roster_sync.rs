@@ -125,7 +125,7 @@ pub(crate) async fn run(context: Arc<Context>, mut stored: Snapshot) {
 
 /// Exchanges whole rosters with a peer.
 pub(crate) async fn exchange(context: &Context, link: &Link) -> Result<(), LinkError> {
-    send_and_merge(context, link, &context.roster.entries()).await
+    send_and_merge(context, link, &context.refusals.undisputed(context.roster.entries())).await
 }
 
 /// Merges the whole roster of a peer, and the departed members that it no longer lists.
@@ -209,6 +209,7 @@ pub(crate) async fn tell_changes(context: &Context, link: &Link) -> Result<(), L
         told.retain(|node| peers.contains_key(node));
         Vec::from_iter(peers.values().map(|peer| &peer.entry).filter(|entry| told.lacks(entry)).cloned())
     });
+    let changes = context.refusals.undisputed(changes);
     if changes.is_empty() && told.has_claim(claim) {
         return Ok(());
     }

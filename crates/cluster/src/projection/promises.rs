@@ -12,7 +12,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::ClosedTime;
 use plimsoll_wire::peer::v1::{Promise, Wanted};
-use plimsoll_wire::peer::{ABBREVIATES_DEPARTED, HAS_PROMISES};
+use plimsoll_wire::peer::{ABBREVIATES_DEPARTED, HAS_PROMISES, TELLS_MEMBERSHIP};
 
 use super::earlier_releases;
 use crate::context::{Abbreviation, Context};
@@ -21,6 +21,9 @@ use crate::mutex::lock;
 
 /// How often the closed time is stored, if it has changed. After a restart it is at most this much older.
 const STORE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Releases before 0.1.9 expand only a digest of at least this many members.
+const EARLIER_DIGEST_MEMBERS_MIN: usize = 5;
 
 /// This node's closed time. It holds for the facts that are durable when this returns.
 pub(crate) fn closed_time(context: &Context) -> ClosedTime {
@@ -51,7 +54,8 @@ fn promised_by_all(context: &Context) -> Option<ClosedTime> {
 pub(crate) fn abbreviated(context: &Context, closed: ClosedTime) -> ClosedTime {
     let is_collected = |peer: &Peer| !peer.counts_for_staleness();
     let collected = context.roster.view(|peers| peers.values().filter(|peer| is_collected(peer)).count());
-    if earlier_releases::has_any_before(context, ABBREVIATES_DEPARTED) {
+    let needed = if collected < EARLIER_DIGEST_MEMBERS_MIN { TELLS_MEMBERSHIP } else { ABBREVIATES_DEPARTED };
+    if earlier_releases::has_any_before(context, needed) {
         return closed;
     }
     let mut latest = lock(&context.abbreviation);

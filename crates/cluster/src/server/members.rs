@@ -20,7 +20,7 @@ use crate::net::link::{Body, whole};
 
 pub(super) async fn roster(context: &Context, body: Incoming) -> Result<Body, Refused> {
     context.merge_roster(decode_roster(&frame_of(body).await?)?);
-    Ok(whole(encode_roster(&context.roster.entries())))
+    Ok(whole(encode_roster(&context.refusals.undisputed(context.roster.entries()))))
 }
 
 pub(super) async fn roster_changes(context: &Context, caller: NodeId, body: Incoming) -> Result<Body, Refused> {

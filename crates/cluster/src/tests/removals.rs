@@ -96,7 +96,7 @@ async fn a_member_that_was_spared_does_not_pass_the_removals_on() {
     remove_behind_a_cut(&members, &[1, 2, 3]).await;
     assert_never_fenced(&members).await;
     assert!(members[1..].iter().all(|member| member.cluster.size() == 5));
-    assert!(members.iter().all(advises_reunion));
+    assert!(members[..4].iter().all(advises_reunion));
     disks.restart(&mut members, 1, true).await;
     converged(&members, 2).await;
     stop_all(members).await;
@@ -108,6 +108,46 @@ async fn members_that_are_long_dead_do_not_cost_the_living_their_majority() {
     stop_all(members.split_off(3)).await;
     remove_behind_a_cut(&members, &[1, 2]).await;
     assert_never_fenced(&members).await;
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_living_majority_that_has_restarted_takes_posts_after_the_grace_period() {
+    let (mut disks, mut members) = Disks::start(5).await;
+    stop_all(members.split_off(1)).await;
+    sleep(Duration::from_secs(90)).await;
+    for node in [2, 3] {
+        members[0].cluster.forget(NodeId::new(node)).await.unwrap();
+    }
+    members.extend([disks.boot(2, false).await, disks.boot(3, false).await]);
+    sleep(Duration::from_secs(70)).await;
+    assert!(members.iter().all(|member| member.projections.fence().is_none()));
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_node_that_meets_the_remover_first_does_not_take_its_side() {
+    let (mut disks, mut members) = Disks::start(3).await;
+    remove_behind_a_cut(&members, &[1, 2]).await;
+    assert_never_fenced(&members).await;
+    members[1..].iter().for_each(|member| member.cluster.set_cut(true));
+    disks.engines.push(Memory::new());
+    members.push(disks.boot(4, false).await);
+    sleep(Duration::from_secs(3)).await;
+    members[1..].iter().for_each(|member| member.cluster.set_cut(false));
+    assert_never_fenced(&members).await;
+    assert_eq!(members[3].cluster.size(), 4);
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_has_left_and_still_runs_outvotes_nobody() {
+    let (mut disks, mut members) = Disks::start(3).await;
+    members[2].cluster.leave(Duration::from_secs(30)).await.unwrap();
+    disks.restart(&mut members, 1, false).await;
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(members[0].cluster.disputed_removal(), None);
+    assert_eq!(members[0].cluster.freshness().state, FreshnessState::Current);
     stop_all(members).await;
 }
 

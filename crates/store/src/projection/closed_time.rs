@@ -94,7 +94,7 @@ impl ClosedTime {
     /// nodes share, and has the former members too. `present` are the other members.
     ///
     /// The digest has the form of tags. A node that cannot [expand](Self::expanded) it takes them for members that it does not know, and
-    /// so assumes that the reader has seen less.
+    /// so assumes that the reader has seen less. That also protects a reader who moves to a member that was removed although it runs.
     #[must_use]
     pub fn abbreviated(&self, departed: &[NodeId], present: &[NodeId]) -> Self {
         // A tag that a present member shares must stay, and then stands for the departed member too.
@@ -103,7 +103,7 @@ impl ClosedTime {
             |node: &NodeId| self.former.contains(node) || (self.has_tag(tag(*node)) && !shared.contains(&tag(*node)));
         let named = Vec::from_iter(departed.iter().copied().filter(is_abbreviated));
         let is_unambiguous = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| !self.has_tag(*tag));
-        let longest = digests_of_prefixes(&named).skip(DIGEST_TAGS).filter(is_unambiguous).last();
+        let longest = digests_of_prefixes(&named).filter(is_unambiguous).last();
         let (count, digest) = longest.map_or((0, None), |(count, digest)| (count, Some(digest)));
         let (replaced, rest) = named.split_at(count);
         let replaced = BTreeSet::from_iter(replaced.iter().copied().map(tag).filter(|tag| !shared.contains(tag)));
@@ -133,7 +133,7 @@ impl ClosedTime {
     fn find_digest(&self, candidates: impl Iterator<Item = NodeId>) -> Option<(Vec<NodeId>, Digest)> {
         let mut nodes = Vec::from_iter(candidates);
         let is_named = |(_, digest): &(usize, Digest)| digest.iter().all(|tag| self.has_tag(*tag));
-        let (count, digest) = digests_of_prefixes(&nodes).skip(DIGEST_TAGS).find(is_named)?;
+        let (count, digest) = digests_of_prefixes(&nodes).find(is_named)?;
         nodes.truncate(count);
         Some((nodes, digest))
     }
@@ -235,6 +235,15 @@ mod tests {
         let short = ClosedTime::new(UnixNanos::new(1), nodes.iter().copied()).abbreviated(&nodes[1..], &nodes[..1]);
         let expanded = short.expanded(&nodes, &Arc::new(nodes.iter().copied().collect()));
         assert!(nodes.iter().all(|node| expanded.includes(*node)));
+    }
+
+    #[test]
+    fn a_member_that_does_not_know_of_its_removal_is_not_covered() {
+        let nodes = [1, 2].map(NodeId::new);
+        let short = ClosedTime::new(UnixNanos::new(10), nodes).abbreviated(&nodes[1..], &nodes[..1]);
+        let covers = |departed| short.clone().expanded(departed, &FormerIds::default()).covers(stamp(3, 2), stamp(3, 2));
+        assert!(covers(&nodes[1..]));
+        assert!(!covers(&[]));
     }
 
     proptest! {
