@@ -40,6 +40,35 @@ before(async () => {
 
 after(() => browser.close());
 
+test("the values of a field are offered with their counts, to choose several or to leave one out", async () => {
+  await visit("/artifacts?prefix=shop/&order=id");
+  await follow("labels", "#fields");
+  const offers = () => tab.locator("#values a:not(.not)").allTextContents();
+  assert.deepEqual(await offers(), ["api 2", "mail 1", "search 1"]);
+  await follow("mail 1", "#values");
+  await follow("search 1", "#values");
+  assert.deepEqual([await titles(), (await offers()).length], [["shop/a", "shop/b"], 3]);
+  await follow("not api", "#values");
+  assert.deepEqual(await titles(), ["shop/b"]);
+  await isSound(tab);
+  await visit("/artifacts?prefix=shop/&order=id&values=attribute:priority");
+  await follow("no value 2", "#values");
+  await follow("status", "#fields");
+  await follow("not accepted", "#values");
+  await search("shop");
+  assert.deepEqual([await titles(), await tab.locator(".shown").innerText()], [["shop/c"], "1 of 1"]);
+});
+
+test("a column sorts the list, and a filter that is not understood is explained", async () => {
+  await visit("/artifacts?prefix=shop/&show=owner");
+  await follow("owner", "thead");
+  assert.deepEqual(await titles(), ["shop/a", "shop/b", "shop/c"]);
+  await follow("owner", "thead");
+  assert.deepEqual(await titles(), ["shop/c", "shop/a", "shop/b"]);
+  await visit("/artifacts?attribute=Owner=ann");
+  assert.match(await tab.locator(".of-filter").innerText(), /named "Owner".*attribute=owner=ann/);
+});
+
 test("a click on a value lists and counts the artifacts that have it, until the filter is removed", async () => {
   await visit("/artifact?id=shop/a");
   await follow("api", "#attributes");

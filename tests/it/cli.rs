@@ -7,6 +7,7 @@ mod dev_repository;
 mod dev_run;
 mod history;
 mod import;
+mod lists;
 mod mirror;
 mod operator_slips;
 mod order;

@@ -127,7 +127,7 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
     assert_eq!(node.get("/projections").status, 200);
 }
 
-const SERVED_WITH_ONLY_PROJECTIONS: [&str; 18] = [
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 19] = [
     "writes",
     "whoami",
     "tokens",
@@ -136,6 +136,7 @@ const SERVED_WITH_ONLY_PROJECTIONS: [&str; 18] = [
     "projection",
     "statuses",
     "status-groups",
+    "attribute-values",
     "conflicts",
     "retirements",
     "activity",

@@ -65,6 +65,18 @@ fn posts(table: &mut Table, old: &Path) -> Result<(), String> {
     table.row("control: the same again, against that", digits(ratio(1)));
     table.at_least("without attributes, against that", 0.97, ratio(2), "");
     table.at_least("with five attributes, against that", 0.8, ratio(3), "");
+    let to_filter = |column: usize| median(rounds.iter().map(|times| times[column] / times[3]).collect());
+    table.row("control: that list again, against that list", digits(to_filter(4)));
+    let new_reads = [
+        "a list without one owner",
+        "a list of any of two owners",
+        "counts with a warning about a name",
+        "the counts of all owners",
+        "a list by owner",
+    ];
+    for (name, column) in new_reads.into_iter().zip(5..) {
+        table.at_most(&format!("{name}, against that list"), 2.0, to_filter(column), "");
+    }
     Ok(())
 }
 
@@ -115,6 +127,12 @@ fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
         (&plain, "/status-groups"),
         (&rich, "/status-groups?attribute=owner=user-7"),
         (&rich, "/projections?order=since&attribute=labels=api&attribute=team=search"),
+        (&rich, "/projections?order=since&attribute=labels=api&attribute=team=search"),
+        (&rich, "/projections?order=since&except_attribute=owner=user-7&except_group=removed"),
+        (&rich, "/projections?order=since&any_attribute=owner=user-7&any_attribute=owner=user-8"),
+        (&rich, "/status-groups?except_attribute=owner=user-7&without_attribute=unused"),
+        (&rich, "/attribute-values?name=owner"),
+        (&rich, "/projections?order=-attribute:owner"),
     ];
     let mut number = SCANNED_ARTIFACTS;
     let mut time = |(node, path): (&Node, &str)| {

@@ -110,7 +110,7 @@ pub use environments::Recording;
 pub use error::{Cause, ConfigError, Error, Outcome, TransportError};
 pub use events::EventQuery;
 pub use freshness::FreshnessTracker;
-pub use listing::{ListOrder, ListQuery};
+pub use listing::{AttributeOrder, ListCondition, ListOrder, ListQuery};
 pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
 // For the waits of the command line; not part of the API.
 #[doc(hidden)]

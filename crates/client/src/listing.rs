@@ -1,6 +1,6 @@
 //! Listing and counting artifacts.
 
-use plimsoll_wire::http::v1::{ProjectionPage, StatusGroups};
+use plimsoll_wire::http::v1::{AttributeValues, ProjectionPage, StatusGroups};
 
 use crate::call::{Call, Client};
 use crate::endpoint::push_query;
@@ -24,8 +24,12 @@ pub struct ListQuery {
     /// Only those that have all these attributes, each given as its name and a value. A list matches if it contains the value, and a number
     /// or a boolean matches its JSON.
     pub attributes: Vec<(String, String)>,
+    /// Further conditions.
+    pub conditions: Vec<ListCondition>,
     /// The order.
     pub order: ListOrder,
+    /// An order by the values of an attribute, which replaces `order`.
+    pub attribute_order: Option<AttributeOrder>,
     /// The state at this time, in RFC 3339, instead of the present one. The response names the artifacts whose state is `unknown`.
     pub as_of: Option<String>,
 }
@@ -38,17 +42,102 @@ impl ListQuery {
         self
     }
 
-    fn push_attributes_to(&self, path: &mut String) -> Result<(), Error> {
-        for (name, value) in &self.attributes {
-            // The node would take the rest of the name for a part of the value.
-            if name.contains('=') {
-                let cause = Cause::InvalidArgument { argument: "the name of an attribute", rule: "it contains `=`" };
-                return Err(Error::unsent(cause));
-            }
-            push_query(path, "attribute", &format!("{name}={value}"));
-        }
-        Ok(())
+    /// Adds a condition to [`Self::conditions`].
+    #[must_use]
+    pub fn with_condition(mut self, condition: ListCondition) -> Self {
+        self.conditions.push(condition);
+        self
     }
+
+    /// The path with the parameters that select artifacts. `is_wanted` chooses among the conditions.
+    fn path(&self, route: &str, is_wanted: impl Fn(&ListCondition) -> bool) -> Result<String, Error> {
+        let mut path = route.to_owned();
+        let prefix = self.prefix.as_ref().filter(|prefix| !prefix.is_empty());
+        for (name, value) in [("prefix", prefix), ("text", self.text.as_ref()), ("as_of", self.as_of.as_ref())] {
+            if let Some(value) = value {
+                push_query(&mut path, name, value);
+            }
+        }
+        for (name, value) in &self.attributes {
+            push_query(&mut path, "attribute", &attribute_filter(name, value)?);
+        }
+        let of_fields = [
+            self.status.clone().map(ListCondition::Status),
+            self.group.clone().map(ListCondition::Group),
+            self.except_group.clone().map(ListCondition::ExceptGroup),
+        ];
+        for condition in of_fields.iter().flatten().chain(&self.conditions).filter(|condition| is_wanted(condition)) {
+            let (name, value) = condition.parameter()?;
+            push_query(&mut path, name, &value);
+        }
+        Ok(path)
+    }
+
+    fn order_parameter(&self) -> Option<String> {
+        match (&self.attribute_order, self.order) {
+            (Some(AttributeOrder::Ascending(name)), _) => Some(format!("attribute:{name}")),
+            (Some(AttributeOrder::Descending(name)), _) => Some(format!("-attribute:{name}")),
+            (None, ListOrder::Id) => None,
+            (None, ListOrder::OldestFirst) => Some("since".to_owned()),
+            (None, ListOrder::NewestFirst) => Some("-since".to_owned()),
+        }
+    }
+}
+
+fn attribute_filter(name: &str, value: &str) -> Result<String, Error> {
+    // The node would take the rest of the name for a part of the value.
+    if name.contains('=') {
+        let cause = Cause::InvalidArgument { argument: "the name of an attribute", rule: "it contains `=`" };
+        return Err(Error::unsent(cause));
+    }
+    Ok(format!("{name}={value}"))
+}
+
+/// A condition for the artifacts of a list. Releases before 0.1.9 know only one `Status`, one `Group` and one `ExceptGroup`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ListCondition {
+    /// It has exactly this status. Of several such conditions, one is enough.
+    Status(String),
+    /// It does not have exactly this status.
+    ExceptStatus(String),
+    /// Its status is in this group. Of several such conditions, one is enough.
+    Group(String),
+    /// Its status is not in this group.
+    ExceptGroup(String),
+    /// The attribute with this name has this value. Of several such conditions for one name, one is enough.
+    AnyAttribute(String, String),
+    /// The attribute with this name does not have this value, or is absent.
+    ExceptAttribute(String, String),
+    /// The attribute with this name is absent, or is an empty list.
+    WithoutAttribute(String),
+}
+
+impl ListCondition {
+    fn parameter(&self) -> Result<(&'static str, String), Error> {
+        Ok(match self {
+            Self::Status(status) => ("status", status.clone()),
+            Self::ExceptStatus(status) => ("except_status", status.clone()),
+            Self::Group(group) => ("group", group.clone()),
+            Self::ExceptGroup(group) => ("except_group", group.clone()),
+            Self::AnyAttribute(name, value) => ("any_attribute", attribute_filter(name, value)?),
+            Self::ExceptAttribute(name, value) => ("except_attribute", attribute_filter(name, value)?),
+            Self::WithoutAttribute(name) => ("without_attribute", name.clone()),
+        })
+    }
+
+    const fn is_for_attribute(&self) -> bool {
+        matches!(self, Self::AnyAttribute(..) | Self::ExceptAttribute(..) | Self::WithoutAttribute(_))
+    }
+}
+
+/// An order by the attribute with a name. Artifacts without a value come last. Releases before 0.1.9 reject it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AttributeOrder {
+    /// The lowest value first.
+    Ascending(String),
+    /// The highest value first.
+    Descending(String),
 }
 
 /// The order of a list of artifacts.
@@ -92,22 +181,10 @@ impl Client {
     /// # Errors
     /// The request was rejected, as a filter or an order is by a release that lacks it, or the retries are exhausted.
     pub async fn list_matching(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
-        let order = match query.order {
-            ListOrder::Id => None,
-            ListOrder::OldestFirst => Some("since"),
-            ListOrder::NewestFirst => Some("-since"),
-        };
-        let parameters = [
-            ("prefix", query.prefix.as_deref().filter(|prefix| !prefix.is_empty())),
-            ("status", query.status.as_deref()),
-            ("group", query.group.as_deref()),
-            ("except_group", query.except_group.as_deref()),
-            ("text", query.text.as_deref()),
-            ("order", order),
-            ("as_of", query.as_of.as_deref()),
-        ];
-        let mut path = with_parameters("/projections", &parameters);
-        query.push_attributes_to(&mut path)?;
+        let mut path = query.path("/projections", |_| true)?;
+        if let Some(order) = query.order_parameter() {
+            push_query(&mut path, "order", &order);
+        }
         page.push_to(&mut path);
         let call = Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) };
         self.call_json(&self.positioned(call)).await
@@ -128,20 +205,18 @@ impl Client {
     /// # Errors
     /// The request was rejected, as attributes are by earlier releases, or the retries are exhausted.
     pub async fn status_groups_matching(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
-        let parameters =
-            [("prefix", query.prefix.as_deref()), ("text", query.text.as_deref()), ("as_of", query.as_of.as_deref())];
-        let mut path = with_parameters("/status-groups", &parameters);
-        query.push_attributes_to(&mut path)?;
+        let path = query.path("/status-groups", ListCondition::is_for_attribute)?;
         self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
-}
 
-fn with_parameters(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
-    let mut path = path.to_owned();
-    for (name, value) in parameters {
-        if let Some(value) = value {
-            push_query(&mut path, name, value);
-        }
+    /// Counts the artifacts that match by the values of an attribute. It returns the 1,000 most frequent values.
+    ///
+    /// # Errors
+    /// The request was rejected, as it is by releases before 0.1.9, or the retries are exhausted.
+    pub async fn attribute_values(&self, name: &str, query: &ListQuery) -> Result<AttributeValues, Error> {
+        let mut path = query.path("/attribute-values", |_| true)?;
+        push_query(&mut path, "name", name);
+        push_query(&mut path, "limit", "1000");
+        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
-    path
 }

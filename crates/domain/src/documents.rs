@@ -25,6 +25,7 @@ mod header;
 mod header_lines;
 mod header_rows;
 mod languages;
+mod lists;
 mod markup;
 mod neighbours;
 mod outline;
@@ -45,14 +46,15 @@ mod vocabulary;
 mod wording;
 mod written;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-pub use self::attributes::{Reading, Unusable};
+pub use self::attributes::{Reading, Shape, Unusable, WantedFields};
 pub use self::field_choice::FieldSurvey;
 pub use self::fields::Field;
 pub use self::fingerprint::Fingerprint;
 pub(crate) use self::fingerprint::specific_words;
 pub use self::format::Format;
+pub use self::lists::example_of_list;
 use self::parts::Parts;
 pub(crate) use self::tasks::title_at;
 pub use self::templates::is_template;
@@ -76,11 +78,11 @@ pub struct Document {
 impl Document {
     /// Reads the first [`READ_BYTES_MAX`] of a file. `field` names the status.
     pub fn read(bytes: &[u8], format: Format, field: &Field) -> Self {
-        Self::read_with_attributes(bytes, format, field, &BTreeSet::new())
+        Self::read_with_attributes(bytes, format, field, &WantedFields::new())
     }
 
-    /// Also reads the fields of its header with these names, which are in lower case.
-    pub fn read_with_attributes(bytes: &[u8], format: Format, field: &Field, names: &BTreeSet<AttributeName>) -> Self {
+    /// Also reads these fields of its header.
+    pub fn read_with_attributes(bytes: &[u8], format: Format, field: &Field, wanted: &WantedFields) -> Self {
         let text = text::decode(bytes);
         let parts = Parts::of(&text, format);
         let labels = field.labels_in(&text);
@@ -102,7 +104,12 @@ impl Document {
         let title = title::find(&parts.data, &parts.prose);
         let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());
         let fingerprint = Fingerprint::of(&text, &header, title.as_ref(), &labels);
-        Self { status, title, is_index, attributes: attributes::select(header, names), fingerprint }
+        Self { status, title, is_index, attributes: attributes::select(header, wanted), fingerprint }
+    }
+
+    /// Whether a file can be a document, unlike an image.
+    pub fn is_text(bytes: &[u8]) -> bool {
+        !text::decode(bytes).contains('\0')
     }
 
     /// The names of the fields that have values in the header of a file.

@@ -25,6 +25,7 @@ mod numbers;
 mod object_id;
 mod references;
 mod refs;
+mod relatives;
 mod releases;
 mod snapshot;
 #[cfg(test)]

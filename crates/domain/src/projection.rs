@@ -17,6 +17,7 @@
 mod amendments;
 mod artifact_limits;
 mod attribute;
+mod conditions;
 mod explain;
 mod fact;
 mod field;
@@ -39,6 +40,8 @@ mod repair;
 mod repeats;
 mod search;
 mod selection;
+mod shared_marks;
+mod sort_key;
 mod submission;
 mod token;
 mod transition;
@@ -49,6 +52,7 @@ pub use attribute::{
     ATTRIBUTE_VALUE_BYTES_MAX, ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, AttributeFilter, AttributeName, AttributeRule,
     AttributeValue,
 };
+pub use conditions::{Conditions, GroupFilter};
 pub use explain::{DecidedRef, Decider, Explanation, Why, explain};
 pub use fact::{Body, Fact, IdScope, Joined, Provenance};
 pub use field::{Field, NotAField};
@@ -70,6 +74,7 @@ pub use repair::{Effect, Erasure, Repair};
 pub use repeats::Repeats;
 pub use search::SearchTerm;
 pub use selection::Selection;
+pub use sort_key::{SortDirection, SortKey};
 pub use submission::{Draft, Submission};
 pub use token::{NotAToken, Token};
 pub use transition::{ProducedRef, RefDraft, Transition};

@@ -7,13 +7,14 @@
 //! 2. [`transitions`] gives each change its id and its time.
 //! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
 //! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
-//! 5. [`moved_refs()`] copies the refs that a document has under its former names.
+//! 5. [`moved_refs()`] copies the refs that a document has under its former names, and [`moved_attributes()`] what people have set there.
 
 mod commits;
 mod former_names;
 pub(crate) mod ids;
 mod links;
 mod metadata;
+mod moved_attributes;
 mod moved_refs;
 mod moves;
 mod plan;
@@ -27,6 +28,7 @@ pub use self::former_names::FormerName;
 pub use self::ids::SET_REPEAT_PREFIX;
 pub use self::links::Links;
 pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
+pub use self::moved_attributes::moved_attributes;
 pub use self::moved_refs::{MovedRefs, moved_refs};
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
 pub use self::stored::{

@@ -34,6 +34,12 @@ impl Context {
         self.api.console.app.runs_only_projections
     }
 
+    /// What the main search is called. Without a ledger in use, there are no changes to follow.
+    pub(crate) fn search_title(&self) -> &'static str {
+        let has_only_statuses = self.has_only_projections() || tabs::are_all_unused(&self.unused);
+        if has_only_statuses { "Find an artifact" } else { "Where is my change?" }
+    }
+
     /// The verdict that reads of statuses have in their headers.
     pub(crate) fn is_current(&self) -> bool {
         freshness::of_node(&self.api.console.app).state == FreshnessState::Current

@@ -95,7 +95,7 @@ impl Frame<'_> {
         html! {
             header.top {
                 a.brand href=(links::HOME) aria-current=[is_home.then_some("page")] { (parts::icon("mark")) "Plimsoll" }
-                @if self.context.is_some() {
+                @if let Some(context) = self.context {
                     nav aria-label="Main" {
                         @for (path, view) in sections {
                             @let current = if view == self.view { "page" } else { "true" };
@@ -104,8 +104,8 @@ impl Frame<'_> {
                     }
                     @if !is_home {
                         form role="search" action=(links::WHERE) {
-                            input type="search" name="q" value=[asked.flatten()] aria-label="Where is my change?"
-                                placeholder="Where is my change?" aria-keyshortcuts="Control+K Meta+K" autocomplete="off"
+                            input type="search" name="q" value=[asked.flatten()] aria-label=(context.search_title())
+                                placeholder=(context.search_title()) aria-keyshortcuts="Control+K Meta+K" autocomplete="off"
                                 spellcheck="false" required;
                         }
                     }

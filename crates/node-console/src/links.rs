@@ -70,10 +70,6 @@ impl Url {
         self
     }
 
-    pub(crate) fn with_each(self, name: &str, values: &[String]) -> Self {
-        values.iter().fold(self, |url, value| url.with(name, value))
-    }
-
     pub(crate) fn with_some(self, name: &str, value: Option<impl Display>) -> Self {
         match value {
             Some(value) => self.with(name, value),

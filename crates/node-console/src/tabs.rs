@@ -27,6 +27,11 @@ pub(crate) async fn unused(api: &Api) -> Vec<&'static str> {
     OPTIONAL.into_iter().zip(empty).filter_map(|((address, _), is_empty)| is_empty.then_some(address)).collect()
 }
 
+/// Whether only the sections for artifacts and for the cluster have data.
+pub(crate) const fn are_all_unused(unused: &[&str]) -> bool {
+    unused.len() == OPTIONAL.len()
+}
+
 async fn is_empty(api: &Api, list: &str) -> bool {
     match timeout(WAIT_MAX, api.get::<Value>(Url::new(list).with("limit", 1))).await {
         Ok(Ok(page)) => page["items"][0].is_null() && page["next"].is_null(),

@@ -75,6 +75,12 @@ impl LocalRepository {
         Ok(())
     }
 
+    /// Whether it was prepared for this remote.
+    pub(crate) async fn is_copy_of(&self, location: &str) -> bool {
+        let marker = tokio::fs::read_to_string(self.path.join(MARKER)).await.unwrap_or_default();
+        marker.split_once(' ').is_some_and(|(_, found)| found.strip_suffix('\n') == Some(location))
+    }
+
     /// Empties the directory if git cannot read it, and returns whether it did. After a failure of the network it stays as it is.
     pub(crate) async fn discard_if_damaged(&self) -> Result<bool, ScmError> {
         // `git fsck` would also fail for a malformed commit that the server has accepted.

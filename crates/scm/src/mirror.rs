@@ -33,6 +33,9 @@ const OF_ORIGIN: &str = "refs/remotes/origin/";
 
 const OF_UPSTREAM: &str = "refs/remotes/upstream/";
 
+/// A file in the mirror with the name of the default branch.
+const DEFAULT_BRANCH_FILE: &str = "plimsoll-default-branch";
+
 const FILTER: &str = "--filter=tree:0";
 
 /// A git repository at a path, or at an ssh or https URL.
@@ -221,9 +224,25 @@ impl Upstream for Git {
             updated => updated?,
         };
         mirrored.refs.default_branch = self.default_branch(&mirrored.refs, known, heads).await?;
+        let default_branch = mirrored.refs.default_branch.clone().unwrap_or_default();
+        mirror.with_files(move |path| fs::write(path.join(DEFAULT_BRANCH_FILE), default_branch)).await?;
         let changed = (mirrored.refs != *known).then(|| (mirrored.refs.clone(), commits));
         *self.last() = Some(mirrored);
         Ok(changed)
+    }
+
+    async fn read_mirror(&self, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
+        let mirror = self.mirror.lock().await;
+        if !mirror.is_copy_of(self.remote.location()).await {
+            return Ok(None);
+        }
+        let Mirrored { mut refs, .. } = read_refs(&mirror).await?;
+        // The mirrors of earlier releases lack the file.
+        let stored = mirror.with_files(|path| fs::read_to_string(path.join(DEFAULT_BRANCH_FILE))).await.ok();
+        let stored = stored.filter(|name| has_branch(&refs, name));
+        refs.default_branch = stored.or_else(|| Heads::parse("", false).default_branch(&refs));
+        let commits = commit_stream::read_new(&mirror, &refs, &Refs::default(), commits.clone()).await?;
+        Ok(Some((refs, commits)))
     }
 
     async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError> {

@@ -20,6 +20,11 @@ pub trait Upstream: fmt::Debug + Send + Sync {
     /// last call has returned, or empty.
     async fn fetch(&self, known: &Refs, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError>;
 
+    /// What an earlier process has fetched, without asking the remote. `None` if nothing was kept. `commits` is empty.
+    async fn read_mirror(&self, _commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
+        Ok(None)
+    }
+
     /// The commit of a tag such as `v1.2.0`. Tags move, so the remote itself is asked.
     async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError>;
 

@@ -43,6 +43,7 @@ mod restored;
 mod runs;
 mod scans;
 pub(crate) mod shared;
+mod sorted;
 mod write_log;
 
 pub use anti_entropy::RangeSummary;
@@ -65,6 +66,7 @@ pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
 pub use remainders::Remainder;
 pub use repairs::{Example, RepairJob, RepairMode, RepairStep};
-pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, SinceKey, SinceOrder};
+pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, ValueCensus};
 pub use shared::{ConflictCounts, Progress};
+pub use sorted::{SinceKey, SinceOrder};
 pub use write_log::{LogOrder, LogPage, Logged};

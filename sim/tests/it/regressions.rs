@@ -30,6 +30,8 @@ const SEEDS: &[&[&str]] = &[
     &["--seconds", "10", "--seed", "747667961"],
     // The leader polled a learner on a connection that was dead in one direction, so a new ledger got no voters.
     &["--seconds", "10", "--seed", "780036895"],
+    // A callback moved a fact past the end of a resumed feed's backlog, and the feed said that it was current without it.
+    &["untended", "--seed", "1014"],
 ];
 
 #[test]

@@ -67,10 +67,8 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
     // As a tool copies rows that is never told which ones are gone.
     let copy = Connection::open(data.path().join("copy.db")).unwrap();
     copy.execute_batch(&run(&node.url, &["mirror", "--migration"]).answers).unwrap();
-    copy.execute("ATTACH ?1 AS mirror", [text(&file)]).unwrap();
     let copied = || {
-        let upsert = |table| format!("INSERT OR REPLACE INTO main.{table} SELECT * FROM mirror.{table};");
-        copy.execute_batch(&["artifact_projections", "artifact_produced_refs"].map(upsert).concat()).unwrap();
+        copy.execute_batch(&run(&node.url, &["mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
         rows(&copy) == rows(&database)
     };
     assert!(copied());

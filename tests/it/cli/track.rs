@@ -50,7 +50,7 @@ fn each_change_of_a_status_is_one_transition_however_often_it_runs() {
     in_text.args(["track", "adr/*.md", "--url", &project.node.url, "--token", TOKEN]).current_dir(project.root());
     let second = finish(in_text, "");
     assert_eq!(second.answers, "2 artifacts, 3 transitions, 0 new\n");
-    assert_eq!(second.remarks, "1 file without a status; --verbose names each\n");
+    assert_eq!(second.remarks, "1 file without a status; --verbose names each, and --default-status gives them one\n");
 }
 
 #[test]

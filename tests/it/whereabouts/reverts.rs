@@ -66,6 +66,9 @@ fn a_missing_diff_is_named_and_keeps_the_doubts_of_the_message_until_it_arrives(
     let team = deploy_head(trunk);
     let doubted = wait(&team, &["#8", "--strict", "--timeout", "30s"]);
     assert!(doubted.code == 4 && doubted.remarks.contains("may be reverted by #9"), "{doubted:?}");
+    let unnamed = wait(&team, &["#7", "--strict", "--timeout", "30s"]);
+    assert!(unnamed.code == 4 && unnamed.remarks.contains("#9, whose diff cannot be fetched: "), "{unnamed:?}");
+    assert_eq!(wait(&team, &["#9", "--strict", "--timeout", "0"]).code, 0);
     let missing = || team.trunk.node().get("/repositories").json()["items"][0]["missing_diffs"].take();
     assert_eq!(missing()[0]["commit"], team.trunk.git(&["rev-parse", "HEAD"]));
 
@@ -73,4 +76,18 @@ fn a_missing_diff_is_named_and_keeps_the_doubts_of_the_message_until_it_arrives(
     until("the diff is fetched", || missing().is_null());
     assert_eq!(wait(&team, &["#7", "--timeout", "0"]).code, 4);
     assert_eq!(wait(&team, &["#8", "--strict", "--timeout", "0"]).code, 0);
+}
+
+#[test]
+fn a_node_that_restarts_while_its_repository_is_away_answers_from_its_mirror() {
+    let trunk = Trunk::empty();
+    trunk.commit("Cache pages (#7)");
+    trunk.commit("Send mail (#9)");
+    let mut team = deploy_head(trunk);
+    team.trunk.kill_node(0);
+    fs::rename(team.trunk.path("web"), team.trunk.path("away")).unwrap();
+    team.trunk.start_node(0);
+    until_step(&team, "acme/web#7", "merged merged main");
+    assert_eq!(wait(&team, &["acme/web#7", "--timeout", "30s"]).code, 0);
+    assert_eq!(team.trunk.node().get("/repositories").json()["items"][0]["state"], "failing");
 }

@@ -10,18 +10,6 @@ export type Attributes = Record<string, AttributeValue>;
 /** The attributes of a post. `null` removes one. */
 export type AttributeChanges = Record<string, AttributeValue | null>;
 
-/** Whether all conditions of the form `NAME=VALUE` hold. */
-export function matches(conditions: readonly string[], attributes: Attributes = {}): boolean {
-  return conditions.every((condition) => {
-    const separator = condition.indexOf("=");
-    const name = condition.slice(0, separator);
-    if (separator < 0 || !Object.hasOwn(attributes, name)) return false;
-    // The canonical JSON of a number (RFC 8785) is defined as the text that JavaScript gives it.
-    const texts = [attributes[name]].flat().map(String);
-    return texts.includes(condition.slice(separator + 1));
-  });
-}
-
 /** The attributes after a post; `undefined` if none are left. Names are sorted, as in the node's responses. */
 export function changed(attributes: Attributes | undefined, changes: AttributeChanges = {}): Attributes | undefined {
   const all = Object.entries({ ...attributes, ...changes });

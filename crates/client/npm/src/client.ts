@@ -4,7 +4,7 @@ import { ACK_PROBE, needsAckProbe, withAck } from "./ack.js";
 import { checked } from "./attributes.js";
 import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
-import type { components } from "./generated/api.js";
+import type { components, paths } from "./generated/api.js";
 import { type Answered, Nodes, type Options } from "./nodes.js";
 import { positioned } from "./positions.js";
 import { isJson, isProblem, type ProblemName } from "./problem.js";
@@ -24,6 +24,8 @@ export type Repository = Schemas["Repository"];
 export type Retirement = Schemas["Retirement"];
 export type Rights = Schemas["Rights"];
 export type StatusGroups = Schemas["StatusGroups"];
+export type AttributeValues = Schemas["AttributeValues"];
+type CountQuery = NonNullable<paths["/status-groups"]["get"]["parameters"]["query"]>;
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
 export type WhereArtifact = Schemas["WhereArtifact"];
@@ -209,15 +211,18 @@ export class Plimsoll {
     return orNull(this.get("/projection/transitions", { query, ...(signal && { signal }) }));
   }
 
-  /**
-   * How many artifacts have which status. `prefix` filters by id, `text` looks in ids, titles and the values of attributes,
-   * and `attribute` has conditions such as `owner=ann`.
-   */
-  statusGroups(
-    query: { prefix?: string; text?: string; attribute?: string[] } = {},
-    signal?: AbortSignal,
-  ): Promise<StatusGroups> {
+  /** How many artifacts have which status. It takes the filters of `GET /projections`. */
+  statusGroups(query: CountQuery = {}, signal?: AbortSignal): Promise<StatusGroups> {
     return this.get("/status-groups", { query, ...(signal && { signal }) });
+  }
+
+  /** How many artifacts have which value of an attribute, the most frequent first. */
+  attributeValues(
+    name: string,
+    filter: CountQuery & { limit?: number } = {},
+    signal?: AbortSignal,
+  ): Promise<AttributeValues> {
+    return this.get("/attribute-values", { query: { ...filter, name }, ...(signal && { signal }) });
   }
 
   /** The latest retirement of each artifact: since a time in RFC 3339, and by the API token with a name, if these are given. */

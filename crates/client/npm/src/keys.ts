@@ -2,13 +2,12 @@
 
 import type { Plimsoll } from "./client.js";
 import { digest } from "./digest.js";
+import { type Conditions, hasConditions } from "./filter.js";
 
 export type Kind = "cursor" | "projection" | "live-list";
 
 /** Ends a key that needs more than its kind and its id. */
-export interface KeyFilter {
-  /** The conditions of a list that is filtered by attributes. */
-  readonly attribute?: readonly string[];
+export interface KeyFilter extends Conditions {
   /** The name of the client. The first client of a `QueryClient` needs none. */
   readonly client?: string;
 }
@@ -31,8 +30,8 @@ export function clientName(plimsoll: Plimsoll, cache: object): string | undefine
   return FIRST_CLIENTS.get(cache) === name ? undefined : name;
 }
 
-export function newKey(kind: Kind, id: string, attribute: readonly string[], client: string | undefined): Key {
-  const filter = { ...(attribute.length > 0 && { attribute }), ...(client !== undefined && { client }) };
+export function newKey(kind: Kind, id: string, conditions: Conditions, client: string | undefined): Key {
+  const filter = { ...conditions, ...(client !== undefined && { client }) };
   return Object.keys(filter).length === 0 ? ["plimsoll", kind, id] : ["plimsoll", kind, id, filter];
 }
 
@@ -40,7 +39,7 @@ export function isKeyOf(client: string | undefined, key: readonly unknown[]): ke
   const [name, kind, id] = key;
   const filter = key[3] as KeyFilter | null | undefined;
   const isKnownKind = kind === "cursor" || kind === "projection" || kind === "live-list";
-  const hasFilter = client !== undefined || (kind === "live-list" && Array.isArray(filter?.attribute));
+  const hasFilter = client !== undefined || (kind === "live-list" && hasConditions(filter));
   const hasShape = key.length === (hasFilter ? 4 : 3) && name === "plimsoll" && isKnownKind && typeof id === "string";
   return hasShape && filter?.client === client;
 }

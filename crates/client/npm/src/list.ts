@@ -1,11 +1,11 @@
 // The subject of a live list. It is read once, and then kept current from the events alone.
 //
-// The node applies a filter of attributes to reads, but not to the feed. So the list also has entries for artifacts that do
+// The node applies a filter to reads, but not to the feed. So the list also has entries for artifacts that do
 // not match, and their versions keep an older response from bringing a row back.
 
-import { matches } from "./attributes.js";
 import type { ProjectionSummary } from "./client.js";
 import { type Optimistic, optimistic, type PendingFields } from "./fields.js";
+import { type Conditions, hasConditions, matches } from "./filter.js";
 import { type Coverage, Newest } from "./newest.js";
 import type { Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
@@ -50,7 +50,9 @@ interface Entry {
 
 export class ListSubject implements Subject<readonly ListRow[]> {
   readonly #prefix: string;
-  readonly #conditions: readonly string[];
+  readonly #conditions: Conditions;
+  /** The group of each spelling in the conditions, as of the latest read. */
+  #groups: ReadonlyMap<string, string> = new Map();
   readonly #posts: Posts | undefined;
   readonly #entries = new Map<string, Entry>();
   /** `complete`: no artifact can be missing. `doubtful`: the list has to be read again. */
@@ -60,7 +62,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   #summary: { rows: readonly ListRow[]; isFollowed: boolean } = { rows: [], isFollowed: true };
   #hasChanged = false;
 
-  constructor(prefix: string, conditions: readonly string[], posts?: Posts) {
+  constructor(prefix: string, conditions: Conditions, posts?: Posts) {
     this.#prefix = prefix;
     this.#conditions = conditions;
     this.#posts = posts;
@@ -166,11 +168,11 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   }
 
   get #isFiltered(): boolean {
-    return this.#conditions.length > 0;
+    return hasConditions(this.#conditions);
   }
 
   #matches(row: ListRow | null | undefined): row is ListRow {
-    return row !== null && row !== undefined && matches(this.#conditions, row.attributes);
+    return row !== null && row !== undefined && matches(this.#conditions, this.#groups, row);
   }
 
   #postedArtifacts(posts: Posts | undefined): string[] {
@@ -198,7 +200,8 @@ export class ListSubject implements Subject<readonly ListRow[]> {
 
   async #read(reader: Reader, signal?: AbortSignal): Promise<void> {
     const skippedBefore = this.#skippedEvents;
-    const { value: items, coverage } = await reader.list({ prefix: this.#prefix, attribute: this.#conditions }, signal);
+    const { value: items, groups, coverage } = await reader.list({ prefix: this.#prefix, ...this.#conditions }, signal);
+    this.#setGroups(groups);
     const posted = new Set(this.#isFiltered ? this.#postedArtifacts(this.#posts) : []);
     const absent = new Set([...this.#entries.keys(), ...posted]);
     for (const item of items) {
@@ -215,6 +218,14 @@ export class ListSubject implements Subject<readonly ListRow[]> {
       else if (this.#isFiltered) await this.#readUnlistedVersion(reader, artifact);
     });
     await Promise.all(checks);
+  }
+
+  /** Events may have come before the node has told the groups. */
+  #setGroups(groups: ReadonlyMap<string, string>): void {
+    if (groups.size === 0) return;
+    this.#groups = groups;
+    for (const entry of this.#entries.values()) entry.isListed = this.#matches(entry.row);
+    this.#hasChanged = true;
   }
 
   #noteAbsence(artifact: string, coverage: Coverage): void {

@@ -10,6 +10,7 @@ import { conditionOf, type Edit, type LivePost, newEdit } from "./edit.js";
 import { Edits } from "./edits.js";
 import { Feed } from "./feed.js";
 import type { Optimistic } from "./fields.js";
+import { type Conditions, conditionsOf, type ListFilter, warnAboutUnknownNames } from "./filter.js";
 import { type Freshness, unreported } from "./freshness.js";
 import { clientName, type Key, type KeyFilter, type Kind, newKey } from "./keys.js";
 import type { ListRow } from "./list.js";
@@ -19,7 +20,7 @@ import { Notice } from "./notice.js";
 import { isEdgeRuntime, isPage } from "./page.js";
 import { Polling } from "./polling.js";
 import { Posts } from "./posts.js";
-import { type ListFilter, Reader } from "./reader.js";
+import { Reader } from "./reader.js";
 import { EditStorage } from "./storage.js";
 import type { Change } from "./subjects.js";
 import type { CachedQuery } from "./tracked.js";
@@ -152,9 +153,9 @@ export class LiveQueries {
 
   /** The artifacts whose ids begin with a prefix, or that match a filter, sorted by id. */
   readonly listQuery = (filter: string | ListFilter = ""): LiveListQuery => {
-    const { prefix = "", attribute = [] } = typeof filter === "string" ? { prefix: filter } : filter;
-    const conditions = [attribute].flat().map(String).sort();
-    return this.#options(this.#key("live-list", prefix, conditions));
+    const given = typeof filter === "string" ? { prefix: filter } : filter;
+    warnAboutUnknownNames(given);
+    return this.#options(this.#key("live-list", given.prefix ?? "", conditionsOf(given)));
   };
 
   /**
@@ -280,9 +281,9 @@ export class LiveQueries {
     queueMicrotask(() => this.#isStopped || this.#mutations.start(this.#queries.getMutationCache?.()));
   }
 
-  #key(kind: Kind, id: string, attribute: readonly string[] = []): Key {
+  #key(kind: Kind, id: string, conditions: Conditions = {}): Key {
     this.#startTracking();
-    return newKey(kind, id, attribute, this.#name);
+    return newKey(kind, id, conditions, this.#name);
   }
 
   #options<K extends Key, Data>(queryKey: Key): QueryOptions<K, Data> {

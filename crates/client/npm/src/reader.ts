@@ -1,6 +1,7 @@
 // The reads of live queries. They keep up with a change feed, whichever member answers them.
 
 import { type Plimsoll, type Projection, type ProjectionSummary, pagesOf } from "./client.js";
+import { conditionsOf, type ListFilter, warnOnce } from "./filter.js";
 import { freshnessOf } from "./freshness.js";
 import type { Coverage } from "./newest.js";
 import { isEdgeRuntime } from "./page.js";
@@ -28,12 +29,10 @@ export interface FeedProgress {
   readonly userChanged: AbortSignal;
 }
 
-/** Which artifacts a list has. */
-export interface ListFilter {
-  /** Only those whose ids begin with this text. */
-  prefix?: string;
-  /** Conditions such as `owner=ann`, which must all hold. A list matches if it has the value. */
-  attribute?: readonly string[];
+/** A whole list. */
+export interface ListRead extends Read<ProjectionSummary[]> {
+  /** The group of each spelling in the filter. */
+  groups: ReadonlyMap<string, string>;
 }
 
 export interface Read<Value> {
@@ -74,7 +73,7 @@ export class Reader {
   }
 
   /** A long list outlasts the connections of a feed that keeps breaking, so only another user makes it begin again. */
-  async list(filter: ListFilter, cancelled?: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+  async list(filter: ListFilter, cancelled?: AbortSignal): Promise<ListRead> {
     for (;;) {
       const userChanged = this.#feed?.userChanged;
       try {
@@ -87,7 +86,7 @@ export class Reader {
   }
 
   /** All pages are read at the position that the feed had at first. It reports each later change, even after it has resumed. */
-  async #readPages(filter: ListFilter, signal: AbortSignal): Promise<Read<ProjectionSummary[]>> {
+  async #readPages(filter: ListFilter, signal: AbortSignal): Promise<ListRead> {
     const hadGap = this.#feed?.hadGap;
     const askedAt = performance.now();
     const items: ProjectionSummary[] = [];
@@ -101,7 +100,8 @@ export class Reader {
         items.push(...value.items);
         stalenessMs = Math.max(stalenessMs, stalenessOf(headers));
         page = value.next;
-        if (page === undefined) return { value: items, coverage: coverageOf(askedAt - stalenessMs, position, hadGap) };
+        if (page !== undefined) continue;
+        return { value: items, groups: value.groups, coverage: coverageOf(askedAt - stalenessMs, position, hadGap) };
       } catch (error) {
         const isGone = isProblem(error, "position-gone") && position !== this.#feed?.position;
         if (position === undefined || !(isGone || isProblem(error, "not-yet-replicated"))) throw error;
@@ -223,18 +223,22 @@ async function fetchSummary(
 
 async function fetchPage(
   plimsoll: Plimsoll,
-  { prefix = "", attribute = [] }: ListFilter,
+  { prefix = "", ...conditions }: ListFilter,
   page: string | undefined,
   signal: AbortSignal,
-): Promise<Fetched<{ items: ProjectionSummary[]; next: string | undefined }>> {
+): Promise<Fetched<{ items: ProjectionSummary[]; next: string | undefined; groups: ListRead["groups"] }>> {
   const query = {
     limit: PAGE_ROWS,
-    attribute: [...attribute],
+    ...conditionsOf(conditions),
     ...(prefix !== "" && { prefix }),
     ...(page !== undefined && { page }),
   };
   const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
-  return { value: { items: data?.items ?? [], next: data?.next || undefined }, headers };
+  for (const { detail, suggestion } of data?.warnings ?? []) {
+    warnOnce(suggestion.length === 0 ? detail : `${detail} Did you mean ${suggestion.join(", ")}?`);
+  }
+  const groups = new Map(Object.entries(data?.filter_groups ?? {}));
+  return { value: { items: data?.items ?? [], next: data?.next || undefined, groups }, headers };
 }
 
 async function fetchVersions(

@@ -1,6 +1,7 @@
 // Finds the live queries in TanStack Query's cache, and reconciles each one whenever it or its subject has changed.
 
 import { latest } from "./clock.js";
+import { conditionsOf } from "./filter.js";
 import { isKeyOf, type Key, type Kind } from "./keys.js";
 import { type ListRow, ListSubject, rowOf } from "./list.js";
 import type { Posts } from "./posts.js";
@@ -29,7 +30,7 @@ export interface Cache {
 }
 
 export function newSubject([, kind, id, filter]: Key, posts?: Posts): Subject<unknown> {
-  if (kind === "live-list") return new ListSubject(id, filter?.attribute ?? [], posts);
+  if (kind === "live-list") return new ListSubject(id, conditionsOf(filter), posts);
   return kind === "cursor" ? new CursorSubject(id) : new ProjectionSubject(id);
 }
 

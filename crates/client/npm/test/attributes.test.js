@@ -59,6 +59,46 @@ test("a live list filters the feed exactly as the node filters a read", async (t
   assert.equal(items[0].count, 1);
 });
 
+test("negations, alternatives and groups follow the feed as the node filters a read", async (t) => {
+  const filters = [
+    { any_attribute: ["owner=ann", "owner=bob", "team=web"] },
+    { except_attribute: ["owner=ann"] },
+    { without_attribute: ["owner"] },
+    { status: ["draft", "Superseded by 9"] },
+    { except_status: ["draft"], except_group: ["✅ ACCEPTED"] },
+    { group: ["Superceded in 2020", "accepted."] },
+  ].map((filter) => ({ prefix: "kinds/", ...filter }));
+  const { show } = openPage(t);
+  const [all, ...lists] = await Promise.all(["kinds/", ...filters].map(show));
+  const statuses = ["draft", "Accepted (2024-03-01)", "Superseded by 9", "in_review"];
+  const owners = ["ann", ["bob", "eve"], [], null, "eve"];
+  for (const round of [0, 1]) {
+    for (let index = 0; index < 10; index++) {
+      const attributes = { owner: owners[(index + round) % 5], team: index < 7 ? "web" : "api", round };
+      await post(`kinds/${index}`, { status: statuses[(index + round) % 4], attributes });
+    }
+    await until("all events have come", () => all().data.filter((row) => row.attributes.round === round).length === 10);
+    for (const [index, query] of filters.entries()) {
+      const { items } = await plimsoll.get("/projections", { query });
+      assert.ok(items.length > 0 && items.length < 10, JSON.stringify(query));
+      assert.deepEqual(contents(lists[index]().data), contents(items), JSON.stringify(query));
+    }
+  }
+  const { items, without_value } = await plimsoll.attributeValues("owner", { prefix: "kinds/" });
+  assert.deepEqual([items[0], without_value], [{ value: "eve", count: 4 }, 4]);
+});
+
+test("a page is warned once about a filter that is not understood", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  await post("warned/a", { attributes: { owner: "ann" } });
+  const filter = { prefix: "warned/", attribute: ["owner!=bob"], exceptStatus: ["done"] };
+  for (const _ of [1, 2]) await openPage(t).show(filter);
+  const texts = warn.mock.calls.map(({ arguments: [text] }) => text);
+  assert.equal(texts.length, 2);
+  assert.match(texts[0], /ignores the filter "exceptStatus"/);
+  assert.match(texts[1], /Did you mean except_attribute=owner=bob/);
+});
+
 test("a bad filter fails with the node's rule", async (t) => {
   const { error } = (await openPage(t).show({ attribute: ["owner"] }))();
   assert.ok(isProblem(error, "bad-request"));

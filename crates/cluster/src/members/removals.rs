@@ -103,7 +103,8 @@ fn forget_departed_removers(context: &Context) {
         let mut members = entries.iter().filter(|entry| entry.member.peer == *address).peekable();
         members.peek().is_some() && members.all(|entry| entry.gone)
     };
-    let departed = Vec::from_iter(lock(&context.refusals.removers).keys().filter(|address| has_departed(address)).cloned());
+    let departed =
+        Vec::from_iter(lock(&context.refusals.removers).keys().filter(|address| has_departed(address)).cloned());
     for address in departed {
         context.refusals.clear(&address);
         context.roster.notify();

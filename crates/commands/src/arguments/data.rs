@@ -206,7 +206,7 @@ Examples:
   $ plimsoll list --attribute owner=ann --show priority,labels
   $ plimsoll list --prefix docs/decisions/ --count
   $ plimsoll --output json list --all | jq -r .artifact_id")]
-    List(ListArguments),
+    List(Box<ListArguments>),
     /// Follow changes as they happen
     ///
     /// Each line shows a change's position, artifact, version, status and attributes, or "retired" if it was deleted. After a lost

@@ -1,95 +1,32 @@
 //! `plimsoll list`.
 
+mod arguments;
+
 use std::cell::RefCell;
 
-use clap::{Args, ValueEnum};
-use plimsoll_client::wire::http::v1::{ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
+use plimsoll_client::wire::http::v1::{FilterWarning, ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, ListOrder, ListQuery, PageQuery, UnixNanos};
-use plimsoll_domain::projection::{AttributeFilter, AttributeName, status_group};
+use plimsoll_client::{Client, Error, ListOrder, PageQuery};
+use plimsoll_domain::projection::{AttributeName, status_group};
+use serde_json::json;
 
+pub(crate) use self::arguments::ListArguments;
 use super::read::value_text;
-use super::times::past_time;
 use super::{past, staleness};
 use crate::failure::{EARLIER_RELEASE, Failure};
-use crate::options::PageArguments;
 use crate::printer::pagination::{all_items, print_pages_with_columns};
 use crate::printer::table::{NOTHING, shortened, table, to_the_second};
-use crate::printer::{Format, Lines, Printer, shell_word};
+use crate::printer::{Format, Lines, Printer, counted, shell_option, shell_word};
 
 /// On a terminal, one long value must not push the other columns off the screen.
 const VALUE_COLUMNS_MAX: usize = 40;
 
-#[derive(Debug, Args)]
-pub(crate) struct ListArguments {
-    /// Only artifacts whose id begins with exactly this text, such as `docs/decisions/`.
-    #[arg(long, value_name = "TEXT")]
-    prefix: Option<String>,
-    /// Only artifacts with this status, in any spelling: accepted also finds "Accepted (2024-03-01)".
-    #[arg(long, value_name = "STATUS")]
-    group: Option<String>,
-    /// Only artifacts with exactly this status.
-    #[arg(long)]
-    status: Option<String>,
-    /// Only artifacts whose id, title or attribute values contain each word of this text, ignoring case.
-    #[arg(long, value_name = "TEXT")]
-    search: Option<String>,
-    /// Only artifacts whose attribute has this value, or is a list that contains it. If you repeat the option, all must match.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = AttributeFilter::parse)]
-    attribute: Vec<AttributeFilter>,
-    /// Add a column for each of these attributes, such as owner,priority.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = |text: &str| AttributeName::parse(text.trim()))]
-    show: Vec<AttributeName>,
-    /// Show the state at this time: RFC 3339, a day (its start in UTC), or a duration ago, such as 7d.
-    #[arg(long, value_name = "TIME", value_parser = past_time)]
-    as_of: Option<UnixNanos>,
-    /// The sort order.
-    #[arg(long, value_name = "ORDER", default_value = "id", allow_hyphen_values = true)]
-    sort: Sort,
-    /// Show the number of artifacts in each status group, and the time of the oldest.
-    #[arg(long, conflicts_with_all = ["status", "show", "sort", "position", "limit", "page"])]
-    count: bool,
-    /// Include all changes up to this feed position, which `watch` prints when it starts. This leaves no gap between the list and the feed.
-    #[arg(long, value_name = "POSITION")]
-    position: Option<String>,
-    #[command(flatten)]
-    pages: PageArguments,
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum Sort {
-    /// By id.
-    Id,
-    /// The oldest status first.
-    #[value(alias = "oldest")]
-    Since,
-    /// The newest status first.
-    #[value(name = "-since", alias = "newest")]
-    NewestSince,
-}
-
-impl ListArguments {
-    fn query(&self) -> ListQuery {
-        let mut query = ListQuery::default();
-        query.prefix.clone_from(&self.prefix);
-        query.status.clone_from(&self.status);
-        query.group.clone_from(&self.group);
-        query.text.clone_from(&self.search);
-        query.attributes =
-            self.attribute.iter().map(|filter| (filter.name.to_string(), filter.value.clone())).collect();
-        query.as_of = self.as_of.map(UnixNanos::to_text);
-        query.order = match self.sort {
-            Sort::Id => ListOrder::Id,
-            Sort::Since => ListOrder::OldestFirst,
-            Sort::NewestSince => ListOrder::NewestFirst,
-        };
-        query
-    }
-}
-
 pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     if arguments.count {
         return count(client, arguments, printer).await;
+    }
+    if let Some(name) = &arguments.count_by {
+        return count_by(client, arguments, name, printer).await;
     }
     staleness::with_warning(client, printer, async |client, printer| print_list(client, arguments, printer).await).await
 }
@@ -104,9 +41,12 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let order = if sorts_here { std::mem::replace(&mut query.order, ListOrder::Id) } else { ListOrder::Id };
     let reader = arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
     let unknown = RefCell::new(UnknownPast::default());
+    let warnings = RefCell::new(Vec::new());
     let fetch_page = async |page: &_| {
-        let page = reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error))?;
+        let mut page =
+            reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error))?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
+        warnings.borrow_mut().append(&mut page.warnings);
         Ok::<_, Failure>(page)
     };
     let fetch = async |page: &PageQuery| {
@@ -119,7 +59,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
             ListOrder::NewestFirst => items.sort_by(|one, other| other.since.cmp(&one.since)),
             _ => items.sort_by(|one, other| one.since.cmp(&other.since)),
         }
-        Ok(ProjectionPage { items, next: None, unknown: None })
+        Ok(ProjectionPage { items, ..ProjectionPage::default() })
     };
     // In a pipe, each line is an artifact.
     let header = printer.is_terminal().then(|| header(&arguments.show));
@@ -127,7 +67,8 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let cells = |summary: &ProjectionSummary| row(summary, &arguments.show, columns_max);
     print_pages_with_columns(&arguments.pages, fetch, |page| (page.items, page.next), header, cells, printer).await?;
     past::warn_if_unknown(&unknown.take(), printer)?;
-    if let (Some(status), Format::Text) = (&arguments.status, printer.format()) {
+    warn_about_filters(&warnings.take(), printer)?;
+    if let ([status], Format::Text) = (arguments.status.as_slice(), printer.format()) {
         printer.flush()?;
         name_other_spellings(client, arguments, status, printer).await;
     }
@@ -168,13 +109,18 @@ async fn name_other_spellings(client: &Client, arguments: &ListArguments, status
 async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     let groups = client.status_groups_matching(&arguments.query()).await;
     let mut groups = groups.map_err(|error| failure("count the artifacts", error))?;
-    if let Some(wanted) = arguments.group.as_deref().map(status_group) {
-        groups.items.retain(|item| item.group == wanted);
+    // Earlier releases count only all groups.
+    let is_among = |spellings: &[String], group: &str| spellings.iter().any(|spelling| status_group(spelling) == group);
+    groups.items.retain(|item| arguments.group.is_empty() || is_among(&arguments.group, &item.group));
+    groups.items.retain(|item| !is_among(&arguments.except_group, &item.group));
+    if !arguments.group.is_empty() || !arguments.except_group.is_empty() {
+        groups.warnings = warnings_of_list(client, arguments).await?;
     }
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
     let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
     printer.answer(&groups, || Lines::of(&table(rows)))?;
     past::warn_if_unknown(&groups.unknown.unwrap_or_default(), printer)?;
+    warn_about_filters(&groups.warnings, printer)?;
     if !groups.complete {
         printer.flush()?;
         printer.remark("Only the first 250,000 artifacts are counted: narrow the --prefix.");
@@ -183,11 +129,71 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
 
+async fn warnings_of_list(client: &Client, arguments: &ListArguments) -> Result<Vec<FilterWarning>, Failure> {
+    let page = client.list_matching(&arguments.query(), &PageQuery { limit: Some(1), page: None }).await;
+    Ok(page.map_err(|error| failure("count the artifacts", error))?.warnings)
+}
+
+async fn count_by(
+    client: &Client,
+    arguments: &ListArguments,
+    name: &AttributeName,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let values = client.attribute_values(name.as_str(), &arguments.query()).await;
+    let values = values.map_err(|error| failure("count the artifacts", error))?;
+    let mut rows = vec![["COUNT".to_owned(), name.as_str().to_uppercase()]];
+    rows.extend(values.items.iter().map(|item| [item.count.to_string(), item.value.clone()]));
+    printer.answer(&values, || Lines::of(&table(rows)))?;
+    printer.flush()?;
+    if values.without_value > 0 {
+        printer.remark(format!("Without a value: {}.", counted(values.without_value, "artifact")));
+    }
+    if values.distinct > values.items.len() as u64 {
+        printer.remark(format!("These are the {} most frequent of {} values.", values.items.len(), values.distinct));
+    }
+    if !values.complete {
+        printer.remark("There are too many artifacts or values to count them all: narrow the --prefix.");
+    }
+    past::warn_if_unknown(&values.unknown.unwrap_or_default(), printer)?;
+    warn_about_filters(&values.warnings, printer)?;
+    staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
+}
+
+fn warn_about_filters(warnings: &[FilterWarning], printer: &mut Printer) -> Result<(), Failure> {
+    for warning in warnings {
+        printer.flush()?;
+        printer.remark_or(&json!({"warning": warning}), || {
+            let options = Vec::from_iter(warning.suggestion.iter().map(|parameter| option_for(parameter)));
+            let question =
+                if options.is_empty() { String::new() } else { format!(" Did you mean {}?", options.join(" ")) };
+            format!("plimsoll: warning: {}{question}", warning.detail)
+        });
+    }
+    Ok(())
+}
+
+/// `--except-attribute owner=ann` for `except_attribute=owner=ann`.
+fn option_for(parameter: &str) -> String {
+    match parameter.split_once('=').unwrap_or((parameter, "")) {
+        ("order", value) => shell_option("sort", value),
+        ("name", value) => shell_option("count-by", value),
+        (name, value) => shell_option(&name.replace('_', "-"), value),
+    }
+}
+
 fn failure(tried: &str, error: Error) -> Failure {
-    let field = error.problem().and_then(|problem| problem.field.as_deref());
+    let problem = error.problem().filter(|_| error.kind() == Some(Kind::BadRequest));
+    let is_unknown = |field: &str, detail: &str| match field {
+        // Of these, only a repetition and an order by an attribute are new.
+        "status" => detail.contains("more than once"),
+        "order" => !detail.contains("250,000"),
+        _ => {
+            matches!(field, "group" | "text" | "as_of") || field.ends_with("attribute") || field.starts_with("except_")
+        }
+    };
     let is_old = error.kind() == Some(Kind::NoSuchRoute)
-        || matches!(field, Some("group" | "text" | "attribute"))
-        || (field == Some("as_of") && error.kind() == Some(Kind::BadRequest));
+        || problem.is_some_and(|problem| is_unknown(problem.field.as_deref().unwrap_or_default(), &problem.detail));
     let hint = is_old.then(|| EARLIER_RELEASE.into());
     Failure::Request { tried: tried.to_owned(), error: Box::new(error), hint }
 }

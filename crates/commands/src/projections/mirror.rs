@@ -6,6 +6,7 @@
 mod database;
 mod migrations;
 mod scrubbing;
+mod statements;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -61,13 +62,16 @@ pub(crate) struct MirrorArguments {
     /// Exit when the file is up to date.
     #[arg(long, requires = "sqlite")]
     once: bool,
+    /// Print the rows of the file as SQL, to copy them to a database that has the tables. The file is not updated.
+    #[arg(long, requires = "sqlite", conflicts_with = "once")]
+    sql: bool,
     /// Print the SQL that creates the tables, for example for `wrangler d1 migrations apply --remote`. If a database already has the first N
     /// migrations, give N to print only the later ones.
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "0", conflicts_with = "sqlite")]
     migration: Option<usize>,
 }
 
-/// Keeps a file as the store is, or prints the SQL of its tables.
+/// Keeps a file as the store is, or prints the SQL of its tables or rows.
 pub(crate) async fn mirror(
     client: &Client,
     arguments: &MirrorArguments,
@@ -77,6 +81,9 @@ pub(crate) async fn mirror(
     let Some(file) = &arguments.sqlite else {
         return printer.raw(migrations::after(arguments.migration.unwrap_or_default()).as_bytes());
     };
+    if arguments.sql {
+        return statements::print(file, printer);
+    }
     let identity = token.identity()?;
     let mut database = Database::open(file)?;
     database.set_reader(&reader(&identity))?;

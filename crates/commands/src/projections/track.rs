@@ -39,6 +39,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     let titles = run.post_titles().await?;
     run.name_unusable_values();
     let attributes = run.post_attributes().await?;
+    run.post_moved_attributes().await?;
     run.post_moved_refs().await?;
     run.name_stale_statuses();
     run.name_leftovers();
@@ -49,7 +50,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
         transitions: documents().map(Timeline::count_changes).sum(),
         new: run.new,
         titles,
-        attributes: (!arguments.attributes.is_empty()).then_some(attributes),
+        attributes: (!arguments.attributes.is_empty() || !arguments.split.is_empty()).then_some(attributes),
         undone: NonZeroUsize::new(run.store.undone.len()),
         without_status: timelines.without_status.len() + timelines.lost_status.len(),
         skipped: timelines.skipped.len(),
@@ -207,7 +208,31 @@ impl<'a> Run<'a> {
                 self.force(),
             )
         };
-        let mut open: Vec<_> = self.timelines().iter().flat_map(plan).collect();
+        let transitions = self.timelines().iter().flat_map(plan).collect();
+        self.post_each_attribute(transitions, Report::new_attributes).await
+    }
+
+    /// Gives moved documents the attributes that people have set under their former names.
+    async fn post_moved_attributes(&mut self) -> Result<(), Failure> {
+        let line = &self.repository.line;
+        let lacks_some = |timeline: &&Timeline| !tracking::moved_attributes(timeline, &self.stored, line).is_empty();
+        let lacking: Vec<&Timeline> = self.timelines().iter().filter(lacks_some).collect();
+        let ids = Vec::from_iter(lacking.iter().map(|timeline| timeline.artifact.as_str()));
+        if !self.arguments.dry_run {
+            // This run may just have posted their fields.
+            self.stored.extend(self.store.read(ids.clone()).await?);
+        }
+        self.read_retirements(ids).await?;
+        let copies = lacking.into_iter().flat_map(|timeline| tracking::moved_attributes(timeline, &self.stored, line));
+        self.post_each_attribute(copies.collect(), Report::moved_attribute).await.map(drop)
+    }
+
+    /// Returns how many attributes were set or removed. `tell` reports an accepted transition.
+    async fn post_each_attribute(
+        &mut self,
+        mut open: Vec<MetadataTransition>,
+        tell: fn(&mut Report<'a>, &MetadataTransition),
+    ) -> Result<usize, Failure> {
         let mut changed = 0;
         // A transition that was accepted may have made room for one that was refused before it.
         let refusals = loop {
@@ -221,7 +246,7 @@ impl<'a> Run<'a> {
             for accepted in open.extract_if(.., |transition| !refusals.contains_key(&transition.id)) {
                 if !self.store.is_undone(&accepted.artifact, &accepted.id) {
                     changed += accepted.attributes.len();
-                    self.report.new_attributes(&accepted);
+                    tell(&mut self.report, &accepted);
                 }
             }
         };

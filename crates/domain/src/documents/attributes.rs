@@ -1,12 +1,23 @@
 //! The fields of a header that become attributes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use thiserror::Error;
 
 use super::header::Header;
+use super::lists;
 use super::written::Written;
 use crate::projection::{ATTRIBUTE_VALUE_BYTES_MAX, ATTRIBUTES_BYTES_MAX, AttributeName, AttributeValue};
+
+/// The fields that become attributes, by their names in lower case.
+pub type WantedFields = BTreeMap<AttributeName, Shape>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Shape {
+    AsWritten,
+    /// A text is split at its commas.
+    List,
+}
 
 /// What a document has for one name. `Ok(None)` if the field is missing or empty.
 pub type Reading = Result<Option<AttributeValue>, Unusable>;
@@ -25,12 +36,14 @@ pub enum Unusable {
 }
 
 /// A reading for each name. Together they fit into one transition, because the longest values give way.
-pub(super) fn select(mut header: Header, names: &BTreeSet<AttributeName>) -> BTreeMap<AttributeName, Reading> {
-    let read = |name: &AttributeName| (name.clone(), header.remove(name.as_str()).map_or(Ok(None), reading));
-    let mut readings: Vec<_> = names.iter().map(read).collect();
+pub(super) fn select(mut header: Header, wanted: &WantedFields) -> BTreeMap<AttributeName, Reading> {
+    let read = |(name, shape): (&AttributeName, &Shape)| {
+        (name.clone(), header.remove(name.as_str()).map_or(Ok(None), |written| reading(shaped(written, *shape))))
+    };
+    let mut readings: Vec<_> = wanted.iter().map(read).collect();
     let bytes = |reading: &Reading| reading.iter().flatten().map(AttributeValue::json_bytes).sum::<usize>();
     readings.sort_by_key(|(_, reading)| bytes(reading));
-    let mut total: usize = names.iter().map(|name| name.bytes_with(None)).sum();
+    let mut total: usize = wanted.keys().map(|name| name.bytes_with(None)).sum();
     for (_, reading) in &mut readings {
         total += bytes(reading);
         if total > ATTRIBUTES_BYTES_MAX {
@@ -38,6 +51,16 @@ pub(super) fn select(mut header: Header, names: &BTreeSet<AttributeName>) -> BTr
         }
     }
     readings.into_iter().collect()
+}
+
+fn shaped(written: Written, shape: Shape) -> Written {
+    match (written, shape) {
+        (Written::Text(text), Shape::List) => {
+            let items = lists::split(&text);
+            if items.is_empty() { Written::Empty } else { Written::List(items) }
+        }
+        (written, _) => written,
+    }
 }
 
 fn reading(written: Written) -> Reading {

@@ -22,11 +22,13 @@ const STATUS_LINES_MAX: usize = 20;
 /// A longer line is more than a status.
 const STATUS_BYTES_MAX: usize = 24;
 
+const EVIDENT_LINES_MIN: usize = 5;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fingerprint {
     /// The field `id`, in lower case.
     pub(crate) id: Option<String>,
-    /// The sorted hashes of its lines. Title, status, ticks and numbers are left out, because they often change with a move.
+    /// The sorted hashes of its lines. Title, id, status, ticks and numbers are left out, because they often change with a move.
     lines: Arc<[u32]>,
 }
 
@@ -43,7 +45,8 @@ impl Fingerprint {
             }
         };
         let title = title.map_or("", Title::as_str);
-        let left_out = [hash(""), hash(title), hash(&format!("title: {title}"))];
+        let id_line = id.as_ref().map(|id| format!("id: {id}")).unwrap_or_default();
+        let left_out = [hash(""), hash(title), hash(&format!("title: {title}")), hash(&id_line)];
         let top = text.lines().take(STATUS_LINES_MAX).filter(|line| !is_status(line));
         let mut lines: Vec<u32> = top.chain(text.lines().skip(STATUS_LINES_MAX)).map(without_box).map(hash).collect();
         lines.retain(|line| !left_out.contains(line));
@@ -54,7 +57,16 @@ impl Fingerprint {
 
     /// Whether a later version still has each line. One changed line can be all that differs between two uses of a template.
     pub(crate) fn is_kept_in(&self, later: &Self) -> bool {
-        self.lines.iter().all(|line| later.lines.binary_search(line).is_ok())
+        self.count_lost_in(later) == 0
+    }
+
+    /// Whether a later version lacks at most one line in ten. A short text is no evidence.
+    pub(crate) fn is_nearly_kept_in(&self, later: &Self) -> bool {
+        self.lines.len() >= EVIDENT_LINES_MIN && self.count_lost_in(later) <= self.lines.len().div_ceil(10)
+    }
+
+    fn count_lost_in(&self, later: &Self) -> usize {
+        self.lines.iter().filter(|line| later.lines.binary_search(line).is_err()).count()
     }
 }
 

@@ -39,6 +39,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::commits::small;
 use super::graph::{BLOCK, Graph, Vertex};
 use super::links::{Effect, Links};
+use super::relatives::{Kinship, Relatives};
 
 /// A set of the parts of a change, a bit for each part.
 type Parts = u128;
@@ -61,6 +62,10 @@ pub enum Doubt {
     PartlyCopied(Vertex),
     /// The copy has the title of the change, and no other trace of it.
     OnlySameTitle(Vertex),
+    /// The change was reverted, and this later commit has its title.
+    MayBeBackAs(Vertex),
+    /// The change is absent, but the commit from which it was picked to the default branch is there.
+    HasOnlySource(Vertex),
     /// This commit has squashed the branch that the change was merged into. Git no longer has the later commits of that branch.
     MayBeMissingFrom(Vertex),
     /// An unrelated commit has the same number, as in a fork.
@@ -101,6 +106,7 @@ pub struct Containment {
     all_parts: Parts,
     /// The events that count as copies by their title alone, each with its index.
     namesakes: Vec<(usize, Vertex)>,
+    relatives: Relatives,
     /// Why the change that is followed may be the wrong change. Each status without a doubt of its own has this doubt.
     identity_doubt: Option<Doubt>,
 }
@@ -201,6 +207,7 @@ impl Containment {
             regions: vec![Region { events: vec![0; events.len().div_ceil(64)], ..Region::default() }],
             all_parts,
             namesakes: events.keys().copied().enumerate().filter(|(_, event)| is_namesake(event)).collect(),
+            relatives: Relatives::of(graph, links, origin, parts, |commit| events.contains_key(&commit)),
             identity_doubt: None,
         };
         containment.sweep(graph, &events);
@@ -214,7 +221,13 @@ impl Containment {
     }
 
     pub fn at(&self, vertex: Vertex) -> ChangeStatus {
-        self.status(self.stretches[self.stretch(vertex) as usize].region)
+        let status = self.status(self.stretches[self.stretch(vertex) as usize].region);
+        let of_relative = match status.presence {
+            Presence::Present => None,
+            Presence::Reverted => self.relatives.at(vertex, Kinship::SecondAttempt).map(Doubt::MayBeBackAs),
+            Presence::Absent => self.relatives.at(vertex, Kinship::Source).map(Doubt::HasOnlySource),
+        };
+        ChangeStatus { doubt: status.doubt.or(of_relative), ..status }
     }
 
     /// The commits of a first-parent line at which the change has come or gone, oldest first.

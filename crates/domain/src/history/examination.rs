@@ -131,7 +131,7 @@ impl History {
     }
 
     /// Whether a commit declares itself a revert, and is not known to revert anything.
-    fn lacks_target(&self, revert: Vertex) -> bool {
+    pub fn lacks_target(&self, revert: Vertex) -> bool {
         self.graph.record(revert).revert_claim == RevertClaim::Declared && !self.has_target(revert)
     }
 

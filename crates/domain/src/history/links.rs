@@ -4,6 +4,7 @@
 
 mod doubts;
 mod duplicates;
+mod second_attempts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,6 +48,8 @@ pub(super) struct Links {
     pub(super) reverts_keeping_duplicates: Relation,
     /// The copies that nothing but their title links to an original.
     pub(super) namesakes: BTreeSet<Vertex>,
+    /// For a reverted commit or its merge, the commits with its title that came after the revert.
+    pub(super) second_attempts: Relation,
     /// The commits that name a number and have not merged it. A report may tell of a merge that git has no trace of.
     by_number: BTreeSet<(u32, Vertex)>,
 }
@@ -99,6 +102,7 @@ impl Links {
         linker.link_namesakes();
         linker.link_reverts_of_merged_backports();
         linker.unlink_reverts_of_duplicates();
+        linker.link_second_attempts();
         linker.links
     }
 

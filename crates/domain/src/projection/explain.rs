@@ -61,6 +61,16 @@ pub struct Explanation {
     pub refs: Vec<DecidedRef>,
 }
 
+impl Explanation {
+    /// The mark that decides each ref. It may be that of another ref with the same URL.
+    pub fn deciding_marks(&self) -> BTreeMap<RefKey, (RefMark, Decider)> {
+        let mut marks = self.ref_marks.clone();
+        let resolved = self.refs.iter().filter_map(|decided| Some((&decided.key, decided.resolution.as_ref()?)));
+        super::shared_marks::share(&mut marks, resolved, |(mark, by)| (by.place, *mark));
+        marks
+    }
+}
+
 /// The transitions that have one ref, in stamp order.
 type Namings<'a> = Vec<(Decider, Option<&'a Resolution>)>;
 

@@ -9,6 +9,8 @@ use super::attribute::{AttributeName, AttributeValue};
 use super::metadata::{Metadata, RefMark, digest_attribute, digest_mark, digest_texts};
 use super::place::Place;
 use super::produced_refs::RefKey;
+use super::shared_marks;
+use super::transition::ProducedRef;
 use crate::digester::Digester;
 use crate::id::{DocumentUrl, Title};
 use crate::planted::{self, Bug};
@@ -37,6 +39,15 @@ impl Registers {
             attributes: self.values().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
             ref_marks: self.removed_refs().map(|key| (key.clone(), RefMark::Removed)).collect(),
         }
+    }
+
+    /// The same, where a mark holds for all of the artifact's `refs` with the same URL.
+    pub fn visible_with(&self, refs: &[ProducedRef]) -> Metadata {
+        let mut marks = self.ref_marks.clone();
+        let resolved = refs.iter().filter_map(|produced| Some((&produced.key, produced.resolution.as_ref()?)));
+        shared_marks::share(&mut marks, resolved, |placed| (placed.place, placed.value));
+        let removed = marks.into_iter().filter(|(_, placed)| placed.value == RefMark::Removed);
+        Metadata { ref_marks: removed.map(|(key, placed)| (key, placed.value)).collect(), ..self.visible() }
     }
 
     /// The attributes that are not removed.

@@ -80,6 +80,10 @@ pub(super) fn of_moved_mark(artifact: &str, key: &RefKey, mark: RefMark, time: U
     format!("{MOVED_REF_PREFIX}{digest}")
 }
 
+pub(super) fn of_moved_attribute(artifact: &str, name: &str, value: &Value, time: UnixNanos) -> String {
+    format!("{MOVED_REF_PREFIX}{}", digest(&[artifact, name, &value.to_string(), &time.to_text()]))
+}
+
 /// The winner counts, because the copy repeats its status.
 pub(super) fn of_moved_ref(winner: &StatusTransition, key: &RefKey, resolution: Option<&Resolution>) -> String {
     let resolution = resolution.map(|Resolution { number, url, created_at }| format!("{number} {url} {created_at}"));

@@ -72,7 +72,7 @@ fn marks_of<'a>(stored: &'a Stored, name: &FormerName, key: &RefKey) -> impl Ite
     stored.visible.marks.iter().chain(hidden).filter(move |mark| mark.key == *key)
 }
 
-fn hidden_after_move<'a>(stored: &'a Stored, name: &FormerName) -> Option<&'a History> {
+pub(super) fn hidden_after_move<'a>(stored: &'a Stored, name: &FormerName) -> Option<&'a History> {
     stored.retired.as_ref().filter(|retired| retired.at >= name.left_at).map(|retired| &retired.hidden)
 }
 
@@ -96,7 +96,7 @@ fn refs_of_document(
 }
 
 /// An old checkout does not know that another document has taken the name since, but the store does.
-fn takeover_after_checkout(name: &FormerName, former: &Stored, line: &Line) -> Option<UnixNanos> {
+pub(super) fn takeover_after_checkout(name: &FormerName, former: &Stored, line: &Line) -> Option<UnixNanos> {
     let is_of_unknown_commit = |id: &str| ids::commit_digits(id).is_some_and(|digits| line.find(digits).is_none());
     let mut later = former.visible.statuses.iter().rev().filter(|transition| transition.time > name.left_at);
     let first = later.find(|transition| transition.status != REMOVED && is_of_unknown_commit(&transition.id))?;

@@ -98,7 +98,8 @@ struct Place<'a> {
     name: String,
     /// Whether the name is that of the folder, because the file has one such as `spec.md`.
     is_folder: bool,
-    is_dated: bool,
+    /// The length of the dates that stood in front of the name.
+    date_bytes: usize,
 }
 
 impl<'a> Place<'a> {
@@ -111,12 +112,12 @@ impl<'a> Place<'a> {
             _ => (folder, file, false),
         };
         let name = without_date(written);
-        Self { parent, is_dated: name != String::from_utf8_lossy(written), name, is_folder }
+        Self { parent, date_bytes: String::from_utf8_lossy(written).len() - name.len(), name, is_folder }
     }
 
     fn is_archive_of(&self, other: &Self) -> bool {
         let is_below = self.parent.starts_with(other.parent) && self.parent != other.parent;
-        is_below || (self.is_dated && !other.is_dated)
+        is_below || self.date_bytes > other.date_bytes
     }
 
     /// `adr-` and `004` for `adr-004-cart`. A number without zeros in front may have several parts, as in `1-2-cart`.
@@ -159,7 +160,7 @@ impl<'a> Version<'a> {
     fn new(path: &'a [u8], document: &'a Document) -> Self {
         let place = Place::of(path);
         let name_words = specific_words(&place.name);
-        let title = document.title.as_ref().map_or("", Title::as_str);
+        let title = &without_id(document.title.as_ref().map_or("", Title::as_str), document);
         let mut title_words = specific_words(title);
         // `Upgrade to Node 22`. A number in the first two words is more likely that of the document.
         // In `Phase 2` or `Q2 plan`, however, the number is all that the title and the name say.
@@ -167,7 +168,10 @@ impl<'a> Version<'a> {
         let is_subject = is_only_name && title.starts_with(char::is_alphabetic) && !title.contains('-');
         let numbers =
             title.split(' ').skip(if is_subject { 0 } else { 2 }).filter(|word| word.contains(char::is_numeric));
-        title_words.extend(numbers.map(str::to_owned));
+        // In `Architecture Decision Record 4: Cart`, the number comes later.
+        let is_own =
+            |word: &&str| word.strip_suffix([':', '.']).map(|number| number.trim_start_matches('0')) == place.number();
+        title_words.extend(numbers.filter(|word| place.number().is_none() || !is_own(word)).map(str::to_owned));
         Self { path, document, place, name_words, title_words }
     }
 
@@ -223,7 +227,8 @@ impl Pair<'_> {
         }
         let is_long = old.title_words.concat().len() >= OWN_TITLE_BYTES_MIN;
         let is_nameless = old.name_words.is_empty() || new.name_words.is_empty();
-        let may_be_own = (is_long || is_nameless) && !self.has_other_id();
+        let keeps_text = old.document.fingerprint.is_nearly_kept_in(&new.document.fingerprint);
+        let may_be_own = if self.has_other_id() { keeps_text } else { is_long || is_nameless };
         let is_sibling = |path: &[u8]| old.place.is_folder && split(path).0 == split(old.path).0;
         let mut namesakes = before.iter().filter(|(_, other)| other.title == old.document.title);
         (may_be_own || old.is_named_after_title() || new.is_named_after_title())
@@ -294,7 +299,7 @@ impl Pair<'_> {
     fn only_shares_name(&self) -> bool {
         let Self { old, new } = self;
         let is_archived =
-            new.place.is_dated || String::from_utf8_lossy(new.place.parent).to_lowercase().contains("archiv");
+            new.place.date_bytes > 0 || String::from_utf8_lossy(new.place.parent).to_lowercase().contains("archiv");
         !is_archived
             && self.has_other_subject()
             && !overlap(&old.title_words, &new.title_words)
@@ -308,6 +313,16 @@ impl Pair<'_> {
     fn has_other_id_and_title(&self) -> bool {
         self.has_other_id() && self.old.title_words != self.new.title_words
     }
+}
+
+/// `Cart` for `SHOP-4: Cart`. An id without a digit may be the subject itself.
+fn without_id(title: &str, document: &Document) -> String {
+    let Some(id) = document.fingerprint.id.as_ref().filter(|id| id.contains(char::is_numeric)) else {
+        return title.to_owned();
+    };
+    let is_id = |word: &str| word.trim_matches(|character: char| !character.is_alphanumeric()).to_lowercase() == *id;
+    // An empty word keeps the places of the others.
+    Vec::from_iter(title.split(' ').map(|word| if is_id(word) { "" } else { word })).join(" ")
 }
 
 fn overlap(words: &[String], others: &[String]) -> bool {
@@ -324,10 +339,15 @@ fn split(path: &[u8]) -> (&[u8], &[u8]) {
     path.split_at(path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1))
 }
 
-/// OpenSpec archives `add-queue` as `2026-03-09-add-queue`, and log4brains writes `20260309-add-queue`.
+/// OpenSpec archives `add-queue` as `2026-03-09-add-queue`, and log4brains writes `20260309-add-queue`. A name that had a date gets a second one.
 fn without_date(name: &[u8]) -> String {
     let name = String::from_utf8_lossy(name);
     let shape = name.replace(|character: char| character.is_ascii_digit(), "0").replace(['_', ' '], "-");
-    let date = ["0000-00-00-", "00000000-", "0000-00-"].into_iter().find(|date| shape.starts_with(date));
-    name[date.map_or(0, str::len)..].to_owned()
+    let mut rest = shape.as_str();
+    while let Some(after) =
+        ["0000-00-00-", "00000000-", "0000-00-"].into_iter().find_map(|date| rest.strip_prefix(date))
+    {
+        rest = after;
+    }
+    name[shape.len() - rest.len()..].to_owned()
 }

@@ -128,7 +128,7 @@ impl Stored {
     pub fn own(&self) -> History {
         let mut own = self.visible.clone();
         own.statuses.retain(|transition| ids::is_of_track(&transition.id));
-        own.metadata.retain(|transition| ids::is_of_track(&transition.id));
+        own.metadata.retain(|transition| ids::is_of_track(&transition.id) || ids::is_of_moved_ref(&transition.id));
         own.refs.retain(|copy| ids::is_of_moved_ref(&copy.transition.id));
         own.marks.retain(|copy| ids::is_of_moved_ref(&copy.id));
         own

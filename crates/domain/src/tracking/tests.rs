@@ -1,7 +1,7 @@
 mod concurrent_runs;
 mod moves;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::ids::Reason;
 use super::*;
@@ -72,7 +72,7 @@ struct Store(BTreeMap<String, Stored>);
 
 impl Run {
     fn timelines(&self) -> Timelines {
-        let names = BTreeSet::from([AttributeName::parse("owner").unwrap()]);
+        let names = BTreeMap::from([(AttributeName::parse("owner").unwrap(), crate::documents::Shape::AsWritten)]);
         let read = |blob: &BlobId| {
             let (status, title) = blob.0.split_once('/').unwrap_or((&blob.0, ""));
             let text = format!("Title: {title}\nStatus: {}\nOwner: {title}\n", (self.reading)(status));

@@ -4,14 +4,15 @@ mod groups;
 mod options;
 mod selection;
 mod table;
+mod values;
 
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use plimsoll_domain::projection::{ATTRIBUTES_MAX, REMOVED};
-use plimsoll_wire::http::v1::{ProjectionPage, ProjectionSummary, StatusGroups};
+use plimsoll_wire::http::v1::{AttributeValues, ProjectionPage, ProjectionSummary, StatusGroups};
 
-use self::selection::{Order, Selection};
+use self::selection::{Field, Order, Selection, Test};
 use crate::api::{Api, Read};
 use crate::context::Context;
 use crate::links::{self, Url};
@@ -27,6 +28,9 @@ const READS_MAX: usize = 20;
 /// The most spellings that the form offers.
 const SPELLINGS_MAX: usize = 200;
 
+/// More folders are folded away, so that the page begins with the artifacts.
+const OPEN_FOLDERS_MAX: usize = 12;
+
 /// One page of the list. Its items have only the attributes that have a column.
 struct Rows {
     page: ProjectionPage,
@@ -36,7 +40,8 @@ struct Rows {
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let columns = selection::columns(&context.query);
-    list(context, Selection::of(&context.query, &columns)).await
+    let conditions = selection::conditions(&context.query);
+    list(context, Selection::of(&context.query, &conditions, &columns)).await
 }
 
 /// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts.
@@ -55,7 +60,7 @@ pub(super) async fn matching(context: &Context, text: &str) -> Read<Vec<Projecti
     let selection = Selection { search: Some(text), ..Selection::default() };
     let present = first_page(context, selection).await?;
     if present.is_empty() {
-        first_page(context, Selection { group: Some(REMOVED), ..selection }).await
+        first_page(context, Selection { conditions: &[Test::Group.of(REMOVED)], ..selection }).await
     } else {
         Ok(present)
     }
@@ -76,15 +81,23 @@ async fn list(context: &Context, selection: Selection<'_>) -> Read<Page> {
     let groups: StatusGroups = context.api.get(selection.groups_url()).await?;
     let selection = selection.with_supported_order(&groups);
     let rows = read(&context.api, &selection, context.query.get("page")).await?;
-    Ok(render(context, selection, &groups, &rows))
+    let values = values::read(&context.api, &selection).await?;
+    Ok(render(context, selection, &groups, &rows, values.as_ref()))
 }
 
-fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, rows: &Rows) -> Page {
+fn render(
+    context: &Context,
+    selection: Selection<'_>,
+    groups: &StatusGroups,
+    rows: &Rows,
+    values: Option<&AttributeValues>,
+) -> Page {
     let Rows { page, other_names } = rows;
     let main = html! {
         header.head.with { h1.path { (path(&selection)) } (form(&selection, groups)) }
         (folders(&selection, groups))
         (options::filters(&selection))
+        (options::warnings(&page.warnings))
         @if !groups.complete {
             p.notice {
                 span.odd { (parts::icon("odd")) } " " b { "The counts are incomplete." }
@@ -92,6 +105,10 @@ fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, ro
             }
         }
         @if !groups.items.is_empty() { (groups::tiles(context, Some(&selection), groups)) }
+        @if !groups.items.is_empty() || selection.offered.is_some() {
+            (values::fields(&selection, other_names))
+            (values::offers(&selection, groups, values))
+        }
         @if page.items.is_empty() {
             (nothing(&selection, groups, page))
         } @else {
@@ -105,7 +122,7 @@ fn render(context: &Context, selection: Selection<'_>, groups: &StatusGroups, ro
 
 async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<Rows> {
     let mut other_names = BTreeSet::new();
-    let mut found = ProjectionPage { items: Vec::new(), next: start.map(str::to_owned), unknown: None };
+    let mut found = ProjectionPage { next: start.map(str::to_owned), ..ProjectionPage::default() };
     for _ in 0..READS_MAX {
         let url = selection.list_url().with("limit", ROWS - found.items.len()).with_some("page", found.next);
         let page: ProjectionPage = api.get(url).await?;
@@ -118,6 +135,7 @@ async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read
             found.items.push(item);
         }
         found.next = page.next;
+        found.warnings.extend(page.warnings);
         if found.next.is_none() || found.items.len() == ROWS {
             break;
         }
@@ -137,21 +155,28 @@ fn path(selection: &Selection<'_>) -> Markup {
 }
 
 fn form(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
-    let of_group = groups.items.iter().filter(|item| selection.group.is_none_or(|group| group == item.group));
+    let of_group = groups.items.iter().filter(|item| !selection.has(Test::Group) || selection.lists_group(&item.group));
     let mut spellings: Vec<&str> =
         of_group.flat_map(|item| &item.spellings).map(String::as_str).take(SPELLINGS_MAX).collect();
-    spellings.extend(selection.status.filter(|chosen| !spellings.contains(chosen)));
+    let chosen = selection.only(Test::Status);
+    spellings.extend(chosen.filter(|chosen| !spellings.contains(chosen)));
+    let hidden = [
+        ("prefix", selection.prefix.map(str::to_owned)),
+        ("order", selection.order.parameter()),
+        ("show", selection.show()),
+        ("values", selection.offered.map(Field::parameter)),
+    ];
+    let conditions = selection.conditions.iter().filter(|condition| condition.test != Test::Status || chosen.is_none());
     html! {
         form.filter role="search" aria-label="Artifacts" action=(links::ARTIFACTS) {
-            @for (name, value) in [("prefix", selection.prefix), ("group", selection.group), ("order", selection.order.parameter())] {
+            @for (name, value) in hidden {
                 @if let Some(value) = value { input type="hidden" name=(name) value=(value); }
             }
-            @for filter in selection.attributes { input type="hidden" name="attribute" value=(filter); }
-            @if let Some(show) = selection.show() { input type="hidden" name="show" value=(show); }
+            @for condition in conditions { input type="hidden" name=(condition.test.parameter()) value=(condition.text); }
             @if !spellings.is_empty() {
                 select name="status" aria-label="Status, as it is written" {
                     option value="" { "All statuses" }
-                    @for status in spellings { option value=(status) selected[selection.status == Some(status)] { (status) } }
+                    @for status in spellings { option value=(status) selected[chosen == Some(status)] { (status) } }
                 }
             }
             input type="search" name="search" value=[selection.search] aria-label="Title, id or attribute" placeholder="Title, id or attribute"
@@ -162,16 +187,19 @@ fn form(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
 }
 
 fn folders(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
-    html! {
-        @if !groups.deepest_folders.is_empty() {
-            nav.folders aria-label="Folders" {
-                @for folder in &groups.deepest_folders {
-                    a href=(Selection { prefix: Some(folder), ..*selection }.link()) {
-                        (parts::icon("folder")) bdi { (folder.strip_prefix(selection.prefix.unwrap_or_default()).unwrap_or(folder)) }
-                    }
+    let links = html! {
+        nav.folders aria-label="Folders" {
+            @for folder in &groups.deepest_folders {
+                a href=(Selection { prefix: Some(folder), ..*selection }.link()) {
+                    (parts::icon("folder")) bdi { (folder.strip_prefix(selection.prefix.unwrap_or_default()).unwrap_or(folder)) }
                 }
             }
         }
+    };
+    match groups.deepest_folders.len() {
+        0 => html! {},
+        1..=OPEN_FOLDERS_MAX => links,
+        _ => html! { details #folders { summary { "Folders" } (links) } },
     }
 }
 
@@ -187,7 +215,7 @@ fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPa
                 p.lead {
                     @match selection.search {
                         _ if page.next.is_some() => "No artifact matches so far.",
-                        Some(text) if groups.items.is_empty() && selection.attributes.is_empty() => {
+                        Some(text) if groups.items.is_empty() && selection.conditions.is_empty() => {
                             "No artifact has " q { bdi { (text) } } " in its title, id or attributes."
                         },
                         _ => "No artifact matches.",
@@ -201,17 +229,16 @@ fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPa
 
 /// `25 of 206`, and the link to the next page.
 fn shown(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Markup {
-    let listed =
-        groups.items.iter().filter(|item| selection.group.map_or(item.group != REMOVED, |group| group == item.group));
+    let listed = groups.items.iter().filter(|item| selection.lists_group(&item.group));
     let total: u64 = listed.map(|item| item.count).sum();
     html! {
         @if !page.items.is_empty() || page.next.is_some() {
             p.shown {
                 span {
                     // Only groups are counted, and not their spellings.
-                    @if selection.status.is_some() { (words::count(page.items.len(), "artifact")) }
+                    @if selection.has(Test::Status) || selection.has(Test::ExceptStatus) { (words::count(page.items.len(), "artifact")) }
                     @else { (page.items.len()) " of " (groups::count(total, groups)) }
-                    @if selection.group == Some(REMOVED) { ". Their files were deleted or moved. Their histories stay." }
+                    @if selection.only(Test::Group) == Some(REMOVED) { ". Their files were deleted or moved. Their histories stay." }
                 }
                 @if let Some(next) = &page.next {
                     " " a href=(selection.link().with("page", next)) rel="next" { @if page.items.len() < ROWS && selection.is_filtered() { "Search further" } @else { "Next page" } }

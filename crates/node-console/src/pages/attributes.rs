@@ -77,6 +77,6 @@ pub(super) fn text(text: &str, extent: Extent) -> Markup {
 }
 
 /// The search form repeats the filters, and a browser changes these characters in a form.
-fn fits_filter(text: &str) -> bool {
+pub(super) fn fits_filter(text: &str) -> bool {
     text.len() <= LINKED_BYTES_MAX && !text.contains(['\n', '\r', '\0'])
 }

@@ -17,8 +17,6 @@ use crate::page::Page;
 use crate::parts;
 use crate::regions::{self, Health};
 
-const TITLE: &str = "Where is my change?";
-
 const CARDS_MAX: usize = 8;
 const LATELY_MAX: usize = 12;
 const RED_QUEUES_MAX: usize = 10;
@@ -44,7 +42,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     let example = activity.iter().flatten().find_map(example);
     let main = html! {
         form.find role="search" action=(links::WHERE) {
-            h1 { label for="q" { (TITLE) } }
+            h1 { label for="q" { (context.search_title()) } }
             p #q-help .soft {
                 @if context.has_only_projections() { "Enter words from the title or the id of a spec" }
                 @else { "Enter a title, environment, commit, spec, package or pull request" }
@@ -80,7 +78,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
             section { p.nothing { a href=(links::SIGN_IN) { "Sign in" } " to see what needs attention, and the latest changes." } }
         }
     };
-    Ok(Page::new(TITLE, main))
+    Ok(Page::new(context.search_title(), main))
 }
 
 fn has_ledger(context: &Context) -> bool {

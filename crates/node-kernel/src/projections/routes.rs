@@ -6,9 +6,12 @@ mod artifact_path;
 mod batch;
 mod changes;
 mod conflicts;
+mod counts;
 pub mod cursor;
 mod cursors;
 mod explanation;
+mod filter_warnings;
+mod filters;
 mod history;
 mod listing;
 mod past;
@@ -32,8 +35,9 @@ pub fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
         .routes(routes!(transition::post_transition))
         .routes(routes!(batch::post_batch))
         .routes(routes!(listing::list_projections))
-        .routes(routes!(listing::list_statuses))
-        .routes(routes!(listing::list_status_groups))
+        .routes(routes!(counts::list_statuses))
+        .routes(routes!(counts::list_status_groups))
+        .routes(routes!(counts::list_attribute_values))
         .routes(routes!(changes::get_changes))
         .routes(routes!(cursors::post_cursors))
         .routes(routes!(projection::get_projection, retirement::delete_projection))

@@ -5,6 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use plimsoll_domain::history::Refs;
 use plimsoll_node_kernel::tasks::health::Product;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{ScmError, Upstream, host_of};
@@ -110,6 +111,9 @@ impl Fetcher {
         let start = ((self.wall_clock)(), Instant::now());
         schedule.send_modify(|schedule| schedule.start(start.1));
         let outcome = self.fetch(is_afresh).await.map(|()| start).map_err(|error| error.to_string());
+        if outcome.is_err() {
+            self.fall_back_on_mirror().await;
+        }
         let (tenant, was_failing) = (&settings.tenant, schedule.borrow().error.is_some());
         match (&outcome, was_failing) {
             (Err(error), false) => tracing::warn!(%tenant, repository = %label, %error, "a repository cannot be read"),
@@ -117,6 +121,23 @@ impl Fetcher {
             _ => {}
         }
         schedule.send_modify(|schedule| schedule.finish(outcome, settings.poll, Instant::now()));
+    }
+
+    /// A node that has fetched nothing since its start answers from what it had fetched before.
+    async fn fall_back_on_mirror(&self) {
+        let Followed { queues, graph, label, .. } = &*self.followed;
+        let (base, _) = graph.base(false).await;
+        if base.refs != Refs::default() {
+            return;
+        }
+        match self.upstream.read_mirror(&base.commits.emptied()).await {
+            Ok(Some((refs, commits))) => {
+                let heads = graph.heads().await.unwrap_or_else(|_| vec![None; queues.len()]);
+                drop(graph.replace(Fetched { refs, commits }, &heads).await);
+            }
+            Ok(None) => {}
+            Err(error) => tracing::debug!(repository = %label, %error, "cannot read the mirror of a repository"),
+        }
     }
 
     /// An error of the ledger does not fail it: requests meet that error themselves.

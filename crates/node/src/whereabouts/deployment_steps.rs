@@ -223,7 +223,10 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         match built {
             Built::Known(located, _, status) if state != StepState::Reverted => located.explain(step, status),
             // The message names the revert already.
-            Built::Known(located, _, status) => step.evidence = located.evidence(status),
+            Built::Known(located, _, status) => {
+                step.evidence = located.evidence(status);
+                located.add_doubt(step, status);
+            }
             Built::Same | Built::Unknown(_) => {}
         }
         let doubt = self.lookup.environments.objections(name)?.and_then(|all| match built {

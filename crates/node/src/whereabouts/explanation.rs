@@ -1,8 +1,10 @@
 //! Puts into words why a commit has a change, or has not.
 
-use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, History, Presence, Vertex};
+use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, Finding, History, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Objection, Objections};
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
+
+use crate::repositories::followed::View;
 
 /// The copy or revert that decides a status; `None` if `origin`, the commit of the change, does so itself.
 pub(crate) fn evidence(history: &History, origin: Vertex, status: ChangeStatus) -> Option<Evidence> {
@@ -42,6 +44,8 @@ pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
         Doubt::PartlyReverted(by) => format!("partly reverted by {}", name(history, by)),
         Doubt::PartlyCopied(by) => format!("partly copied by {}", name(history, by)),
         Doubt::OnlySameTitle(copy) => format!("only its title makes {} a backport", name(history, copy)),
+        Doubt::MayBeBackAs(second) => format!("may be back as {}, which has the same title", name(history, second)),
+        Doubt::HasOnlySource(source) => format!("it was picked from {}, which is there", name(history, source)),
         Doubt::MayBeMissingFrom(by) => format!("{} may lack it: git no longer has its branch", name(history, by)),
         Doubt::SharesNumber(other) => format!("{} has the same number", history.id(other).short()),
         Doubt::NumberOfFormerProject => "its number is from before the repository began again at #1".to_owned(),
@@ -53,6 +57,17 @@ pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
 /// The doubt of a change while these later reverts are not examined.
 pub(super) fn pending_diff(history: &History, reverts: &[Vertex]) -> Option<String> {
     reverts.first().map(|revert| format!("the diff of the revert {} is being fetched", name(history, *revert)))
+}
+
+/// The doubt of a change while the diff of one of these later reverts cannot be fetched, and nothing else says what it undoes.
+pub(super) fn missing_diff(view: &View, reverts: impl IntoIterator<Item = Vertex>) -> Option<String> {
+    let View { history, findings, .. } = view;
+    reverts.into_iter().find_map(|revert| match findings.get(&history.id(revert))? {
+        Finding::Unavailable(cause) if history.lacks_target(revert) => {
+            Some(format!("may be reverted by {}, whose diff cannot be fetched: {cause}", name(history, revert)))
+        }
+        _ => None,
+    })
 }
 
 /// Why an environment may not be as its commit `running` says. A record that may be a deployment matters only if it differs in the change.

@@ -10,7 +10,7 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
 use super::asked_change::{AskedChange, number_of};
-use super::explanation::{doubt, evidence, pending_diff};
+use super::explanation::{doubt, evidence, missing_diff, pending_diff};
 use super::lookup::Lookup;
 use super::stack::carriers;
 use crate::repositories::followed::{Followed, View};
@@ -26,6 +26,8 @@ pub(super) struct LocatedChange<'a> {
     pub(super) remark: Option<String>,
     /// The later reverts whose diffs are still being fetched.
     unexamined: Vec<Vertex>,
+    /// Those whose diffs cannot be fetched, each with the doubt that it causes.
+    unavailable: Vec<(Vertex, String)>,
 }
 
 impl<'a> LocatedChange<'a> {
@@ -71,9 +73,12 @@ impl<'a> LocatedChange<'a> {
         let Some((containment, remark)) = follow(lookup, &view.history, change, own.map(Arc::as_ref))? else {
             return Ok(None);
         };
-        let unexamined = repository.unexamined(&view, view.history.reverts_after(&containment));
+        let reverts = view.history.reverts_after(&containment);
+        let unavailable =
+            reverts.iter().filter_map(|revert| Some((*revert, missing_diff(&view, [*revert])?))).collect();
+        let unexamined = repository.unexamined(&view, reverts);
         let View { history, heads, .. } = view;
-        Ok(Some(Self { repository, history, heads, containment, remark, unexamined }))
+        Ok(Some(Self { repository, history, heads, containment, remark, unexamined, unavailable }))
     }
 
     /// Gives a step the evidence and the doubt of a status, in its fields and in its message.
@@ -93,7 +98,16 @@ impl<'a> LocatedChange<'a> {
 
     pub(super) fn add_doubt(&self, step: &mut WhereStep, status: ChangeStatus) {
         add_doubt(step, doubt(&self.history, status));
-        if status.presence == Presence::Present && !self.unexamined.is_empty() {
+        if status.presence != Presence::Present {
+            return;
+        }
+        let running = step.commit.as_ref().filter(|_| step.kind() == StepKind::Running);
+        let running = running.and_then(|commit| self.history.find(commit));
+        let has_revert = |revert: Vertex| running.is_none_or(|running| self.history.is_ancestor(revert, running));
+        let is_named_already = |revert: Vertex| status.doubt == Some(Doubt::MayBeReverted(revert));
+        let unavailable = self.unavailable.iter().find(|(revert, _)| has_revert(*revert) && !is_named_already(*revert));
+        add_doubt(step, unavailable.map(|(_, doubt)| doubt.clone()));
+        if !self.unexamined.is_empty() {
             add_doubt(step, pending_diff(&self.history, &self.unexamined));
             step.provisional = true;
         }

@@ -9,6 +9,7 @@ use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
 use plimsoll_domain::projection::REMOVED;
+use plimsoll_domain::projection::{Conditions, GroupFilter};
 use plimsoll_domain::whereabouts::{CommitRef, DocumentPath, PullRequestId, PullRequestName, TagRef, pasted_url};
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_store::ledger::LedgerError;
@@ -75,7 +76,8 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, A
 
 /// The artifacts whose ids end with a path, unless they are removed. It finds none if there are too many ids to read them all.
 async fn ending_with(lookup: &Lookup<'_>, path: DocumentPath<'_>) -> Result<Vec<ArtifactId>, ApiError> {
-    let filter = ListFilter { except_group: Some(REMOVED), ..ListFilter::default() };
+    let conditions = Conditions { except_groups: vec![GroupFilter::new(REMOVED)], ..Conditions::NONE };
+    let filter = ListFilter { conditions: &conditions, ..ListFilter::default() };
     let mut found = Vec::new();
     let mut after = None;
     for _ in 0..SCANNED_MAX / PAGE_ROWS_MAX {

@@ -1,6 +1,8 @@
-//! Computes diffs in a scratch repository, which is deleted after each call. So the mirror never holds trees or files.
+//! Computes diffs in a scratch repository, which is deleted after each call. So the mirror holds trees and files only if the server
+//! ignores filters.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 
 use async_trait::async_trait;
 use plimsoll_domain::history::{Blob, Edit, FileChange, Lines};
@@ -83,10 +85,24 @@ impl Git {
     async fn fill(&self, scratch: &LocalRepository, any_id: &CommitId, ids: &BTreeSet<String>) -> Result<(), ScmError> {
         scratch.with_files(files::remove).await?;
         self.prepare(scratch, any_id).await?;
-        if ids.is_empty() || self.borrow_objects(scratch).await? {
+        if ids.is_empty() || self.borrow_objects(scratch).await? || self.borrow_from_mirror(scratch, ids).await? {
             return Ok(());
         }
         self.room.watch(scratch, self.remote.fetch_objects(scratch, ids)).await
+    }
+
+    /// A server that ignores filters has sent all objects already, and may refuse to send single ones: git does so over ssh, unless sshd
+    /// accepts `GIT_PROTOCOL`. Returns whether the mirror has these objects.
+    async fn borrow_from_mirror(&self, scratch: &LocalRepository, ids: &BTreeSet<String>) -> Result<bool, ScmError> {
+        let mirror = self.mirror.lock().await;
+        let types = mirror.git("cat-file").args(["--batch-check=%(objecttype)", "--buffer"]).input(ids).run().await?;
+        if types.lines().any(|line| line.ends_with("missing")) {
+            return Ok(false);
+        }
+        let objects = mirror.with_files(|path| std::path::absolute(path.join("objects"))).await?;
+        let line = [objects.as_os_str().as_encoded_bytes(), b"\n"].concat();
+        scratch.with_files(move |path| fs::write(path.join("objects/info/alternates"), line)).await?;
+        Ok(true)
     }
 }
 

@@ -4,7 +4,8 @@ use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::path::Path;
 
-use plimsoll_scm::{Git, Repository as _};
+use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_scm::{DiffSource as _, Git, Repository as _, Upstream as _};
 
 use crate::contract::check_git;
 use crate::environment::isolate;
@@ -45,6 +46,17 @@ async fn ssh_keeps_the_contract() {
 
     let git = Git::new(&format!("ssh://localhost{}", source.location()), source.path("mirror"), None);
     assert_eq!(git.refs(&[MAIN]).await.unwrap()[MAIN], source.id(MAIN));
+
+    // This server refuses to send a tree or a file by its id.
+    let old = source.id(MAIN);
+    source.sh(
+        "git clone . ../edited && cd ../edited && echo one > notes && git add . && git commit -m Notes && git push",
+    );
+    git.fetch(&Refs::default(), &Commits::new(None)).await.unwrap();
+    let files = git.changed_files(&[(source.id(MAIN), old)]).await.unwrap().remove(0);
+    assert_eq!(files[0].path, "notes");
+    assert_eq!(git.changed_lines(&[files[0].edit]).await.unwrap().len(), 1);
+
     fs::remove_file(format!("{home}/known_hosts")).unwrap();
     assert_fails(git.refs(&[MAIN]).await, "Host key verification failed");
 }

@@ -405,3 +405,20 @@ async fn a_fetch_ends_when_the_disk_runs_short_and_is_not_tried_again_until_ther
     *spare.lock().unwrap() = vec![200 << 20];
     assert!(follower.fetch().await);
 }
+
+#[tokio::test]
+async fn a_mirror_is_read_without_its_remote_and_only_for_that_remote() {
+    let source = Source::new();
+    source.commit("First");
+    source.sh("git branch stable main && git symbolic-ref HEAD refs/heads/stable");
+    let url = format!("file://{}", source.location());
+    let read = async |url: &str| follow(&source, url).upstream.read_mirror(&Commits::new(None)).await.unwrap();
+    assert!(read(&url).await.is_none());
+    let mut follower = follow(&source, &url);
+    follower.fetch().await;
+    fs::rename(source.location(), source.path("away")).unwrap();
+    let (refs, commits) = read(&url).await.unwrap();
+    assert_eq!((refs.default_branch.as_deref(), commits.len()), (Some("stable"), follower.commits.len()));
+    assert_eq!(refs, follower.refs);
+    assert!(read("file:///another").await.is_none());
+}

@@ -241,7 +241,8 @@ mod tests {
     fn a_member_that_does_not_know_of_its_removal_is_not_covered() {
         let nodes = [1, 2].map(NodeId::new);
         let short = ClosedTime::new(UnixNanos::new(10), nodes).abbreviated(&nodes[1..], &nodes[..1]);
-        let covers = |departed| short.clone().expanded(departed, &FormerIds::default()).covers(stamp(3, 2), stamp(3, 2));
+        let covers =
+            |departed| short.clone().expanded(departed, &FormerIds::default()).covers(stamp(3, 2), stamp(3, 2));
         assert!(covers(&nodes[1..]));
         assert!(!covers(&[]));
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
-use plimsoll_domain::projection::{AttributeFilter, Metadata, Projection, SearchTerm, Token, Winner, status_group};
+use plimsoll_domain::projection::{AttributeFilter, Conditions, Metadata, Projection, SearchTerm, Token, Winner};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, ScannedHead};
@@ -70,14 +70,9 @@ pub struct ListFilter<'a> {
     pub prefix: &'a str,
     /// The artifacts that the reader may see, if those are not all. No other rows are read either.
     pub within: Option<&'a Prefixes>,
-    pub status: Option<&'a Status>,
-    /// The group of their statuses.
-    pub group: Option<&'a str>,
-    pub except_group: Option<&'a str>,
+    pub conditions: &'a Conditions,
     /// What their ids, titles or attributes contain.
     pub text: Option<&'a SearchTerm>,
-    /// All of these must match.
-    pub attributes: &'a [AttributeFilter],
     /// The list has the artifacts as they were then, and the filters apply to those states.
     pub as_of: Option<AsOf>,
 }
@@ -85,7 +80,7 @@ pub struct ListFilter<'a> {
 /// Applies a filter to one artifact after another.
 pub(super) struct Selector<'a> {
     filter: ListFilter<'a>,
-    /// Whether the groups of some statuses are wanted. Most artifacts share a few statuses.
+    /// Whether some statuses are wanted. Most artifacts share a few statuses.
     known: BTreeMap<Status, bool>,
 }
 
@@ -100,32 +95,31 @@ impl<'a> Selector<'a> {
     pub(super) fn selects(&mut self, id: &str, head: &ScannedHead<'_>) -> Result<bool, RecordError> {
         let projection = &head.base.projection;
         let Some(winner) = &projection.winner else { return Ok(false) };
-        let may_match = self.filter.status.is_none_or(|status| *status == winner.status)
-            && self.selects_group_of(&winner.status)
-            && self.filter.attributes.iter().all(|filter| head.may_have_attribute_text(&filter.value));
-        if !may_match {
+        let conditions = self.filter.conditions;
+        let may_have_one = |alternatives: &Vec<_>| {
+            alternatives.iter().any(|filter: &AttributeFilter| head.may_have_attribute_text(&filter.value))
+        };
+        if !self.selects_status(&winner.status) || !conditions.attributes.iter().all(may_have_one) {
             return Ok(false);
         }
-        if self.filter.attributes.is_empty() && self.filter.text.is_none() {
+        if !conditions.has_any_for_attributes() && self.filter.text.is_none() {
             return Ok(true);
         }
         let attributes = head.attributes()?;
         let title = projection.registers.title.as_ref().map_or("", |title| title.value.as_str());
         let values = || attributes.texts().map(|(_, text)| text);
-        Ok(self.filter.attributes.iter().all(|filter| filter.matches(attributes.texts()))
+        Ok(conditions.allow_attributes(|| attributes.texts())
             && self.filter.text.is_none_or(|text| text.matches([id, title].into_iter().chain(values()))))
     }
 
-    fn selects_group_of(&mut self, status: &Status) -> bool {
-        let ListFilter { group: wanted, except_group: unwanted, .. } = self.filter;
-        if wanted.is_none() && unwanted.is_none() {
+    fn selects_status(&mut self, status: &Status) -> bool {
+        if !self.filter.conditions.has_any_for_status() {
             return true;
         }
         if let Some(is_selected) = self.known.get(status) {
             return *is_selected;
         }
-        let group = status_group(status.as_str());
-        let is_selected = wanted.is_none_or(|wanted| wanted == group) && unwanted != Some(&group);
+        let is_selected = self.filter.conditions.allow_status(status);
         if self.known.len() < Self::KNOWN_MAX {
             self.known.insert(status.clone(), is_selected);
         }

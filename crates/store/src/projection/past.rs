@@ -66,8 +66,8 @@ impl Projections {
                 Then::Absent => return Ok(Then::Absent),
                 Then::Unknown => return Ok(Then::Unknown),
             };
-        let refs = rows.changed().map(|(key, state)| ProducedRef::of(key.clone(), state.clone())).collect();
-        let metadata = projection.metadata();
+        let refs = Vec::from_iter(rows.changed().map(|(key, state)| ProducedRef::of(key.clone(), state.clone())));
+        let metadata = projection.registers.visible_with(&refs);
         Ok(projection.winner.map_or(Then::Absent, |winner| Then::Known(Whole { winner, metadata, refs, token })))
     }
 

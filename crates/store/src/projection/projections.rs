@@ -297,7 +297,7 @@ impl Projections {
             }
             self.wait_durable(head.sequence).await?;
             let token = head.projection.token(artifact);
-            let metadata = head.projection.metadata();
+            let metadata = head.projection.registers.visible_with(&refs);
             return Ok(head.projection.winner.zip(token).map(|(winner, token)| Whole {
                 winner,
                 metadata,

@@ -1,19 +1,21 @@
-//! Reads that look at all artifacts of a prefix: the list in the order of `since`, and the counts of statuses.
+//! Reads that look at all artifacts of a prefix: the counts of statuses and of values. [`super::sorted`] has the sorted lists.
 //!
 //! No index serves them, so a post writes no row for them. Each keeps only its result in memory, and yields to other tasks as it goes.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::ops::ControlFlow;
 
-use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Projection, Winner, status_group};
+use plimsoll_domain::id::{Status, TenantId};
+use plimsoll_domain::projection::{AttributeName, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, ScannedHead};
+use plimsoll_wire::record::v5::HeadV5;
 
 use crate::error::ReadError;
 use crate::projection::layout;
-use crate::projection::pages::{ListFilter, ListPage, PAGE_ATTRIBUTE_BYTES_MAX, Selector, Summary, YIELD_ROWS};
+use crate::projection::pages::{ListFilter, Selector, YIELD_ROWS};
 use crate::projection::past::UnknownArtifacts;
 use crate::projection::projections::Projections;
 
@@ -22,24 +24,20 @@ pub const SCANNED_MAX: usize = 250_000;
 
 const FOLDERS_MAX: usize = 100;
 
-/// An order by the time since which artifacts have their statuses. Artifacts with the same time go by id.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SinceOrder {
-    OldestFirst,
-    NewestFirst,
-}
+/// The most memory for the different values of an attribute, where each counts with what its entry takes.
+const VALUES_BYTES_MAX: usize = 16 << 20;
+const VALUE_ENTRY_BYTES: usize = 32;
 
-/// Where an artifact stands in that order.
-pub type SinceKey = (UnixNanos, ArtifactId);
-
-impl SinceOrder {
-    /// A number that rises along the list.
-    const fn rank(self, since: UnixNanos) -> u64 {
-        match self {
-            Self::OldestFirst => since.get(),
-            Self::NewestFirst => u64::MAX - since.get(),
-        }
-    }
+/// The values of one attribute in numbers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ValueCensus {
+    /// The most frequent values with their counts, in that order.
+    pub values: Vec<(String, u64)>,
+    pub distinct: u64,
+    pub without_value: u64,
+    /// `false` if there were too many artifacts or values to count them all.
+    pub is_complete: bool,
+    pub unknown: UnknownArtifacts,
 }
 
 /// The artifacts of a prefix in numbers.
@@ -78,53 +76,6 @@ struct Tally {
 }
 
 impl Projections {
-    /// A page of the projections whose ids match, from the one after `after` on. `None` if the prefix has more than [`SCANNED_MAX`].
-    pub async fn list_by_since(
-        &self,
-        tenant: &TenantId,
-        filter: ListFilter<'_>,
-        matches: impl Fn(&str) -> bool,
-        (order, after): (SinceOrder, Option<&SinceKey>),
-        limit: usize,
-    ) -> Result<Option<ListPage<Summary, SinceKey>>, ReadError> {
-        let after = after.map(|(since, artifact)| (order.rank(*since), artifact.as_str()));
-        let mut first: BTreeMap<(u64, ArtifactId), Projection> = BTreeMap::new();
-        let mut bytes = 0;
-        // The rank of the first artifact that is left for the next page. Ids come in their order, so later ones of that rank follow it.
-        let mut end = None;
-        let mut selector = Selector::new(filter);
-        let keep = |id: &str, since: UnixNanos, head: ScannedHead<'_>| {
-            let rank = order.rank(since);
-            let is_on_another_page = Some((rank, id)) <= after || end.is_some_and(|end| end <= rank);
-            if is_on_another_page || !selector.selects(id, &head)? || !matches(id) {
-                return Ok(());
-            }
-            let projection = head.into_whole()?.projection;
-            bytes += projection.registers.named_bytes();
-            first.insert((rank, ArtifactId::parse(id)?), projection);
-            while first.len() > limit || (bytes > PAGE_ATTRIBUTE_BYTES_MAX && first.len() > 1) {
-                let ((rank, _), dropped) = first.pop_last().expect("the page is not empty");
-                bytes -= dropped.registers.named_bytes();
-                end = Some(rank);
-            }
-            Ok(())
-        };
-        let (is_complete, unknown) = self.scan(tenant, filter, keep).await?;
-        if !is_complete {
-            return Ok(None);
-        }
-        let summaries = first.into_iter().filter_map(|((_, artifact), projection)| Summary::of(artifact, projection));
-        let mut items: Vec<Summary> = summaries.collect();
-        if filter.as_of.is_some() {
-            self.set_present_tokens(tenant, &mut items).await?;
-        }
-        let last = if end.is_some() { items.last() } else { None };
-        let next = last.map(|last| (last.winner.since(), last.artifact.clone()));
-        // They have no place in this order, so the first page has them all.
-        let unknown = if after.is_none() { unknown } else { UnknownArtifacts::default() };
-        Ok(Some(ListPage { items, next, unknown }))
-    }
-
     /// Counts the projections by the groups of their statuses, and finds their folders.
     pub async fn census(&self, tenant: &TenantId, filter: ListFilter<'_>) -> Result<Census, ReadError> {
         let mut statuses = BTreeMap::<Status, Tally>::new();
@@ -132,7 +83,7 @@ impl Projections {
         let mut selector = Selector::new(filter);
         let count = |id: &str, since: UnixNanos, head: ScannedHead<'_>| {
             if !selector.selects(id, &head)? {
-                return Ok(());
+                return Ok(ControlFlow::Continue(()));
             }
             if let Some(winner) = head.base.projection.winner {
                 let tally = statuses.entry(winner.status).or_insert(Tally { count: 0, oldest: since });
@@ -140,22 +91,60 @@ impl Projections {
                 tally.oldest = tally.oldest.min(since);
             }
             note_folder(&mut folders, filter.prefix, id);
-            Ok(())
+            Ok(ControlFlow::Continue(()))
         };
         let (is_complete, unknown) = self.scan(tenant, filter, count).await?;
         Ok(Census { groups: groups(statuses).await, folders, is_complete, unknown })
     }
 
-    /// Calls `visit` for each projected artifact, by id. Returns whether it has come to the end of the prefix, and what it had to leave out.
-    async fn scan(
+    /// Counts the projections by the values of an attribute, and returns the `limit` most frequent ones.
+    pub async fn value_census(
         &self,
         tenant: &TenantId,
         filter: ListFilter<'_>,
-        mut visit: impl FnMut(&str, UnixNanos, ScannedHead<'_>) -> Result<(), RecordError>,
+        name: &AttributeName,
+        limit: usize,
+    ) -> Result<ValueCensus, ReadError> {
+        let mut counts = ValueCounts::default();
+        let mut selector = Selector::new(filter);
+        let count = |id: &str, _: UnixNanos, head: ScannedHead<'_>| {
+            if selector.selects(id, &head)? {
+                counts.add(head.attributes()?.texts_of(name));
+            }
+            Ok(if counts.bytes > VALUES_BYTES_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        };
+        let (is_complete, unknown) = self.scan(tenant, filter, count).await?;
+        let (distinct, without_value) = (counts.by_value.len() as u64, counts.without_value);
+        Ok(ValueCensus { values: counts.most_frequent(limit), distinct, without_value, is_complete, unknown })
+    }
+
+    /// Shows the status and the attributes of each projection in the prefix to `look`, until that has seen enough. Returns whether it has
+    /// seen all of them.
+    pub async fn survey(
+        &self,
+        tenant: &TenantId,
+        filter: ListFilter<'_>,
+        mut look: impl FnMut(&Status, &HeadV5<'_>) -> ControlFlow<()>,
+    ) -> Result<bool, ReadError> {
+        let visit = |_: &str, _: UnixNanos, head: ScannedHead<'_>| match &head.base.projection.winner {
+            Some(winner) => Ok(look(&winner.status, &head.attributes()?)),
+            None => Ok(ControlFlow::Continue(())),
+        };
+        let (is_complete, _) = self.scan(tenant, filter, visit).await?;
+        Ok(is_complete)
+    }
+
+    /// Calls `visit` for each projected artifact, by id. Returns whether it has come to the end of the prefix, and what it had to leave out.
+    pub(super) async fn scan(
+        &self,
+        tenant: &TenantId,
+        filter: ListFilter<'_>,
+        mut visit: impl FnMut(&str, UnixNanos, ScannedHead<'_>) -> Result<ControlFlow<()>, RecordError>,
     ) -> Result<(bool, UnknownArtifacts), ReadError> {
         let mut unknown = UnknownArtifacts::default();
         let mut projected = 0;
         let mut newest = 0;
+        let mut is_stopped = false;
         for (looked_at, row) in self.heads(tenant, filter, None).enumerate() {
             if looked_at % YIELD_ROWS == YIELD_ROWS - 1 {
                 tokio::task::yield_now().await;
@@ -177,10 +166,55 @@ impl Projections {
             if projected > SCANNED_MAX {
                 break;
             }
-            visit(id, since, head)?;
+            is_stopped = visit(id, since, head)?.is_break();
+            if is_stopped {
+                break;
+            }
         }
         self.wait_durable(newest).await?;
-        Ok((projected <= SCANNED_MAX, unknown))
+        Ok((!is_stopped && projected <= SCANNED_MAX, unknown))
+    }
+}
+
+#[derive(Default)]
+struct ValueCounts {
+    by_value: HashMap<String, ValueTally>,
+    artifacts: u64,
+    without_value: u64,
+    bytes: usize,
+}
+
+struct ValueTally {
+    count: u64,
+    /// The number of the artifact that was counted last. A list may have an item twice.
+    latest: u64,
+}
+
+impl ValueCounts {
+    /// Counts the values of one artifact.
+    fn add(&mut self, texts: &[&str]) {
+        self.artifacts += 1;
+        self.without_value += u64::from(texts.is_empty());
+        for text in texts {
+            if let Some(tally) = self.by_value.get_mut(*text) {
+                tally.count += u64::from(tally.latest != self.artifacts);
+                tally.latest = self.artifacts;
+            } else {
+                self.bytes += text.len() + VALUE_ENTRY_BYTES;
+                self.by_value.insert((*text).to_owned(), ValueTally { count: 1, latest: self.artifacts });
+            }
+        }
+    }
+
+    /// Values with equal counts go by their bytes.
+    fn most_frequent(self, limit: usize) -> Vec<(String, u64)> {
+        let mut values = Vec::from_iter(self.by_value.into_iter().map(|(value, tally)| (Reverse(tally.count), value)));
+        if values.len() > limit {
+            values.select_nth_unstable(limit);
+            values.truncate(limit);
+        }
+        values.sort_unstable();
+        values.into_iter().map(|(Reverse(count), value)| (value, count)).collect()
     }
 }
 

@@ -1,5 +1,6 @@
 //! A disk that fails: what is told meanwhile, and that all goes on by itself once it can.
 
+use plimsoll_domain::projection::Conditions;
 use std::sync::atomic::AtomicBool;
 
 use super::*;
@@ -38,7 +39,8 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     let unsettled = store.projections.history(&store.tenant, &spec, None, 9).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let status = Status::parse("a").unwrap();
-    let filter = ListFilter { status: Some(&status), ..ListFilter::default() };
+    let conditions = Conditions { statuses: vec![status], ..Conditions::NONE };
+    let filter = ListFilter { conditions: &conditions, ..ListFilter::default() };
     let unsettled = store.projections.list(&store.tenant, filter, |_| true, None, 9).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let lost = TransitionId::parse("t-2").unwrap();

@@ -1,6 +1,7 @@
 //! What readers see.
 
 use super::*;
+use plimsoll_domain::projection::Conditions;
 
 #[tokio::test]
 async fn a_page_of_history_goes_on_where_the_last_ended() {
@@ -42,7 +43,8 @@ async fn a_list_is_ordered_filtered_and_paged() {
     let list = async |status: Option<&str>, after: Option<&str>, limit| {
         let status = status.map(|status| Status::parse(status).unwrap());
         let after = after.map(artifact);
-        let filter = ListFilter { status: status.as_ref(), ..ListFilter::default() };
+        let conditions = Conditions { statuses: Vec::from_iter(status), ..Conditions::NONE };
+        let filter = ListFilter { conditions: &conditions, ..ListFilter::default() };
         let page = store.projections.list(&store.tenant, filter, |_| true, after.as_ref(), limit).await.unwrap();
         let names: Vec<_> = page.items.iter().map(|summary| summary.artifact.to_string()).collect();
         (names.concat(), page.next.map(|next| next.to_string()))

@@ -1,6 +1,7 @@
 //! Titles and URLs, and the reads that look at a whole prefix.
 
 use plimsoll_domain::projection::SearchTerm;
+use plimsoll_domain::projection::{Conditions, GroupFilter};
 
 use super::order::at;
 use super::*;
@@ -105,9 +106,11 @@ async fn documents() -> Fixture {
 #[tokio::test]
 async fn pages_in_the_order_of_since_miss_no_artifact_of_the_same_time() {
     let store = documents().await;
-    let listed = ListFilter { except_group: Some("removed"), ..ListFilter::default() };
+    let conditions = Conditions { except_groups: vec![GroupFilter::new("removed")], ..Conditions::NONE };
+    let listed = ListFilter { conditions: &conditions, ..ListFilter::default() };
     assert_eq!(store.by_since(listed, SinceOrder::NewestFirst).await, ["api/a", "top", "web/docs/adr/c", "api/rfcs/b"]);
-    let accepted = ListFilter { group: Some("accepted"), ..ListFilter::default() };
+    let conditions = Conditions { groups: vec![GroupFilter::new("accepted")], ..Conditions::NONE };
+    let accepted = ListFilter { conditions: &conditions, ..ListFilter::default() };
     assert_eq!(store.by_since(accepted, SinceOrder::OldestFirst).await, ["api/rfcs/b", "api/a", "web/docs/adr/c"]);
     for (text, expected) in [("GRO\u{308}ß", "top"), ("RFC", "api/rfcs/b")] {
         let term = SearchTerm::new(text);

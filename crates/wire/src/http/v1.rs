@@ -51,7 +51,9 @@ pub use environments::{
 };
 pub use freshness::{FeedHeartbeat, Freshness};
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
-pub use listing::{ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups};
+pub use listing::{
+    AttributeValues, FilterWarning, ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups, ValueCount,
+};
 pub use overview::{
     Activity, ActivityList, ArtifactConflicts, ConflictList, DirectiveFolder, DirectiveLeaf, EventOrigin, NameList,
     NodeList, NodeSummary, PackageProvenance,

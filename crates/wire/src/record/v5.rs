@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_domain::projection::{
     AttributeName, AttributeValue, Fact, Metadata, Number, Place, Placed, Projection, RefKey, RefMark, Registers,
-    Transition,
+    SortDirection, SortKey, Transition,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
@@ -91,16 +91,25 @@ impl<'a> HeadV5<'a> {
 
     /// The name with each of the [texts](AttributeValue::texts) of each attribute.
     pub fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.attributes.iter().flat_map(|(_, AttributeV5 { name, value })| {
-            let texts: &[&str] = match value {
-                ValueV5::Removed => &[],
-                ValueV5::Text(text) | ValueV5::Number(text) => std::slice::from_ref(text),
-                ValueV5::Boolean(true) => &["true"],
-                ValueV5::Boolean(false) => &["false"],
-                ValueV5::List(items) => items,
-            };
-            texts.iter().map(move |text| (*name, *text))
-        })
+        let attributes = self.attributes.iter();
+        attributes.flat_map(|(_, AttributeV5 { name, value })| value.texts().iter().map(move |text| (*name, *text)))
+    }
+
+    /// The [texts](AttributeValue::texts) of one attribute.
+    pub fn texts_of(&self, name: &AttributeName) -> &[&'a str] {
+        self.value_of(name).texts()
+    }
+
+    pub fn sort_key(&self, name: &AttributeName, direction: SortDirection) -> SortKey {
+        match self.value_of(name) {
+            ValueV5::Number(json) => SortKey::of_number(json, direction),
+            value => SortKey::of_texts(value.texts(), direction),
+        }
+    }
+
+    fn value_of(&self, name: &AttributeName) -> &ValueV5<'a> {
+        let found = self.attributes.iter().find(|(_, attribute)| attribute.name == name.as_str());
+        found.map_or(&ValueV5::Removed, |(_, attribute)| &attribute.value)
     }
 
     pub(super) fn add_to(self, registers: &mut Registers) -> Result<(), RecordError> {
@@ -173,6 +182,18 @@ enum ValueV5<'a> {
     Number(&'a str),
     Boolean(bool),
     List(#[serde(borrow)] Vec<&'a str>),
+}
+
+impl<'a> ValueV5<'a> {
+    fn texts(&self) -> &[&'a str] {
+        match self {
+            Self::Removed => &[],
+            Self::Text(text) | Self::Number(text) => std::slice::from_ref(text),
+            Self::Boolean(true) => &["true"],
+            Self::Boolean(false) => &["false"],
+            Self::List(items) => items,
+        }
+    }
 }
 
 impl<'a> AttributeV5<'a> {

@@ -48,12 +48,23 @@ pub(crate) fn state(history: &[Transition]) -> Option<State> {
     let mut removed = BTreeSet::new();
     for Transition { content, .. } in history.iter().rev() {
         state.attributes.extend(content.attributes.clone());
-        removed.extend(&content.removed_refs);
-        removed.retain(|name| !content.restored_refs.contains(name));
+        for name in content.restored_refs.iter().flat_map(|name| with_same_url(name, &state.produced_refs)) {
+            removed.remove(&name);
+        }
+        removed.extend(content.removed_refs.iter().flat_map(|name| with_same_url(name, &state.produced_refs)));
     }
     state.attributes.retain(|_, value| !value.is_null());
-    state.removed_refs = removed.into_iter().cloned().collect();
+    state.removed_refs = removed.into_iter().collect();
     Some(state)
+}
+
+/// A name, and those of the other refs to the same pull request.
+fn with_same_url(name: &RefName, refs: &[ProducedRef]) -> Vec<RefName> {
+    let number = refs.iter().find(|produced| produced.name == *name).and_then(ProducedRef::number);
+    let is_same = |other: &&ProducedRef| {
+        number.is_some() && other.number() == number && other.name.target_repo == name.target_repo
+    };
+    refs.iter().filter(is_same).map(|other| other.name.clone()).chain([name.clone()]).collect()
 }
 
 /// Rule 3: a resolved ref beats a pending one. Of two resolutions, the later stamp wins, whatever the places are.

@@ -229,3 +229,45 @@ fn the_status_of_a_person_survives_a_repeat_a_link_and_a_shallow_job() {
     track_shallow(&project);
     assert_eq!(project.statuses(), ["a=blocked"]);
 }
+
+#[test]
+fn values_that_look_like_lists_are_split_only_on_request() {
+    let project = Project::new();
+    project.write("b.md", "Status: draft\nLabels: api\n");
+    commit(&project, "labels: web (old, new), api");
+    assert_eq!(remarks(&project.track(&TRACK), "looks_like_list", "name"), ["labels"]);
+    assert_eq!(stored(&project, "a"), json!({"labels": "web (old, new), api"}));
+    assert_eq!(track(&project, &["--split", "Labels"]), 2);
+    assert_eq!(stored(&project, "a"), json!({"labels": ["web (old, new)", "api"]}));
+    assert_eq!(stored(&project, "b"), json!({"labels": ["api"]}));
+    assert_eq!(project.track(&["*.md", "--split", "labels"]).remarks, "");
+}
+
+#[test]
+fn a_renamed_document_keeps_what_people_have_set_until_its_file_or_a_person_changes_that() {
+    let project = Project::new();
+    let write = |path: &str, fields: &str| {
+        project.write(path, &format!("---\nid: 7\nstatus: draft\n{fields}\n---\nOne.\nTwo.\nThree.\nFour.\nFive.\n"));
+    };
+    write("a.md", "owner: ann\nlabels: [api]");
+    project.commit(&[]);
+    project.track_all(&TRACK);
+    post_as_another_writer(
+        &project,
+        AFTER_FIRST_COMMIT,
+        json!({"attributes": {"owner": "bob", "labels": null, "due": 3}}),
+    );
+    project.git(&["mv", "a.md", "b.md"]);
+    project.commit(&[]);
+    assert_eq!(remarks(&project.track(&TRACK), "moved_attribute", "artifact_id"), ["b"; 3]);
+    assert_eq!(stored(&project, "b"), json!({"owner": "bob", "due": 3}));
+
+    project.git(&["mv", "b.md", "c.md"]);
+    write("c.md", "owner: ann\nlabels: [web]");
+    project.commit(&[]);
+    project.track_all(&TRACK);
+    assert_eq!(stored(&project, "c"), json!({"owner": "bob", "labels": ["web"], "due": 3}));
+    assert_eq!(run(&project.node.url, &["set", "c", "--remove-attribute", "due"]).code, 0);
+    assert!(remarks(&project.track(&TRACK), "moved_attribute", "artifact_id").is_empty());
+    assert_eq!(stored(&project, "c"), json!({"owner": "bob", "labels": ["web"]}));
+}

@@ -180,3 +180,18 @@ fn an_index_is_no_document_although_it_began_with_a_single_row() {
     project.track_all(&["."]);
     assert_eq!(project.statuses(), ["keps/7/README=Draft"]);
 }
+
+#[test]
+fn a_default_status_is_for_documents_that_have_none() {
+    let project = Project::new();
+    project.write("a.md", "# Carts\n");
+    project.write("template.md", "# Title\n");
+    project.write("logo.png", "\u{89}PNG\r\n\u{1a}\n\0\0\0\rIHDR");
+    project.commit(&[("b.md", "done")]);
+    project.track_all(&[".", "--default-status", "proposed"]);
+    assert_eq!(project.statuses().len(), 2);
+    project.commit(&[("a.md", "accepted")]);
+    project.track_all(&[".", "--default-status", "proposed"]);
+    assert_eq!(project.history("a", "status"), ["proposed", "accepted"]);
+    assert_eq!(project.history("b", "status"), ["done"]);
+}

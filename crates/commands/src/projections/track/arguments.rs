@@ -1,11 +1,11 @@
 //! The arguments of `plimsoll track`.
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use plimsoll_domain::documents::Field;
+use plimsoll_domain::documents::{Field, Shape, WantedFields};
+use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{ATTRIBUTES_MAX, AttributeName, AttributeRule};
 use plimsoll_domain::tracking::Links;
 
@@ -30,9 +30,15 @@ pub(crate) struct TrackArguments {
     /// "stage".
     #[arg(long, value_name = "NAME", value_parser = Field::parse)]
     pub(super) field: Option<Field>,
+    /// The status of the documents that have none, such as proposed. By default they are left out.
+    #[arg(long, value_name = "STATUS", value_parser = |text: &str| Status::parse(text))]
+    pub(super) default_status: Option<Status>,
     /// The fields of each document's header to post as attributes, such as author,type. By default none are posted.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = attribute_name)]
     pub(super) attributes: Vec<AttributeName>,
+    /// The fields to post as lists, split at their commas, such as author,topic. Mail addresses after names are dropped.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = attribute_name)]
+    pub(super) split: Vec<AttributeName>,
     /// The URL template for links to files, such as `https://git.example/web/src/{path}`. The default is derived from the clone's remote.
     #[arg(long, value_name = "URL", value_parser = Links::parse)]
     pub(super) link: Option<Links>,
@@ -50,8 +56,9 @@ pub(crate) struct TrackArguments {
 }
 
 impl TrackArguments {
-    pub(super) fn attribute_names(&self) -> Result<BTreeSet<AttributeName>, Failure> {
-        let names: BTreeSet<AttributeName> = self.attributes.iter().cloned().collect();
+    pub(super) fn wanted_fields(&self) -> Result<WantedFields, Failure> {
+        let mut names = WantedFields::from_iter(self.attributes.iter().map(|name| (name.clone(), Shape::AsWritten)));
+        names.extend(self.split.iter().map(|name| (name.clone(), Shape::List)));
         if names.len() > ATTRIBUTES_MAX {
             let detail = format!("--attributes may have at most {ATTRIBUTES_MAX} names, and has {}", names.len());
             return Err(Failure::Config { detail });

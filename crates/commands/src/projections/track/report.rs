@@ -128,6 +128,20 @@ impl<'a> Report<'a> {
         });
     }
 
+    pub(super) fn looks_like_list(&mut self, name: &str, example: &str) {
+        self.printer.remark_or(&json!({"kind": "looks_like_list", "name": name, "example": example}), || {
+            let option = shell_word(name);
+            format!("plimsoll: {name:?} has values such as {example:?}, which filters match only as a whole. To post them as lists, add --split {option}")
+        });
+    }
+
+    pub(super) fn moved_attribute(&mut self, MetadataTransition { artifact, id, attributes, .. }: &MetadataTransition) {
+        let value =
+            json!({"kind": "moved_attribute", "artifact_id": artifact, "transition_id": id, "attributes": attributes});
+        let names = Vec::from_iter(attributes.keys().map(|name| format!("{name:?}"))).join(", ");
+        self.printer.remark_or(&value, || format!("{artifact}: gets {names} from its former name"));
+    }
+
     pub(super) fn skipped_attribute(&mut self, artifact: &str, name: &str, reason: &str) {
         let value = json!({"kind": "skipped_attribute", "artifact_id": artifact, "name": name, "reason": reason});
         self.printer.remark_or(&value, || format!("{artifact}: skipped {name:?}: {reason}"));
@@ -222,7 +236,8 @@ impl<'a> Report<'a> {
         }
         if !without_status.is_empty() && !self.arguments.verbose {
             let files = counted(without_status.len() as u64, "file");
-            self.printer.remark(format!("{files} without a status; --verbose names each"));
+            self.printer
+                .remark(format!("{files} without a status; --verbose names each, and --default-status gives them one"));
         }
         for Skipped { path, reason } in skipped {
             let value = json!({"kind": "skipped", "path": path, "reason": reason});

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX};
-use plimsoll_domain::projection::AttributeName;
+use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX, WantedFields, example_of_list};
+use plimsoll_domain::id::Status;
+use plimsoll_domain::projection::{AttributeName, AttributeValue};
 use plimsoll_domain::tracking::{
     BlobId, Documents, FileCommit, Line, Links, Naming, Timeline, Timelines, current_files,
 };
@@ -29,7 +30,7 @@ pub(super) struct Repository {
 
 impl Repository {
     pub(super) async fn read(arguments: &TrackArguments, report: &mut Report<'_>) -> Result<Self, Failure> {
-        let names = arguments.attribute_names()?;
+        let wanted = arguments.wanted_fields()?;
         let folder = arguments.repository.display().to_string();
         let cannot =
             |error: ScmError| Failure::Config { detail: format!("cannot read the repository at {folder:?}: {error}") };
@@ -61,12 +62,13 @@ impl Repository {
             report.field(field);
         }
         let field = arguments.field.clone().or(found_field).unwrap_or_else(Field::status);
-        let documents = reader.documents(&field, &names).await.map_err(cannot)?;
+        let documents = reader.documents(&field, &wanted, arguments.default_status.as_ref()).await.map_err(cannot)?;
         let timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
         if timelines.artifacts.is_empty() {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
         }
-        reader.name_unknown_fields(names, &field, &timelines, report).await.map_err(cannot)?;
+        name_lists(&timelines, report);
+        reader.name_unknown_fields(wanted.into_keys().collect(), &field, &timelines, report).await.map_err(cannot)?;
         // This is only advice, so a clone that lacks those files does not fail the run.
         if !timelines.artifacts.iter().any(Timeline::has_status)
             && let Ok(paths) = task_lists::beside(&reader.log, &line, &reader.commits).await
@@ -80,6 +82,21 @@ impl Repository {
         }
         let links = arguments.link.clone().or_else(|| links_at(&origin));
         Ok(Self { timelines, line: Line::new(line), links })
+    }
+}
+
+/// Reports the fields that are posted as one text, although their values look like lists.
+fn name_lists(timelines: &Timelines, report: &mut Report<'_>) {
+    let mut texts = BTreeMap::<&AttributeName, Vec<&str>>::new();
+    for (name, reading) in timelines.artifacts.iter().flat_map(Timeline::attributes) {
+        if let Ok(Some(AttributeValue::Text(text))) = reading {
+            texts.entry(name).or_default().push(text);
+        }
+    }
+    for (name, texts) in texts {
+        if let Some(example) = example_of_list(texts.into_iter()) {
+            report.looks_like_list(name.as_str(), example);
+        }
     }
 }
 
@@ -160,13 +177,22 @@ impl Reader<'_> {
     }
 
     /// Reads all versions.
-    async fn documents(&self, field: &Field, names: &BTreeSet<AttributeName>) -> Result<Documents, ScmError> {
+    async fn documents(
+        &self,
+        field: &Field,
+        wanted: &WantedFields,
+        default_status: Option<&Status>,
+    ) -> Result<Documents, ScmError> {
         let mut documents = Documents::new();
         // Newest first: packs store old versions as deltas of newer ones, which are then in git's cache.
         let changes = self.commits.iter().rev().flat_map(|commit| &commit.changes);
         let versions = changes.filter_map(|change| Some((change.path.as_slice(), change.blob.as_ref()?)));
         let keep = |blob: &BlobId, format, bytes: &[u8]| {
-            documents.insert((blob.clone(), format), Document::read_with_attributes(bytes, format, field, names));
+            let mut document = Document::read_with_attributes(bytes, format, field, wanted);
+            if document.status.is_none() {
+                document.status = default_status.filter(|_| Document::is_text(bytes)).cloned();
+            }
+            documents.insert((blob.clone(), format), document);
         };
         self.read(versions, keep).await?;
         Ok(documents)

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 use super::*;
 
 fn readings(path: &str, text: &str, names: &str) -> Vec<Result<Value, Unusable>> {
-    let names = names.split(',').map(|name| AttributeName::parse(name).unwrap()).collect();
+    let names = names.split(',').map(|name| (AttributeName::parse(name).unwrap(), Shape::AsWritten)).collect();
     let document =
         Document::read_with_attributes(text.as_bytes(), Format::of(path.as_bytes()), &Field::status(), &names);
     document.attributes.into_values().map(|reading| Ok(reading?.map_or(Value::Null, |value| value.to_json()))).collect()

@@ -156,3 +156,30 @@ fn a_backport_stays_while_one_of_its_reverted_commits_is_picked_again() {
     let history = repository.history();
     assert_eq!(status(&history, &follow(&history, 8), last).presence, Present);
 }
+
+#[test]
+fn a_reverted_change_names_a_second_attempt_for_as_long_as_that_stands() {
+    let mut repository = Repository::new();
+    repository.commit("main", "Keep the cart (#7)");
+    let revert = repository.commit("main", "Revert \"Keep the cart (#7)\" (#8)");
+    let second = repository.commit("main", "Keep the cart (#9)");
+    let later = repository.commit("main", "Sweep old carts (#10)");
+    let second_revert = repository.commit("main", "Revert \"Keep the cart (#9)\" (#11)");
+    let history = repository.history();
+    let change = follow(&history, 7);
+    let doubts = [revert, later, second_revert].map(|at| change.at(vertex(&history, at)).doubt);
+    assert_eq!(doubts, [None, Some(Doubt::MayBeBackAs(vertex(&history, second))), None]);
+    assert_eq!(change.at(vertex(&history, later)).presence, Reverted);
+}
+
+#[test]
+fn a_hotfix_that_was_picked_to_the_trunk_has_a_doubt_where_its_source_is() {
+    let mut repository = Repository::new();
+    repository.branch("hotfix", 0);
+    let source = repository.commit("hotfix", "Stop the crash");
+    let before = repository.commit("main", "Sell gift cards (#5)");
+    repository.commit("main", &format!("Stop the crash at login (#7)\n\n(cherry picked from commit {})", id(source)));
+    let history = repository.history();
+    let doubts = [before, source].map(|at| follow(&history, 7).at(vertex(&history, at)).doubt);
+    assert_eq!(doubts, [None, Some(Doubt::HasOnlySource(vertex(&history, source)))]);
+}

@@ -121,3 +121,31 @@ fn a_document_that_keeps_its_name_and_text_may_reword_its_title() {
         assert_eq!(count_moves(&[(("proposed/caching.md", &old), ("accepted/caching.md", &new))]), 1, "{new}");
     }
 }
+
+#[test]
+fn a_document_whose_id_changes_has_moved() {
+    let body = "Carts are lost.\nWe keep them.\nThey expire.\nGuests have none.\nPrices may change.\n";
+    let text = |head: &str, tail: &str| format!("{head}\n{body}{tail}");
+    let with_id = |id: &str, title: &str| format!("---\nid: {id}\ntitle: {title}\n---");
+    for (from, old, to, new) in [
+        ("ADR-004.md", text("# ADR 4: Cart", "See one."), "ADR-007.md", text("# ADR 7: Cart", "See two.")),
+        ("0004-a.md", text("# Decision Record 4: Cart", ""), "0007-a.md", text("# Decision Record 7: Cart", "")),
+        (
+            "web-4.md",
+            text(&with_id("WEB-4", "WEB-4 Cart"), ""),
+            "shop-9.md",
+            text(&with_id("SHOP-9", "SHOP-9 Cart"), ""),
+        ),
+        ("basket.md", text(&with_id("basket", "Cart"), ""), "trolley.md", text(&with_id("trolley", "Cart"), "")),
+    ] {
+        assert_eq!(count_moves(&[((from, &old), (to, &new))]), 1, "{from}");
+    }
+}
+
+#[test]
+fn an_archive_may_put_a_date_before_a_name_that_has_one() {
+    for to in ["changes/archive/2026-03-09-2026-01-05-cart/tasks.md", "changes/2026-03-09-2026-01-05-cart/tasks.md"] {
+        let pair = (("changes/2026-01-05-cart/tasks.md", "- [ ] Keep it"), (to, "- [x] Keep them"));
+        assert_eq!(count_moves_if(false, &[pair]), 1, "{to}");
+    }
+}

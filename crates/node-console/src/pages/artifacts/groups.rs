@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_wire::http::v1::{StatusGroup, StatusGroups};
 
-use super::selection::{Order, Selection};
+use super::selection::{Field, Order, Selection, Test};
 use crate::context::Context;
 use crate::{parts, status, words};
 
@@ -21,10 +21,17 @@ pub(super) fn tiles(context: &Context, shown: Option<&Selection<'_>>, groups: &S
         groups.items.iter().partition(|item| item.group == REMOVED);
     let (largest, others) = listed.split_at(listed.len().min(TILES_MAX));
     let all: u64 = listed.iter().map(|item| item.count).sum();
-    let link = |group| Selection { group, status: None, ..selection }.link();
-    let current = |group| {
-        (shown.is_some() && selection.group == group && (group.is_some() || selection.status.is_none()))
-            .then_some("true")
+    let link_in = |order, group: Option<&str>| {
+        let added = group.map(|group| Test::Group.of(group));
+        Selection { order, ..selection }.link_with(|condition| condition.field() != Field::Status, added)
+    };
+    let link = |group| link_in(selection.order, group);
+    let current = |group: Option<&str>| {
+        let is_current = match group {
+            Some(group) => selection.has(Test::Group) && selection.lists_group(group),
+            None => selection.conditions.iter().all(|condition| condition.field() != Field::Status),
+        };
+        (shown.is_some() && is_current).then_some("true")
     };
     html! {
         nav.groups aria-label="Statuses" {
@@ -37,7 +44,7 @@ pub(super) fn tiles(context: &Context, shown: Option<&Selection<'_>>, groups: &S
                             bdi { (item.group) } " " b { (count(item.count, groups)) } (parts::share(item.count, all))
                         }
                         @if groups.complete {
-                            " " a.oldest href=(Selection { group, status: None, order: Order::OldestFirst, ..selection }.link()) {
+                            " " a.oldest href=(link_in(Order::OldestFirst, group)) {
                                 "oldest " (context.lasting(&item.since))
                             }
                         }

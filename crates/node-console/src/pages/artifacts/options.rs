@@ -1,27 +1,59 @@
-//! The filters by attributes and the choice of columns. Each is a link to the same list with one difference.
+//! The filters in use, the warnings about them, and the choice of columns. Each is a link to the same list with one difference.
 
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use plimsoll_wire::http::v1::FilterWarning;
 
-use super::selection::{COLUMNS_MAX, Selection};
+use super::selection::{COLUMNS_MAX, Condition, Selection, Test};
 use crate::pages::attributes::{self, Extent};
 use crate::parts;
 
-/// The filters in use. A click removes one.
+/// The filters in use. A click removes one. A single group is shown by its tile instead, and a single status by the form.
 pub(super) fn filters(selection: &Selection<'_>) -> Markup {
+    let is_shown_elsewhere = |condition: &&Condition<'_>| {
+        matches!(condition.test, Test::Group | Test::Status) && selection.only(condition.test).is_some()
+    };
+    let conditions = Vec::from_iter(selection.conditions.iter().filter(|condition| !is_shown_elsewhere(condition)));
     html! {
-        @if !selection.attributes.is_empty() {
+        @if !conditions.is_empty() {
             nav.options #filters aria-label="Filters" {
                 span { "Only with" }
-                @for filter in selection.attributes {
-                    @let (name, value) = filter.split_once('=').unwrap_or_default();
-                    @let link = Selection { attributes: &toggled(selection.attributes, filter), ..*selection }.link();
-                    " " a.chosen href=(link) data-key=(filter) title="Remove this filter" {
-                        span.sr { "Remove the filter " }
-                        bdi { (name) } ": " b { (attributes::text(value, Extent::Brief)) } (parts::icon("broken"))
+                @for (place, condition) in conditions.iter().enumerate() {
+                    @if place > 0 && is_alternative(*conditions[place - 1], **condition) { " " span { "or" } }
+                    @let link = selection.link_with(|other| other != **condition, None);
+                    " " a.chosen href=(link) data-key={ (condition.test.parameter()) " " (condition.text) } title="Remove this filter" {
+                        span.sr { "Remove the filter " } (in_words(**condition)) (parts::icon("broken"))
                     }
                 }
+            }
+        }
+    }
+}
+
+fn is_alternative(before: Condition<'_>, condition: Condition<'_>) -> bool {
+    matches!(condition.test, Test::Group | Test::Status | Test::AnyAttribute)
+        && before.test == condition.test
+        && before.field() == condition.field()
+}
+
+/// `owner: not ann`.
+fn in_words(Condition { test, text }: Condition<'_>) -> Markup {
+    let (name, value) = match test {
+        Test::Group | Test::ExceptGroup | Test::Status | Test::ExceptStatus => ("status", text),
+        Test::Attribute | Test::AnyAttribute | Test::ExceptAttribute => text.split_once('=').unwrap_or_default(),
+        Test::WithoutAttribute => return html! { bdi { (text) } ": " i { "no value" } },
+    };
+    let is_negated = matches!(test, Test::ExceptGroup | Test::ExceptStatus | Test::ExceptAttribute);
+    html! { bdi { (name) } ": " @if is_negated { "not " } b { (attributes::text(value, Extent::Brief)) } }
+}
+
+pub(super) fn warnings(warnings: &[FilterWarning]) -> Markup {
+    html! {
+        @for FilterWarning { detail, suggestion } in warnings {
+            p.notice.of-filter {
+                span.odd { (parts::icon("odd")) } " " bdi { (detail) }
+                @if !suggestion.is_empty() { " Did you mean " code { (suggestion.join("&")) } " in the address?" }
             }
         }
     }

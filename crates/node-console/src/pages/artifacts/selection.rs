@@ -1,6 +1,6 @@
 //! Which artifacts the list has, in which order, and with which columns. All of it is in the address, and each link keeps the rest.
 
-use plimsoll_domain::projection::{AttributeName, REMOVED};
+use plimsoll_domain::projection::{AttributeName, REMOVED, status_group};
 use plimsoll_wire::http::v1::StatusGroups;
 
 use crate::form::Form;
@@ -15,47 +15,143 @@ const COMMA_IN_NAME: &str = "=";
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Selection<'a> {
     pub(super) prefix: Option<&'a str>,
-    pub(super) group: Option<&'a str>,
-    /// One spelling.
-    pub(super) status: Option<&'a str>,
     pub(super) search: Option<&'a str>,
-    /// Each is `NAME=VALUE`.
-    pub(super) attributes: &'a [String],
-    pub(super) order: Order,
+    pub(super) conditions: &'a [Condition<'a>],
+    pub(super) order: Order<'a>,
     /// The names of the attributes that have a column.
     pub(super) columns: &'a [String],
+    /// The field whose values are offered as filters.
+    pub(super) offered: Option<Field<'a>>,
+}
+
+/// A filter, as a parameter of the API and of the page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Condition<'a> {
+    pub(super) test: Test,
+    /// A group, a status, the name of an attribute, or `NAME=VALUE`.
+    pub(super) text: &'a str,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Test {
+    Group,
+    ExceptGroup,
+    Status,
+    ExceptStatus,
+    Attribute,
+    AnyAttribute,
+    ExceptAttribute,
+    WithoutAttribute,
+}
+
+impl Test {
+    const ALL: [Self; 8] = [
+        Self::Group,
+        Self::ExceptGroup,
+        Self::Status,
+        Self::ExceptStatus,
+        Self::Attribute,
+        Self::AnyAttribute,
+        Self::ExceptAttribute,
+        Self::WithoutAttribute,
+    ];
+
+    pub(super) const fn parameter(self) -> &'static str {
+        match self {
+            Self::Group => "group",
+            Self::ExceptGroup => "except_group",
+            Self::Status => "status",
+            Self::ExceptStatus => "except_status",
+            Self::Attribute => "attribute",
+            Self::AnyAttribute => "any_attribute",
+            Self::ExceptAttribute => "except_attribute",
+            Self::WithoutAttribute => "without_attribute",
+        }
+    }
+
+    pub(super) const fn of(self, text: &str) -> Condition<'_> {
+        Condition { test: self, text }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Field<'a> {
+    Status,
+    Attribute(&'a str),
+}
+
+impl<'a> Field<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        if text == "status" { Some(Self::Status) } else { attribute_in(text).map(Self::Attribute) }
+    }
+
+    pub(super) fn parameter(self) -> String {
+        match self {
+            Self::Status => "status".to_owned(),
+            Self::Attribute(name) => format!("attribute:{name}"),
+        }
+    }
+}
+
+/// `owner` in `attribute:owner`.
+fn attribute_in(text: &str) -> Option<&str> {
+    text.strip_prefix("attribute:").filter(|name| AttributeName::parse(name).is_ok())
+}
+
+impl<'a> Condition<'a> {
+    pub(super) fn field(self) -> Field<'a> {
+        match self.test {
+            Test::Group | Test::ExceptGroup | Test::Status | Test::ExceptStatus => Field::Status,
+            Test::WithoutAttribute => Field::Attribute(self.text),
+            Test::Attribute | Test::AnyAttribute | Test::ExceptAttribute => {
+                Field::Attribute(self.text.split_once('=').unwrap_or_default().0)
+            }
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum Order<'a> {
     #[default]
     NewestFirst,
     OldestFirst,
     Id,
+    /// By the attribute with this name.
+    Ascending(&'a str),
+    Descending(&'a str),
 }
 
-impl Order {
+impl<'a> Order<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        match (text, text.strip_prefix('-')) {
+            ("since", _) => Some(Self::OldestFirst),
+            ("id", _) => Some(Self::Id),
+            (_, Some(rest)) => attribute_in(rest).map(Self::Descending),
+            (_, None) => attribute_in(text).map(Self::Ascending),
+        }
+    }
+
     /// Its name in an address. The default has none.
-    pub(super) const fn parameter(self) -> Option<&'static str> {
+    pub(super) fn parameter(self) -> Option<String> {
         match self {
             Self::NewestFirst => None,
-            Self::OldestFirst => Some("since"),
-            Self::Id => Some("id"),
+            Self::OldestFirst => Some("since".to_owned()),
+            Self::Id => Some("id".to_owned()),
+            Self::Ascending(name) => Some(format!("attribute:{name}")),
+            Self::Descending(name) => Some(format!("-attribute:{name}")),
         }
     }
 }
 
 impl<'a> Selection<'a> {
-    pub(super) fn of(query: &'a Form, columns: &'a [String]) -> Self {
-        let named = [Order::OldestFirst, Order::Id].into_iter().find(|order| order.parameter() == query.get("order"));
+    pub(super) fn of(query: &'a Form, conditions: &'a [Condition<'a>], columns: &'a [String]) -> Self {
         Self {
             prefix: query.get("prefix"),
-            group: query.get("group"),
-            status: query.get("status"),
             search: query.trimmed("search"),
-            attributes: query.all("attribute"),
-            order: named.unwrap_or_default(),
+            conditions,
+            order: query.get("order").and_then(Order::parse).unwrap_or_default(),
             columns,
+            offered: query.get("values").and_then(Field::parse),
         }
     }
 
@@ -64,17 +160,42 @@ impl<'a> Selection<'a> {
         if groups.complete { self } else { Self { order: Order::Id, ..self } }
     }
 
+    /// The texts of the conditions of one kind.
+    pub(super) fn texts(&self, test: Test) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.conditions.iter().filter(move |condition| condition.test == test).map(|condition| condition.text)
+    }
+
+    /// The text of the condition of one kind, if there is exactly one.
+    pub(super) fn only(&self, test: Test) -> Option<&'a str> {
+        let mut texts = self.texts(test);
+        texts.next().filter(|_| texts.next().is_none())
+    }
+
+    pub(super) fn has(&self, test: Test) -> bool {
+        self.texts(test).next().is_some()
+    }
+
+    /// Whether the conditions for groups let the list have this one.
+    pub(super) fn lists_group(&self, group: &str) -> bool {
+        let is_named_by = |test| self.texts(test).any(|spelling| status_group(spelling) == group);
+        let is_wanted = if self.has(Test::Group) { is_named_by(Test::Group) } else { group != REMOVED };
+        is_wanted && !is_named_by(Test::ExceptGroup)
+    }
+
     pub(super) fn link(&self) -> Url {
-        self.filters(Url::new(links::ARTIFACTS))
+        self.filters(Url::new(links::ARTIFACTS), |_| true)
             .with_some("search", self.search)
             .with_some("order", self.order.parameter())
             .with_some("show", self.show())
+            .with_some("values", self.offered.map(Field::parameter))
     }
 
-    /// The link to this list with one more filter by an attribute.
-    pub(super) fn link_with(&self, filter: &str) -> Url {
-        let is_new = self.attributes.iter().all(|other| other != filter);
-        self.link().with_some("attribute", is_new.then_some(filter))
+    /// The link to this list with only the conditions that are kept, and one more.
+    pub(super) fn link_with(&self, is_kept: impl Fn(Condition<'_>) -> bool, added: Option<Condition<'_>>) -> Url {
+        let mut conditions = Vec::from_iter(self.conditions.iter().copied().filter(|condition| is_kept(*condition)));
+        conditions.extend(added.filter(|added| !conditions.contains(added)));
+        conditions.sort_by_key(|condition| condition.test);
+        Selection { conditions: &conditions, ..*self }.link()
     }
 
     /// The columns, as an address has them.
@@ -84,29 +205,49 @@ impl<'a> Selection<'a> {
     }
 
     pub(super) fn is_filtered(&self) -> bool {
-        self.prefix.or(self.group).or(self.status).or(self.search).is_some() || !self.attributes.is_empty()
+        self.prefix.or(self.search).is_some() || !self.conditions.is_empty()
     }
 
-    /// Removed documents are listed only if they are asked for.
     pub(super) fn list_url(&self) -> Url {
-        let except_group = self.group.or(self.status).is_none().then_some(REMOVED);
-        let url = self.filters(Url::new("/projections")).with_some("except_group", except_group);
-        url.with_some("text", self.search).with("order", self.order.parameter().unwrap_or("-since"))
+        let order = self.order.parameter().unwrap_or_else(|| "-since".to_owned());
+        self.listed(Url::new("/projections"), |_| true).with("order", order)
     }
 
     pub(super) fn groups_url(&self) -> Url {
-        Url::new("/status-groups")
-            .with_some("prefix", self.prefix)
-            .with_some("text", self.search)
-            .with_each("attribute", self.attributes)
+        let url = self.filters(Url::new("/status-groups"), |condition| condition.field() != Field::Status);
+        url.with_some("text", self.search)
     }
 
-    fn filters(&self, url: Url) -> Url {
-        url.with_some("prefix", self.prefix)
-            .with_some("group", self.group)
-            .with_some("status", self.status)
-            .with_each("attribute", self.attributes)
+    /// The counts leave out the choices that were made among these values, so that the others can still be chosen.
+    pub(super) fn values_url(&self, name: &str) -> Url {
+        let is_used =
+            |condition: Condition<'_>| condition.field() != Field::Attribute(name) || condition.test == Test::Attribute;
+        self.listed(Url::new("/attribute-values").with("name", name), is_used)
     }
+
+    /// Removed documents are listed only if they are asked for.
+    fn listed(&self, url: Url, is_used: impl Fn(Condition<'_>) -> bool) -> Url {
+        let except_group = (!self.has(Test::Group) && !self.has(Test::Status)).then_some(REMOVED);
+        self.filters(url, is_used).with_some("except_group", except_group).with_some("text", self.search)
+    }
+
+    fn filters(&self, url: Url, is_used: impl Fn(Condition<'_>) -> bool) -> Url {
+        let conditions = self.conditions.iter().filter(|condition| is_used(**condition));
+        conditions.fold(url.with_some("prefix", self.prefix), |url, condition| {
+            url.with(condition.test.parameter(), condition.text)
+        })
+    }
+}
+
+/// The conditions in an address. The search form sends an empty status for none.
+pub(super) fn conditions(query: &Form) -> Vec<Condition<'_>> {
+    let of_kind = |test: Test| query.all(test.parameter()).iter().map(move |text| test.of(text));
+    let mut conditions = Vec::from_iter(Test::ALL.into_iter().flat_map(of_kind));
+    conditions.retain(|condition| !condition.text.is_empty());
+    // The alternatives for one name stand together.
+    conditions
+        .sort_by_key(|condition| (condition.test, (condition.test == Test::AnyAttribute).then(|| condition.field())));
+    conditions
 }
 
 /// The names in `show=owner,priority`, each once.

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_wire::http::v1::{ProjectionSummary, StatusGroups};
 
-use super::selection::{Order, Selection};
+use super::selection::{Order, Selection, Test};
 use crate::context::Context;
 use crate::pages::attributes::{self, Extent};
 use crate::{links, parts, status, words};
@@ -48,14 +48,16 @@ fn head(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
     let (sort, arrow, other, hint) = match selection.order {
         Order::NewestFirst => (Some("ascending"), Some("up"), Order::OldestFirst, "Show the oldest first"),
         Order::OldestFirst => (Some("descending"), Some("down"), Order::NewestFirst, "Show the newest first"),
-        Order::Id => (None, None, Order::NewestFirst, "Show the newest first"),
+        Order::Id | Order::Ascending(_) | Order::Descending(_) => {
+            (None, None, Order::NewestFirst, "Show the newest first")
+        }
     };
     html! {
         tr {
             th scope="col" { "Title" }
             @if selection.order == Order::Id { th.id scope="col" aria-sort="ascending" { "Id " (parts::icon("up")) } }
             @else { th.id scope="col" { a href=(link(Order::Id)) { "Id" } } }
-            @for name in selection.columns { th.attribute scope="col" { bdi { (name) } } }
+            @for name in selection.columns { (attribute_head(selection, groups, name)) }
             th.is scope="col" { "Status" }
             th.since scope="col" aria-sort=[sort] {
                 @if groups.complete { a href=(link(other)) title=(hint) { "Time in status" @if let Some(arrow) = arrow { " " (parts::icon(arrow)) } } }
@@ -66,11 +68,28 @@ fn head(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
     }
 }
 
+fn attribute_head(selection: &Selection<'_>, groups: &StatusGroups, name: &str) -> Markup {
+    let (sort, arrow, other) = match selection.order {
+        Order::Ascending(sorted) if sorted == name => (Some("ascending"), Some("up"), Order::Descending(name)),
+        Order::Descending(sorted) if sorted == name => (Some("descending"), Some("down"), Order::Ascending(name)),
+        _ => (None, None, Order::Ascending(name)),
+    };
+    html! {
+        th.attribute scope="col" aria-sort=[sort] {
+            @if groups.complete {
+                a href=(Selection { order: other, ..*selection }.link()) title="Sort by this column" {
+                    bdi { (name) } @if let Some(arrow) = arrow { " " (parts::icon(arrow)) }
+                }
+            } @else { bdi { (name) } }
+        }
+    }
+}
+
 /// With `longest`, the row has a bar that compares its age with that.
 fn row(context: &Context, selection: &Selection<'_>, item: &ProjectionSummary, longest: Option<Duration>) -> Markup {
     let id = &item.artifact_id;
     let url = item.url.as_ref().filter(|_| item.group.as_deref() != Some(REMOVED));
-    let narrowed = |filter: &str| selection.link_with(filter);
+    let narrowed = |filter: &str| selection.link_with(|_| true, Some(Test::Attribute.of(filter)));
     html! {
         tr data-key={ "id " (id) } {
             th scope="row" { (parts::link(&links::artifact(id), item.title.as_ref().unwrap_or(id))) }

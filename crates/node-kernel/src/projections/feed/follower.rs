@@ -60,6 +60,8 @@ pub(crate) struct Follower {
     /// Whether this round reads only when it has the tenant's turn.
     is_behind: bool,
     lag: StreamLag,
+    /// A callback can move a fact of the first round past its end. The backlog then lasts up to this sequence.
+    backlog_end: Option<u64>,
     /// The latest change that was sent, until the client has a position with which no member repeats it.
     unclosed: Option<Unclosed>,
     /// When the next `position` event is due.
@@ -93,6 +95,7 @@ impl Follower {
             round: Some(Round::up_to(Tip::at_end(app))),
             is_behind: reader.has_backlog(),
             lag: StreamLag { opened_at: now, complete_as_of: (!reader.has_backlog()).then_some(now) },
+            backlog_end: None,
             reader,
             unclosed: Some(Unclosed { stamp, sent_at: now, check_at: now + CLOSING_PAUSE }),
             heartbeat: now,
@@ -162,7 +165,8 @@ impl Follower {
         };
         if let Some(round) = self.round.take_if(|round| self.reader.position.sequence >= round.end.sequence) {
             self.is_behind = false;
-            self.lag.reach(round.end.complete_as_of);
+            self.backlog_end.get_or_insert(round.moved_up_to);
+            self.reach(round.end.complete_as_of);
             self.pass_quiet_part();
         }
 
@@ -189,8 +193,15 @@ impl Follower {
             return Some(tip);
         }
         self.reader.advance(tip.sequence, tip.moved_up_to);
-        self.lag.reach(tip.complete_as_of);
+        self.reach(tip.complete_as_of);
         None
+    }
+
+    /// The stream has passed all that the log had at this time.
+    fn reach(&mut self, time: Instant) {
+        if self.backlog_end <= Some(self.reader.position.sequence) {
+            self.lag.reach(time);
+        }
     }
 
     /// Loads what the cache lacks. It gives up waiting for its turn when a heartbeat is due.
@@ -258,7 +269,7 @@ impl Follower {
         let node = freshness::of_node(&self.source.app);
         let end = Tip::at_end(&self.source.app);
         if self.round.is_none() && self.reader.position.sequence >= end.sequence {
-            self.lag.reach(end.complete_as_of);
+            self.reach(end.complete_as_of);
         }
         self.heartbeat = self.next_tick();
         if let Some(current_for) = self.lag.current_for(&node) {

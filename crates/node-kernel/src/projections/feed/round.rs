@@ -26,6 +26,8 @@ const SENT_WORDS_MAX: usize = 448;
 pub(super) struct Round {
     /// It ends at this sequence.
     pub(super) end: Tip,
+    /// As [`Segment::moved_up_to`], for all segments that it has read.
+    pub(super) moved_up_to: u64,
     /// The serial numbers of the artifacts that were sent, as a sparse bit set.
     sent: HashMap<u64, u64, ahash::RandomState>,
 }
@@ -61,7 +63,7 @@ pub(super) enum Missing {
 
 impl Round {
     pub(super) fn up_to(end: Tip) -> Self {
-        Self { end, sent: HashMap::default() }
+        Self { end, moved_up_to: 0, sent: HashMap::default() }
     }
 
     /// Collects the next events, until the block is full, the round is over, or the cache lacks something.
@@ -79,6 +81,7 @@ impl Round {
                 Some(segment) if block.up_to >= segment.up_to => segment.up_to,
                 Some(segment) => {
                     block.moved_up_to = block.moved_up_to.max(segment.moved_up_to);
+                    self.moved_up_to = self.moved_up_to.max(segment.moved_up_to);
                     if let Some(unsent) = self.read_segment(segment, query, &mut block) {
                         return Block { up_to: unsent - 1, ..block };
                     }

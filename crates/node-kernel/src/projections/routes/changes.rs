@@ -12,7 +12,7 @@ use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::Bookmark;
 use plimsoll_wire::http::v1;
 
-use super::listing::Prefix;
+use super::filters::Prefix;
 use crate::http::app::{App, stopped};
 use crate::http::client_release;
 use crate::http::error::ApiError;

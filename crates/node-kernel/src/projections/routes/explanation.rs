@@ -48,10 +48,11 @@ pub(super) async fn get_explanation(
     };
     let explained = app.requests.turns.run(&caller, || explanation(&app, tenant, &artifact)).await??;
     let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
+    let marks = explanation.deciding_marks();
     let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
     let attributes = explanation.attributes.iter();
     let explained = |decided: &DecidedRef| {
-        let removal = explanation.ref_marks.get(&decided.key).filter(|(mark, _)| *mark == RefMark::Removed);
+        let removal = marks.get(&decided.key).filter(|(mark, _)| *mark == RefMark::Removed);
         explained_ref(decided, removal.map(|(_, by)| by), &caller)
     };
     Ok(cacheable_json(&Explained {

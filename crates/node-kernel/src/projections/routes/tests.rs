@@ -3,6 +3,7 @@
 mod attributes;
 mod batches;
 mod events;
+mod filters;
 mod many_readers;
 mod positions;
 mod reads;

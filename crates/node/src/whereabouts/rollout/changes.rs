@@ -19,7 +19,7 @@ use crate::ledger::requests::Reading;
 use crate::repositories::followed::{Followed, View};
 use crate::whereabouts::answer_builder::stale;
 use crate::whereabouts::comparison::Comparer;
-use crate::whereabouts::explanation::{doubt, evidence, objection, pending_diff};
+use crate::whereabouts::explanation::{doubt, evidence, missing_diff, objection, pending_diff};
 use crate::whereabouts::sides::{Side, Sides};
 use crate::whereabouts::state::WhereState;
 use crate::whereabouts::verdict::Validation;
@@ -112,7 +112,10 @@ async fn describe(
 ) -> Result<RolloutChange, LedgerError> {
     let history = &comparer.history;
     let containment = change.follow(history);
-    let unexamined = comparer.repository.unexamined(view, history.reverts_after(&containment));
+    let reverts = history.reverts_after(&containment);
+    let unexamined = comparer.repository.unexamined(view, reverts.iter().copied());
+    let missing_at =
+        |commit| missing_diff(view, reverts.iter().copied().filter(|revert| history.is_ancestor(*revert, commit)));
     comparer.repository.examine_soon(history, &unexamined);
     let validation = comparer.validation(change.commit).await?;
     let running = environments.iter().filter_map(|environment| {
@@ -122,7 +125,10 @@ async fn describe(
         (status.presence == Presence::Present).then(|| RolloutPresence {
             environment: environment.name.clone(),
             evidence: evidence(history, change.commit, status),
-            doubt: doubt(history, status).or(objection).or_else(|| pending_diff(history, &unexamined)),
+            doubt: doubt(history, status)
+                .or(objection)
+                .or_else(|| pending_diff(history, &unexamined))
+                .or_else(|| missing_at(environment.commit)),
         })
     });
     let at_head = containment.at(trunk.head);

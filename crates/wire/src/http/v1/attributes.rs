@@ -8,7 +8,9 @@ use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
-use utoipa::ToSchema;
+use utoipa::openapi::RefOr;
+use utoipa::openapi::schema::{AnyOfBuilder, Object, Schema, Type};
+use utoipa::{PartialSchema, ToSchema};
 
 use super::ProducedRef;
 
@@ -43,10 +45,24 @@ pub(super) enum AttributeValue {
     List(Vec<String>),
 }
 
-/// The new value of an attribute, or `null` for its removal.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "it only describes the JSON")]
-pub(super) struct AttributeChange(Option<AttributeValue>);
+/// Only describes the JSON. It lists the kinds in `anyOf`: OpenAPI Generator makes an empty object of a reference beside `null`, and its
+/// clients find several matches for `null` in `oneOf`.
+pub(super) struct AttributeChange;
+
+impl PartialSchema for AttributeChange {
+    fn schema() -> RefOr<Schema> {
+        let kinds = AnyOfBuilder::new()
+            .description(Some("The new value of an attribute, or `null` for its removal."))
+            .item(String::schema())
+            .item(f64::schema())
+            .item(bool::schema())
+            .item(Vec::<String>::schema())
+            .item(Object::with_type(Type::Null));
+        kinds.into()
+    }
+}
+
+impl ToSchema for AttributeChange {}
 
 /// Names one of the `produced_refs` of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]

@@ -45,7 +45,7 @@ pub struct ProjectionSummary {
 }
 
 /// A page of the list.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProjectionPage {
     /// The artifacts of this page, in the order that was asked for. A page can have fewer than `limit` items, or none, and still have a next one, because a
     /// filter reads a limited number of rows for each page.
@@ -57,6 +57,53 @@ pub struct ProjectionPage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub unknown: Option<UnknownPast>,
+    /// The filters that probably do not mean what was intended. Only the first page has them. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<FilterWarning>,
+    /// The group of each spelling in `group` and `except_group`, for clients that apply the filter to later changes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub filter_groups: BTreeMap<String, String>,
+}
+
+/// A filter that was applied as it is written, although something else was probably meant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FilterWarning {
+    /// An explanation for people. Its wording may change.
+    #[schema(example = "No artifact has an attribute named \"owner!\".")]
+    pub detail: String,
+    /// The parameters that were probably meant, each as `PARAMETER=VALUE`. It may be empty.
+    #[schema(example = json!(["except_attribute=owner=ann"]))]
+    pub suggestion: Vec<String>,
+}
+
+/// How many artifacts have which value of an attribute.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AttributeValues {
+    /// The values, the most frequent first: at most `limit`. Each item of a list counts as a value.
+    pub items: Vec<ValueCount>,
+    /// The number of different values, including those that `limit` leaves out.
+    pub distinct: u64,
+    /// The number of artifacts that have no value.
+    pub without_value: u64,
+    /// `false` if the prefix has over 250,000 artifacts, or the different values have over 16 MiB. Only the first ones are counted then.
+    pub complete: bool,
+    /// With `as_of`, the artifacts that may be missing from the counts. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub unknown: Option<UnknownPast>,
+    /// The filters that probably do not mean what was intended. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<FilterWarning>,
+}
+
+/// The artifacts that have one value.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ValueCount {
+    /// The value, as a filter takes it. A number or a boolean is given as its JSON.
+    #[schema(example = "Packaging")]
+    pub value: String,
+    /// The number of artifacts.
+    pub count: u64,
 }
 
 /// How many artifacts have which status.
@@ -76,6 +123,9 @@ pub struct StatusGroups {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub unknown: Option<UnknownPast>,
+    /// The filters that probably do not mean what was intended. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<FilterWarning>,
 }
 
 /// The artifacts whose statuses are spellings of one status.

@@ -17,7 +17,7 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
         (_, "projection" | "projections" | "conflicts" | "statuses" | "status-groups" | "retirements" | "nodes") => {
             &["read", "projections:read"]
         }
-        ("GET", "writes") => &["read", "projections:read"],
+        ("GET", "writes" | "attribute-values") => &["read", "projections:read"],
         ("POST", _) if path == "/writes/erase" => &["admin"],
         (_, "whoami") => &SCOPES,
         (_, "client") => &SCOPES[..5],

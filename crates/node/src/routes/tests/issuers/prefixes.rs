@@ -139,6 +139,7 @@ fn expected(method: &str, path: &str, start_of_feed: &str) -> Expected {
     match (method, path) {
         ("GET", "/projections") => filters(&[&of_lists[..], &["order=since", "search=mark", "limit=1"]].concat()),
         ("GET", "/status-groups") => filters(&of_lists),
+        ("GET", "/attribute-values") => Expected::Filters(of_lists.map(|query| format!("name=marker&{query}")).into()),
         ("GET", "/projections/changes") => {
             let resumed = format!("last_event_id={start_of_feed}");
             filters(&[&resumed, &format!("{resumed}&prefix=teams/"), &format!("{resumed}&prefix=a-")])

@@ -1,0 +1,107 @@
+//! The values of one field with their counts, offered as filters.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::{AttributeValues, StatusGroups};
+
+use super::selection::{Condition, Field, Selection, Test};
+use crate::api::{Api, Read};
+use crate::pages::attributes::{self, Extent};
+use crate::{parts, words};
+
+/// The most values that are offered.
+const VALUES_MAX: usize = 500;
+
+/// Reads the values of the attribute that is offered, if one is.
+pub(super) async fn read(api: &Api, selection: &Selection<'_>) -> Read<Option<AttributeValues>> {
+    let Some(Field::Attribute(name)) = selection.offered else { return Ok(None) };
+    Ok(Some(api.get(selection.values_url(name).with("limit", VALUES_MAX)).await?))
+}
+
+/// The fields to choose from: the status, and the attributes of the rows and of the filters.
+pub(super) fn fields(selection: &Selection<'_>, other_names: &BTreeSet<String>) -> Markup {
+    let names = selection.columns.iter().chain(other_names).map(|name| Field::Attribute(name));
+    let in_use = selection.conditions.iter().map(|condition| condition.field()).chain(selection.offered);
+    let fields = BTreeSet::from_iter(names.chain(in_use).chain([Field::Status]));
+    html! {
+        nav.options #fields aria-label="Fields to filter by" {
+            span { "Filter by" }
+            @for field in fields {
+                @let is_offered = selection.offered == Some(field);
+                @let link = Selection { offered: (!is_offered).then_some(field), ..*selection }.link();
+                " " a.chosen[is_offered] href=(link) data-key=(field.parameter()) aria-expanded=(is_offered) {
+                    bdi { (name_of(field)) } (parts::icon(if is_offered { "up" } else { "down" }))
+                }
+            }
+        }
+    }
+}
+
+const fn name_of(field: Field<'_>) -> &str {
+    match field {
+        Field::Status => "status",
+        Field::Attribute(name) => name,
+    }
+}
+
+pub(super) fn offers(selection: &Selection<'_>, groups: &StatusGroups, values: Option<&AttributeValues>) -> Markup {
+    let Some(field) = selection.offered else { return html! {} };
+    html! {
+        nav #values aria-label={ "Values of " (name_of(field)) } {
+            @if let Some(values) = values {
+                (of_attribute(selection, name_of(field), values))
+            } @else {
+                ul {
+                    @for item in groups.items.iter().take(VALUES_MAX) {
+                        (offer(selection, &item.group, item.count, [Test::Group.of(&item.group), Test::ExceptGroup.of(&item.group)]))
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn of_attribute(selection: &Selection<'_>, name: &str, values: &AttributeValues) -> Markup {
+    let without = Test::WithoutAttribute.of(name);
+    let is_without = selection.conditions.contains(&without);
+    let link = selection.link_with(|other| other.field() != without.field(), (!is_without).then_some(without));
+    html! {
+        ul {
+            @for item in values.items.iter().filter(|item| attributes::fits_filter(&item.value)) {
+                @let filter = format!("{name}={}", item.value);
+                (offer(selection, &item.value, item.count, [Test::AnyAttribute.of(&filter), Test::ExceptAttribute.of(&filter)]))
+            }
+            @if values.without_value > 0 || is_without {
+                li data-key="none" {
+                    a href=(link) aria-current=[is_without.then_some("true")] { i { "no value" } " " b { (words::number(values.without_value)) } }
+                }
+            }
+        }
+        @if values.distinct > values.items.len() as u64 {
+            p.soft { "These are the " (values.items.len()) " most frequent of " (words::number(values.distinct)) " values." }
+        }
+        @if !values.complete { p.soft { "There are too many artifacts or values to count them all. Choose a folder to get exact counts." } }
+    }
+}
+
+/// One value, with a link that adds it to the wanted ones, and a link that leaves it out. A second click takes a choice back.
+fn offer(selection: &Selection<'_>, value: &str, count: u64, [wanted, unwanted]: [Condition<'_>; 2]) -> Markup {
+    let is_chosen = |condition| selection.conditions.contains(&condition);
+    // No artifact could both have a value and have none.
+    let contradicts = |other: Condition<'_>| other.test == Test::WithoutAttribute && other.field() == wanted.field();
+    let link = |condition| {
+        let is_kept = |other: Condition<'_>| other != wanted && other != unwanted && !contradicts(other);
+        selection.link_with(is_kept, (!is_chosen(condition)).then_some(condition))
+    };
+    html! {
+        li data-key={ "value " (value) } {
+            a href=(link(wanted)) aria-current=[is_chosen(wanted).then_some("true")] {
+                (attributes::text(value, Extent::Brief)) " " b { (words::number(count)) }
+            }
+            " " a.not href=(link(unwanted)) aria-current=[is_chosen(unwanted).then_some("true")] title="Leave these out" {
+                "not" span.sr { " " (attributes::text(value, Extent::Brief)) }
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The parameters that select the artifacts of a list, or of its counts.
+
+use http::Uri;
+use plimsoll_domain::id::{Status, TenantId};
+use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions, GroupFilter, SearchTerm};
+use plimsoll_store::projection::{AsOf, ListFilter};
+
+use crate::http::error::ApiError;
+use crate::http::extract::any_text;
+use crate::http::prefix_access::Reader;
+use crate::parameters;
+
+/// A group can be longer than its status, which has 64 bytes at most: it may end with `(partially)`.
+const GROUP_CHARACTERS_MAX: usize = 128;
+
+parameters! {
+    pub(super) struct Filters in Query {
+        /// Only artifacts with exactly this status. Repeat the parameter for any of several.
+        #[param(value_type = Option<Vec<String>>)]
+        status: Vec<Status> = Status::parse,
+        /// Only artifacts that do not have exactly this status. It can be repeated.
+        #[param(value_type = Option<Vec<String>>)]
+        except_status: Vec<Status> = Status::parse,
+        /// Only artifacts whose status is in this group, such as `accepted`. Any spelling of the group works too. Repeat the parameter for
+        /// any of several.
+        #[param(value_type = Option<Vec<String>>)]
+        group: Vec<GroupFilter> = group,
+        /// Only artifacts whose status is not in this group, such as `removed`. It can be repeated.
+        #[param(value_type = Option<Vec<String>>)]
+        except_group: Vec<GroupFilter> = group,
+        /// Only artifacts whose id, title or values of attributes contain each word of this text, in any letter case and Unicode form.
+        #[param(value_type = Option<String>)]
+        text: Option<SearchTerm> = search_term,
+        /// `NAME=VALUE`: only artifacts whose attribute has this value, or is a list with it. Numbers and booleans match their JSON. Repeat
+        /// the parameter for several conditions, which must all hold.
+        #[param(value_type = Option<Vec<String>>)]
+        attribute: Vec<AttributeFilter> = AttributeFilter::parse,
+        /// `NAME=VALUE`: like `attribute`, but of the values that are given for one name, one is enough.
+        #[param(value_type = Option<Vec<String>>)]
+        any_attribute: Vec<AttributeFilter> = AttributeFilter::parse,
+        /// `NAME=VALUE`: only artifacts that `attribute` would leave out, including those without the attribute. It can be repeated.
+        #[param(value_type = Option<Vec<String>>)]
+        except_attribute: Vec<AttributeFilter> = AttributeFilter::parse,
+        /// Only artifacts that have no value for the attribute with this name. An empty list counts as none. It can be repeated.
+        #[param(value_type = Option<Vec<String>>)]
+        without_attribute: Vec<AttributeName> = AttributeName::parse,
+    }
+}
+
+parameters! {
+    pub(super) struct Prefix in Query {
+        /// Only artifacts whose id begins with this text, byte for byte. End it with `/` for a folder: `specs/` leaves out `specs-old/a`.
+        prefix: Option<String> = any_text,
+    }
+}
+
+fn group(text: &str) -> Result<GroupFilter, &'static str> {
+    if text.is_empty() || text.chars().count() > GROUP_CHARACTERS_MAX {
+        return Err("must have 1 to 128 characters");
+    }
+    Ok(GroupFilter::new(text))
+}
+
+fn search_term(text: &str) -> Result<SearchTerm, ApiError> {
+    Ok(SearchTerm::new(text))
+}
+
+/// The artifacts that a request is about.
+pub(super) struct Selected {
+    pub(super) reader: Reader,
+    prefix: String,
+    conditions: Conditions,
+    text: Option<SearchTerm>,
+    as_of: Option<AsOf>,
+}
+
+impl Selected {
+    pub(super) fn new(reader: Reader, (filters, Prefix { prefix }): (Filters, Prefix), as_of: Option<AsOf>) -> Self {
+        let mut conditions = Conditions {
+            statuses: filters.status,
+            except_statuses: filters.except_status,
+            groups: filters.group,
+            except_groups: filters.except_group,
+            attributes: filters.attribute.into_iter().map(|filter| vec![filter]).collect(),
+            except_attributes: filters.except_attribute,
+            without_attributes: filters.without_attribute,
+        };
+        conditions.require_any(filters.any_attribute);
+        Self { reader, prefix: prefix.unwrap_or_default(), conditions, text: filters.text, as_of }
+    }
+
+    pub(super) fn filter(&self) -> ListFilter<'_> {
+        ListFilter {
+            prefix: &self.prefix,
+            within: Some(&self.reader.readable),
+            conditions: &self.conditions,
+            text: self.text.as_ref(),
+            as_of: self.as_of,
+        }
+    }
+}
+
+/// All that the result depends on. The position only says when to read.
+pub(super) fn question(Reader { caller, readable }: &Reader, uri: &Uri) -> (TenantId, String) {
+    let parameters = uri.query().unwrap_or_default().split('&').filter(|parameter| !parameter.starts_with("position="));
+    let mut text = format!("{}?{}", uri.path(), Vec::from_iter(parameters).join("&"));
+    // Neither an address nor a prefix has a line feed.
+    if let Some(prefixes) = readable.to_texts() {
+        text.push('\n');
+        text.push_str(&prefixes.join("\n"));
+    }
+    (caller.tenant.clone(), text)
+}
