@@ -65,18 +65,6 @@ fn posts(table: &mut Table, old: &Path) -> Result<(), String> {
     table.row("control: the same again, against that", digits(ratio(1)));
     table.at_least("without attributes, against that", 0.97, ratio(2), "");
     table.at_least("with five attributes, against that", 0.8, ratio(3), "");
-    let to_filter = |column: usize| median(rounds.iter().map(|times| times[column] / times[3]).collect());
-    table.row("control: that list again, against that list", digits(to_filter(4)));
-    let new_reads = [
-        "a list without one owner",
-        "a list of any of two owners",
-        "counts with a warning about a name",
-        "the counts of all owners",
-        "a list by owner",
-    ];
-    for (name, column) in new_reads.into_iter().zip(5..) {
-        table.at_most(&format!("{name}, against that list"), 2.0, to_filter(column), "");
-    }
     Ok(())
 }
 
@@ -131,6 +119,7 @@ fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
         (&rich, "/projections?order=since&except_attribute=owner=user-7&except_group=removed"),
         (&rich, "/projections?order=since&any_attribute=owner=user-7&any_attribute=owner=user-8"),
         (&rich, "/status-groups?except_attribute=owner=user-7&without_attribute=unused"),
+        (&rich, "/projections?order=since&any_attribute=owner=user-7&any_attribute=owner=nobody"),
         (&rich, "/attribute-values?name=owner"),
         (&rich, "/projections?order=-attribute:owner"),
     ];
@@ -154,6 +143,19 @@ fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
     table.row("control: the same again, against that", digits(ratio(1)));
     table.at_most("with five attributes each: the counts of one owner, against that", 2.0, ratio(2), "");
     table.at_most("a list by age with two filters that all match, against that", 2.0, ratio(3), "");
+    let to_filter = |column: usize| median(rounds.iter().map(|times| times[column] / times[3]).collect());
+    table.row("control: that list again, against that list", digits(to_filter(4)));
+    let new_reads = [
+        "a list without one owner",
+        "a list of any of two owners",
+        "counts with a warning about a name",
+        "a list with a value that no artifact has",
+        "the counts of all owners",
+        "a list by owner",
+    ];
+    for (name, column) in new_reads.into_iter().zip(5..) {
+        table.at_most(&format!("{name}, against that list"), 2.0, to_filter(column), "");
+    }
     Ok(())
 }
 

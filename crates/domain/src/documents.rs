@@ -67,6 +67,8 @@ use crate::projection::AttributeName;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Document {
     pub status: Option<Status>,
+    /// Whether the status is not its own, but was given to all documents without one.
+    pub has_default_status: bool,
     pub title: Option<Title>,
     /// Whether it has a table of other documents with their statuses, and no status of its own.
     pub is_index: bool,
@@ -104,12 +106,22 @@ impl Document {
         let title = title::find(&parts.data, &parts.prose);
         let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());
         let fingerprint = Fingerprint::of(&text, &header, title.as_ref(), &labels);
-        Self { status, title, is_index, attributes: attributes::select(header, wanted), fingerprint }
+        Self {
+            status,
+            has_default_status: false,
+            title,
+            is_index,
+            attributes: attributes::select(header, wanted),
+            fingerprint,
+        }
     }
 
-    /// Whether a file can be a document, unlike an image.
-    pub fn is_text(bytes: &[u8]) -> bool {
-        !text::decode(bytes).contains('\0')
+    /// Gives it this status if it has none. `bytes` are those that it was read from: an image is no document.
+    pub fn set_default_status(&mut self, status: &Status, bytes: &[u8]) {
+        if self.status.is_none() && !text::decode(bytes).contains('\0') {
+            self.status = Some(status.clone());
+            self.has_default_status = true;
+        }
     }
 
     /// The names of the fields that have values in the header of a file.

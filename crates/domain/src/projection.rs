@@ -74,6 +74,7 @@ pub use repair::{Effect, Erasure, Repair};
 pub use repeats::Repeats;
 pub use search::SearchTerm;
 pub use selection::Selection;
+pub use shared_marks::comparable_url;
 pub use sort_key::{SortDirection, SortKey};
 pub use submission::{Draft, Submission};
 pub use token::{NotAToken, Token};

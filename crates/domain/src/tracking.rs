@@ -17,6 +17,7 @@ mod metadata;
 mod moved_attributes;
 mod moved_refs;
 mod moves;
+mod naming;
 mod plan;
 mod stored;
 #[cfg(test)]
@@ -28,10 +29,11 @@ pub use self::former_names::FormerName;
 pub use self::ids::SET_REPEAT_PREFIX;
 pub use self::links::Links;
 pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
-pub use self::moved_attributes::moved_attributes;
+pub use self::moved_attributes::{moved_attributes, status_left_behind};
 pub use self::moved_refs::{MovedRefs, moved_refs};
+pub use self::naming::Naming;
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
 pub use self::stored::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };
-pub use self::timeline::{Documents, Naming, Skipped, Timeline, Timelines};
+pub use self::timeline::{Documents, Skipped, Timeline, Timelines};

@@ -120,7 +120,8 @@ impl Git {
     ) -> Result<Option<String>, ScmError> {
         match (heads, &known.default_branch) {
             (Some(heads), _) => Ok(heads.default_branch(refs)),
-            (None, Some(name)) if has_branch(refs, name) => Ok(Some(name.clone())),
+            // The first fetch of a process asks, because what it knows is from an old mirror.
+            (None, Some(name)) if has_branch(refs, name) && self.last().is_some() => Ok(Some(name.clone())),
             (None, _) => {
                 let listed = self.remote.list(vec!["--symref"], Some("HEAD")).await?;
                 Ok(Heads::parse(&listed, false).default_branch(refs))

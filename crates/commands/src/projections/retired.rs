@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use plimsoll_client::wire::http::v1::{Attributes, HistoryEntry, ProducedRef, RefName, Retirement, Said};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
-use plimsoll_domain::projection::RefMark;
+use plimsoll_domain::projection::{RefMark, comparable_url};
 
 use super::history::happened_at;
 use crate::failure::Failure;
@@ -75,7 +75,8 @@ struct Fold {
     title: Option<String>,
     url: Option<String>,
     attributes: Attributes,
-    marks: BTreeMap<RefName, RefMark>,
+    /// The latest first.
+    marks: Vec<(RefName, RefMark)>,
     /// By repository and key: the ref, and the stamp of its resolution.
     refs: BTreeMap<(String, String), (ProducedRef, Option<String>)>,
     /// Whether a transition was accepted before the retirement. The purge leaves those that arrived after it, which are not the whole.
@@ -91,7 +92,7 @@ impl Fold {
             title: None,
             url: None,
             attributes: Attributes::new(),
-            marks: BTreeMap::new(),
+            marks: Vec::new(),
             refs: BTreeMap::new(),
             is_whole: false,
         }
@@ -107,12 +108,8 @@ impl Fold {
         for (name, value) in entry.attributes {
             self.attributes.entry(name).or_insert(value);
         }
-        for name in entry.removed_refs {
-            self.marks.entry(name).or_insert(RefMark::Removed);
-        }
-        for name in entry.restored_refs {
-            self.marks.entry(name).or_insert(RefMark::Restored);
-        }
+        self.marks.extend(entry.removed_refs.into_iter().map(|name| (name, RefMark::Removed)));
+        self.marks.extend(entry.restored_refs.into_iter().map(|name| (name, RefMark::Restored)));
         self.is_whole |= stamp < self.retirement.stamp;
         for produced in produced_refs {
             let (target_repo, idempotency_key) = key_of(&produced);
@@ -131,12 +128,27 @@ impl Fold {
     fn finish(self) -> State {
         let Self { retirement, winner, since, title, url, attributes, marks, refs, is_whole } = self;
         let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
-        let refs = refs.into_values().map(|(produced, _)| produced).collect();
-        let removed_refs =
-            marks.into_iter().filter(|(_, mark)| *mark == RefMark::Removed).map(|(name, _)| name).collect();
+        let refs = Vec::from_iter(refs.into_values().map(|(produced, _)| produced));
+        let removed_refs = still_removed(marks, &refs);
         let life = Life { retirement, status, status_by, since, title, url, attributes, refs, removed_refs };
         State::Retired(Box::new(life))
     }
+}
+
+/// The names that were removed, unless they or another ref to the same URL were restored later. `marks` begins with the latest.
+fn still_removed(marks: Vec<(RefName, RefMark)>, refs: &[ProducedRef]) -> Vec<RefName> {
+    let with_url = |produced: &ProducedRef| match produced {
+        ProducedRef::Resolved { url, .. } => Some((RefName::from(produced), comparable_url(url))),
+        ProducedRef::Pending { .. } => None,
+    };
+    let urls = BTreeMap::from_iter(refs.iter().filter_map(with_url));
+    let mut by_url = BTreeMap::new();
+    let mut by_name = BTreeMap::new();
+    for (name, mark) in marks {
+        let deciding = urls.get(&name).map_or(mark, |url| *by_url.entry(url).or_insert(mark));
+        by_name.entry(name).or_insert(deciding);
+    }
+    by_name.into_iter().filter(|(_, mark)| *mark == RefMark::Removed).map(|(name, _)| name).collect()
 }
 
 /// The repository and the idempotency key.

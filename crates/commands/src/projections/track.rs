@@ -41,6 +41,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     let attributes = run.post_attributes().await?;
     run.post_moved_attributes().await?;
     run.post_moved_refs().await?;
+    run.name_statuses_left_behind();
     run.name_stale_statuses();
     run.name_leftovers();
     run.report.undone(&run.store.undone);
@@ -291,6 +292,15 @@ impl<'a> Run<'a> {
             self.report.moved_mark(mark);
         }
         Ok(())
+    }
+
+    /// Statuses come from git, so one that was set by hand does not follow a move.
+    fn name_statuses_left_behind(&mut self) {
+        for timeline in self.timelines().iter().filter(|timeline| !timeline.is_gone()) {
+            if let Some(status) = tracking::status_left_behind(timeline, &self.stored) {
+                self.report.status_left_behind(&timeline.artifact, status);
+            }
+        }
     }
 
     /// Names the files in which this run finds no status, although an earlier run has posted one.

@@ -59,6 +59,9 @@ fn shaped(written: Written, shape: Shape) -> Written {
             let items = lists::split(&text);
             if items.is_empty() { Written::Empty } else { Written::List(items) }
         }
+        (Written::List(items), Shape::List) => {
+            Written::List(items.iter().map(|item| lists::without_address(item).to_owned()).collect())
+        }
         (written, _) => written,
     }
 }

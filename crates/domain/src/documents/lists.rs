@@ -15,7 +15,8 @@ const NAME_SUFFIXES: [&str; 4] = ["Jr", "Jr.", "Sr", "Sr."];
 pub(super) fn split(text: &str) -> Vec<String> {
     let mut items: Vec<String> = Vec::new();
     for part in parts(text) {
-        let item = without_quotes(without_address(part.trim()));
+        let part = Vec::from_iter(part.split_whitespace()).join(" ");
+        let item = without_quotes(without_address(&part));
         match items.last_mut() {
             Some(name) if NAME_SUFFIXES.contains(&item) => *name = format!("{name}, {item}"),
             Some(_) => items.push(item.strip_prefix("and ").unwrap_or(item).to_owned()),
@@ -51,7 +52,7 @@ fn parts(text: &str) -> Vec<&str> {
 }
 
 /// `Ann Lee` for `Ann Lee <ann@example.org>`.
-fn without_address(item: &str) -> &str {
+pub(super) fn without_address(item: &str) -> &str {
     let Some((name, address)) = item.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')) else { return item };
     let is_address = address.contains('@') || address.contains(" at ");
     if is_address && !name.trim().is_empty() { name.trim_end() } else { item }
@@ -96,7 +97,7 @@ mod tests {
             ("api (REST, gRPC), [a, b](url), Map<K, V>", &["api (REST, gRPC)", "[a, b](url)", "Map<K, V>"]),
             ("f(g(a, b), c), d", &["f(g(a, b), c)", "d"]),
             ("\"Lee, Ann\" <ann@example.org>, 'b, c', `d, e`", &["Lee, Ann", "b, c", "`d, e`"]),
-            ("Ann O'Neil, Bob O'Hara", &["Ann O'Neil", "Bob O'Hara"]),
+            ("Ann  O'Neil, Bob O'Hara", &["Ann O'Neil", "Bob O'Hara"]),
             ("Bob Ray, Jr. <bob at example.org>, <ann@example.org>", &["Bob Ray, Jr.", "<ann@example.org>"]),
             ("a < 3, b (open, c", &["a < 3", "b (open", "c"]),
             ("ann, bob, and eve", &["ann", "bob", "eve"]),

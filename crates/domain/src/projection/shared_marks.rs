@@ -9,6 +9,11 @@ use super::metadata::RefMark;
 use super::place::Place;
 use super::produced_refs::{RefKey, Resolution};
 
+/// A text that is equal for the URLs of one pull request.
+pub fn comparable_url(url: &str) -> String {
+    url.trim_end_matches('/').to_lowercase()
+}
+
 /// Gives each resolved ref the mark that decides it. `rank` tells the place and the kind of a mark.
 pub(super) fn share<'a, Mark: Clone>(
     marks: &mut BTreeMap<RefKey, Mark>,
@@ -20,7 +25,7 @@ pub(super) fn share<'a, Mark: Clone>(
     }
     let mut keys_by_url = BTreeMap::<String, Vec<&RefKey>>::new();
     for (key, resolution) in resolved {
-        keys_by_url.entry(resolution.url.trim_end_matches('/').to_lowercase()).or_default().push(key);
+        keys_by_url.entry(comparable_url(&resolution.url)).or_default().push(key);
     }
     for keys in keys_by_url.into_values() {
         // Within one transition, a removal wins.

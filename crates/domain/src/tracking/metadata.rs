@@ -99,7 +99,7 @@ pub fn attribute_transitions(
         return Vec::new();
     };
     let mut by_place: BTreeMap<(UnixNanos, &str), BTreeMap<String, Value>> = BTreeMap::new();
-    for (name, Attribute { reading, changed_by, was_present }) in &file.attributes {
+    for (name, Attribute { reading, changed_by, was_present, .. }) in &file.attributes {
         let Ok(value) = reading else { continue };
         let contest = Contest { edit: changed_by, stored, line, force };
         let register = Register::Attribute(name.as_str());

@@ -13,7 +13,8 @@ use super::ids;
 use super::moved_refs::{hidden_after_move, takeover_after_checkout};
 use super::plan::NANOSECOND;
 use super::stored::{MetadataTransition, Stored};
-use super::timeline::Timeline;
+use super::timeline::{Attribute, File, Timeline};
+use crate::projection::REMOVED;
 use crate::timestamp::UnixNanos;
 
 /// The dates of commits have whole seconds.
@@ -41,7 +42,13 @@ pub fn moved_attributes(timeline: &Timeline, store: &BTreeMap<String, Stored>, l
     for (name, writes) in former {
         let standing = present.get(name).map(|writes| writes[0]);
         let Some(original) = latest_change(&writes) else { continue };
-        let Some(time) = time_of_copy(original, &writes, standing, stored, last_name.left_at) else { continue };
+        let is_newer_than_file = match timeline.file.as_ref().and_then(|file| field_in(file, name)) {
+            Some(field) => field.written_at < Some(original.time),
+            // Only another run reads this field.
+            None => standing.is_none_or(|standing| is_posted_anew(standing, &writes, last_name.left_at)),
+        };
+        let time = time_of_copy(original, standing, is_newer_than_file);
+        let Some(time) = time.and_then(|time| after_deletion(time, stored, last_name.left_at)) else { continue };
         let value = original.value;
         copies.push(MetadataTransition {
             artifact: timeline.artifact.clone(),
@@ -54,6 +61,15 @@ pub fn moved_attributes(timeline: &Timeline, store: &BTreeMap<String, Stored>, l
     copies
 }
 
+/// The status that someone has given the document under its last name, if the document would still have it without the move.
+pub fn status_left_behind<'a>(timeline: &Timeline, store: &'a BTreeMap<String, Stored>) -> Option<&'a str> {
+    let winner = store.get(&timeline.artifact)?.winner()?;
+    let name = timeline.former_names.first().filter(|name| name.until.is_none())?;
+    let statuses = &store.get(&name.artifact)?.visible.statuses;
+    let last = statuses.iter().find(|transition| transition.status != REMOVED)?;
+    (!last.is_tracked() && last.time > winner.time && last.status != winner.status).then_some(&last.status)
+}
+
 /// `track` posts each field anew after a move. That is no change, unless the value in the file has changed too.
 fn latest_change<'a>(writes: &[Write<'a>]) -> Option<Write<'a>> {
     let is_change = |(index, write): &(usize, &Write<'_>)| {
@@ -63,26 +79,31 @@ fn latest_change<'a>(writes: &[Write<'a>]) -> Option<Write<'a>> {
     writes.iter().enumerate().find(is_change).map(|(_, write)| *write)
 }
 
+fn field_in<'a>(file: &'a File, name: &str) -> Option<&'a Attribute> {
+    file.attributes.iter().find(|(other, _)| other.as_str() == name).map(|(_, field)| field)
+}
+
+/// Whether a write only repeats, at the time of the move, what `track` had posted under a former name.
+fn is_posted_anew(write: Write<'_>, former: &[Write<'_>], moved_at: UnixNanos) -> bool {
+    let in_file_before = former.iter().find(|write| write.is_of_track);
+    write.time < moved_at.after(SECOND) && in_file_before.is_none_or(|before| before.value == write.value)
+}
+
 /// `None` if `original` is not to be copied. `standing` is the latest write under the present name.
-fn time_of_copy(
-    original: Write<'_>,
-    former: &[Write<'_>],
-    standing: Option<Write<'_>>,
-    stored: &Stored,
-    moved_at: UnixNanos,
-) -> Option<UnixNanos> {
+fn time_of_copy(original: Write<'_>, standing: Option<Write<'_>>, is_newer_than_file: bool) -> Option<UnixNanos> {
     if original.is_of_track || original.value == standing.map_or(&Value::Null, |standing| standing.value) {
         return None;
     }
-    let mut time = original.time;
-    if let Some(standing) = standing.filter(|standing| standing.time >= time) {
-        let in_file_before = former.iter().find(|write| write.is_of_track).map(|write| write.value);
-        let is_posted_anew = standing.is_of_track && standing.time < moved_at.after(SECOND);
-        if !is_posted_anew || in_file_before != Some(standing.value) {
-            return None;
+    match standing {
+        Some(standing) if standing.time >= original.time => {
+            (standing.is_of_track && is_newer_than_file).then(|| standing.time.after(NANOSECOND))
         }
-        time = standing.time.after(NANOSECOND);
+        Some(_) => Some(original.time),
+        None => is_newer_than_file.then_some(original.time),
     }
+}
+
+fn after_deletion(time: UnixNanos, stored: &Stored, moved_at: UnixNanos) -> Option<UnixNanos> {
     match stored.retired.as_ref().filter(|retired| retired.at >= time) {
         // The next run must not bring back what a deletion has dropped.
         Some(retired) if retired.at >= moved_at => None,

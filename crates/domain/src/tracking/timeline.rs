@@ -6,20 +6,14 @@ use std::time::Duration;
 use super::commits::{BlobId, FileChange, FileCommit};
 use super::former_names::{FormerName, MoveLog};
 use super::moves::{Versions, moves_of};
-use crate::documents::{Document, Format, Reading, is_template, title_at};
-use crate::id::{ArtifactId, Title};
+use super::naming::Naming;
+use crate::documents::{Document, Format, Reading, title_at};
+use crate::id::Title;
 use crate::projection::{AttributeName, REMOVED};
 use crate::timestamp::UnixNanos;
 
 /// What each version of a file says.
 pub type Documents = BTreeMap<(BlobId, Format), Document>;
-
-/// Which files are documents, and what their ids begin with.
-#[derive(Debug, Clone, Copy)]
-pub struct Naming<'a> {
-    pub prefix: &'a str,
-    pub pathspecs: &'a [String],
-}
 
 /// What the history says about all matching files.
 #[derive(Debug, Default)]
@@ -108,6 +102,19 @@ pub(super) struct Attribute {
     pub(super) changed_by: Edit,
     /// Whether any version under this name has had the field.
     pub(super) was_present: bool,
+    /// When the field was last changed, under any name of the file. `None` if it has never been there, or the clone cannot tell.
+    pub(super) written_at: Option<UnixNanos>,
+}
+
+impl Attribute {
+    /// Takes the field as it was before this commit moved the file, if it has.
+    fn carrying(self, before_move: Option<&Self>, revision: &Revision) -> Self {
+        match before_move {
+            Some(before) if before.reading == self.reading => Self { written_at: before.written_at, ..self },
+            Some(_) => Self { written_at: Some(revision.time()), ..self },
+            None => self,
+        }
+    }
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -136,33 +143,6 @@ impl File {
     /// The last commit that changed its title or its path.
     pub(super) fn named_by(&self) -> &Edit {
         std::cmp::max_by_key(&self.path_changed_by, &self.title_changed_by, |edit| edit.time)
-    }
-}
-
-impl Naming<'_> {
-    /// A template is no document, unless a pathspec names it without a wildcard.
-    pub fn is_document(&self, path: &[u8]) -> bool {
-        let path = String::from_utf8_lossy(path);
-        !is_template(&path) || self.pathspecs.iter().any(|pathspec| Self::spells_out(pathspec, &path))
-    }
-
-    /// Whether a pathspec is the end of a path. It is relative to a folder of the clone.
-    pub fn spells_out(pathspec: &str, path: &str) -> bool {
-        let mut name = pathspec.trim_start_matches(":(literal)").trim_start_matches(":(top)").trim_start_matches(":/");
-        while let Some(rest) = name.strip_prefix("./").or_else(|| name.strip_prefix("../")) {
-            name = rest;
-        }
-        path.strip_suffix(name).is_some_and(|folder| folder.is_empty() || folder.ends_with('/'))
-    }
-
-    /// The id for the `files` that have this stem, or why they get none.
-    fn artifact_id(&self, stem: &[u8], files: usize) -> Result<String, String> {
-        let id = self.prefix.to_owned() + str::from_utf8(stem).map_err(|_| "its path is not UTF-8")?;
-        match ArtifactId::parse(id.as_str()) {
-            Err(rule) => Err(format!("its id {rule}")),
-            Ok(_) if files > 1 => Err(format!("{files} files have the id {id}")),
-            Ok(_) => Ok(id),
-        }
     }
 }
 
@@ -304,6 +284,8 @@ struct Files<'a> {
     arrival: Option<Revision>,
     /// The file as it was before it was last deleted or moved away.
     former_file: Option<File>,
+    /// While a commit moves a file to this name, the fields that it had.
+    attributes_before_move: BTreeMap<AttributeName, Attribute>,
 }
 
 struct Replay<'a> {
@@ -377,7 +359,9 @@ impl<'a> Replay<'a> {
         source.is_former_name = true;
         self.moves.note_move(from.stem(), to.stem(), revision.time());
         let changes = source.changes.clone();
+        let attributes = source.file.as_ref().map(|file| file.attributes.clone());
         let target = self.names.entry(to).or_default();
+        target.attributes_before_move = attributes.unwrap_or_default();
         if !self.is_shallow && (target.changes.is_empty() || target.is_former_name) {
             target.changes = changes;
             target.is_former_name = false;
@@ -408,16 +392,21 @@ impl Files<'_> {
 
     /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
     fn note_file(&mut self, path: &[u8], document: Document, revision: &Revision) -> Option<String> {
-        let Document { mut status, title, is_index, attributes: readings, .. } = document;
+        let Document { mut status, has_default_status, title, is_index, attributes: readings, .. } = document;
         let title = title_at(path, title);
         // While an index had a single row, that row may have looked like its own status.
         if is_index && is_front_page(path) {
             self.changes.clear();
             status = None;
         }
+        // A default does not replace a status that the file has lost.
+        let has_had_other =
+            |default: &str| self.changes.iter().any(|change| ![default, REMOVED].contains(&&*change.status));
+        status.take_if(|default| has_default_status && !self.is_former_name && has_had_other(default.as_str()));
+        let before_move = std::mem::take(&mut self.attributes_before_move);
         let mut attributes = BTreeMap::new();
         for (name, reading) in readings {
-            let attribute = self.attribute(&name, reading, revision);
+            let attribute = self.attribute(&name, reading, revision).carrying(before_move.get(&name), revision);
             attributes.insert(name, attribute);
         }
         let edit = Edit::after(self.last_version().map(File::named_by), revision);
@@ -459,7 +448,9 @@ impl Files<'_> {
             return unchanged.clone();
         }
         let changed_by = Edit::after(before.map(|before| &before.changed_by), revision);
-        Attribute { reading, changed_by, was_present: before.is_some() || !is_absent }
+        let was_present = before.is_some() || !is_absent;
+        let written_at = (was_present && !revision.is_cut_off).then(|| revision.time());
+        Attribute { reading, changed_by, was_present, written_at }
     }
 
     fn last_version(&self) -> Option<&File> {

@@ -62,7 +62,7 @@ impl Fetcher {
         let watchers: Vec<_> = self.followed.queues.iter().map(|queue| self.watch(queue)).collect();
         let rounds = async {
             // After a panic, the stored commits may be ahead of the published history. So a run reads all of them again.
-            let mut is_afresh = true;
+            let mut is_afresh = !self.begin_with_mirror().await;
             loop {
                 self.round(is_afresh).await;
                 is_afresh &= self.followed.schedule.borrow().error.is_some();
@@ -111,9 +111,6 @@ impl Fetcher {
         let start = ((self.wall_clock)(), Instant::now());
         schedule.send_modify(|schedule| schedule.start(start.1));
         let outcome = self.fetch(is_afresh).await.map(|()| start).map_err(|error| error.to_string());
-        if outcome.is_err() {
-            self.fall_back_on_mirror().await;
-        }
         let (tenant, was_failing) = (&settings.tenant, schedule.borrow().error.is_some());
         match (&outcome, was_failing) {
             (Err(error), false) => tracing::warn!(%tenant, repository = %label, %error, "a repository cannot be read"),
@@ -123,21 +120,22 @@ impl Fetcher {
         schedule.send_modify(|schedule| schedule.finish(outcome, settings.poll, Instant::now()));
     }
 
-    /// A node that has fetched nothing since its start answers from what it had fetched before.
-    async fn fall_back_on_mirror(&self) {
+    /// Publishes what the node had fetched before its start, because the forge may be down. Returns whether it has.
+    async fn begin_with_mirror(&self) -> bool {
         let Followed { queues, graph, label, .. } = &*self.followed;
         let (base, _) = graph.base(false).await;
         if base.refs != Refs::default() {
-            return;
+            return false;
         }
-        match self.upstream.read_mirror(&base.commits.emptied()).await {
-            Ok(Some((refs, commits))) => {
-                let heads = graph.heads().await.unwrap_or_else(|_| vec![None; queues.len()]);
-                drop(graph.replace(Fetched { refs, commits }, &heads).await);
-            }
-            Ok(None) => {}
-            Err(error) => tracing::debug!(repository = %label, %error, "cannot read the mirror of a repository"),
-        }
+        let _permit = self.permits.acquire().await;
+        let mirrored = self.upstream.read_mirror(&base.commits.emptied()).await.unwrap_or_else(|error| {
+            tracing::debug!(repository = %label, %error, "cannot read the mirror of a repository");
+            None
+        });
+        let Some((refs, commits)) = mirrored else { return false };
+        // The heads of the queues may still need a fetch.
+        drop(graph.replace(Fetched { refs, commits }, &vec![None; queues.len()]).await);
+        true
     }
 
     /// An error of the ledger does not fail it: requests meet that error themselves.

@@ -23,6 +23,7 @@ pub(super) struct ChangeOnBranch<'a> {
     ingested: Option<Vertex>,
     /// The commits at which the change has come and gone, in turn. The list is never empty.
     turns: Vec<(Vertex, ChangeStatus)>,
+    head: Vertex,
     at_head: ChangeStatus,
     /// `None` without a queue, while the change is reverted, and until the queue has ingested the change.
     validation: Option<Validation>,
@@ -105,7 +106,7 @@ impl<'a> ChangeOnBranch<'a> {
     fn on(located: &'a LocatedChange<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
         let turns = located.containment.turns(head);
         let at_head = located.containment.at(head);
-        let found = Self { located, branch, queue: None, ingested: None, turns, at_head, validation: None };
+        let found = Self { located, branch, queue: None, ingested: None, turns, head, at_head, validation: None };
         (!found.turns.is_empty()).then_some(found)
     }
 
@@ -159,7 +160,8 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
             step.branch = Some((*branch).to_owned());
             step.commit = Some(id.to_string());
             let is_last = place == turns.len();
-            located.explain(step, ChangeStatus { doubt: at_head.doubt.filter(|_| is_last), ..status });
+            let status = ChangeStatus { doubt: at_head.doubt.filter(|_| is_last), ..status };
+            located.explain(step, status, if is_last { on_branch.head } else { commit });
             if is_last && is_reverted_everywhere {
                 answer.is_reverted = true;
                 answer.wait_for(Need::Merge, None, &format!("{} reverted it on {name}", id.short()));
@@ -171,7 +173,7 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
 fn add_validations(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
     let is_green = branches.iter().flat_map(|branch| &branch.validation).any(|found| found.state == StepState::Green);
     let need = if is_green { Need::AnotherValidation } else { Need::Validation };
-    for ChangeOnBranch { located, queue, at_head, validation, .. } in branches {
+    for ChangeOnBranch { located, queue, head, at_head, validation, .. } in branches {
         let Some(queue) = queue.filter(|_| at_head.presence == Presence::Present) else { continue };
         let queue = &queue.settings.name;
         let (state, since, message, reason) = match validation {
@@ -189,7 +191,7 @@ fn add_validations(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) 
         step.name = Some(queue.to_string());
         step.commit = validation.as_ref().map(|validation| validation.commit.to_string());
         step.request_id = validation.as_ref().and_then(|validation| Some(validation.request?.id(queue)));
-        located.add_doubt(step, *at_head);
+        located.add_doubt(step, *at_head, *head);
         if state != StepState::Green {
             answer.wait_for(need, Some(queue.as_str()), reason);
         }
@@ -207,7 +209,7 @@ fn add_releases(located: &LocatedChange<'_>, answer: &mut AnswerBuilder) {
         let step = answer.add(StepKind::Released, state, Some(at), release.tag.to_owned());
         step.name = Some(release.tag.to_owned());
         step.commit = Some(located.history.id(release.commit).to_string());
-        located.explain(step, release.status);
+        located.explain(step, release.status, release.commit);
     }
 }
 

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use super::answer_builder::stale;
 use super::comparison::Comparer;
 use super::comparisons_in_progress::Differences;
-use super::explanation::{objection, pending_diff};
+use super::explanation::{missing_diff, objection, pending_diff};
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
 use crate::environments::view::Environments;
@@ -71,17 +71,16 @@ pub(super) async fn get_comparison(
     let search = Search { environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
     let candidates = state.selected(&reading.tenant, asked.repository.as_deref())?;
     let resumed = paging.after(COMPARISON_LIST, Resumption::parse)?;
-    let (mut comparer, mut sides, mut unexamined) =
-        search.run(candidates).await.map_err(|error| reading.aged(error))?;
-    if !unexamined.is_empty() {
-        comparer.repository.examine(&comparer.history, &unexamined, Instant::now() + DIFFS_WAIT_MAX).await;
-        (comparer, sides, unexamined) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+    let (mut comparer, mut sides, mut diffs) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+    if !diffs.unexamined.is_empty() {
+        comparer.repository.examine(&comparer.history, &diffs.unexamined, Instant::now() + DIFFS_WAIT_MAX).await;
+        (comparer, sides, diffs) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
     }
     if let Some(resumed) = &resumed {
         if resumed.sides_in(&comparer.history).is_none() {
             // The first page may be from a member that has fetched later.
             comparer.repository.fetch_missing(Instant::now() + WAIT_MAX).await;
-            (comparer, sides, unexamined) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+            (comparer, sides, diffs) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
         }
         // An environment may have moved on since the first page.
         [sides[0].commit, sides[1].commit] = resumed.sides_in(&comparer.history).ok_or_else(list_has_changed)?;
@@ -109,7 +108,7 @@ pub(super) async fn get_comparison(
             let containment = difference.change.follow(history);
             item.doubt = objected.iter().find_map(|(side, all)| objection(history, all, &containment, side.commit));
         }
-        item.doubt = item.doubt.or_else(|| pending_diff(history, &unexamined));
+        item.doubt = item.doubt.or_else(|| pending_diff(history, &diffs.unexamined)).or_else(|| diffs.missing.clone());
         items.push(item);
     }
     let [from, to] =
@@ -172,7 +171,14 @@ struct Search<'a> {
 }
 
 /// The repository, the two sides, and the reverts between them that are not examined yet.
-type Found = (Comparer, [Side; 2], Vec<Vertex>);
+type Found = (Comparer, [Side; 2], LackingDiffs);
+
+/// The diffs that the node lacks of the reverts between two sides.
+struct LackingDiffs {
+    unexamined: Vec<Vertex>,
+    /// The doubt of all changes, if a diff cannot be fetched.
+    missing: Option<String>,
+}
 
 impl Search<'_> {
     async fn run(&self, candidates: &[Arc<Followed>]) -> Result<Found, ApiError> {
@@ -225,8 +231,10 @@ impl Search<'_> {
                     return Err(invalid("repository", "must be given, as several have both sides"));
                 }
                 Ok(to) => {
-                    let unexamined = repository.unexamined(&view, view.history.reverts_between(from.commit, to.commit));
-                    found = Some((comparer, [from, to], unexamined));
+                    let reverts = || view.history.reverts_between(from.commit, to.commit);
+                    let unexamined = repository.unexamined(&view, reverts());
+                    let diffs = LackingDiffs { unexamined, missing: missing_diff(&view, reverts()) };
+                    found = Some((comparer, [from, to], diffs));
                 }
                 Err(unknown) => cause = Some(unknown),
             }

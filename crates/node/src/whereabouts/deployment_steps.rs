@@ -221,11 +221,11 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         step.package_id = current.package.as_ref().map(|package| package.id.to_string());
         step.manifest_digest = current.package.as_ref().map(|package| package.manifest_digest.to_string());
         match built {
-            Built::Known(located, _, status) if state != StepState::Reverted => located.explain(step, status),
+            Built::Known(located, at, status) if state != StepState::Reverted => located.explain(step, status, at),
             // The message names the revert already.
-            Built::Known(located, _, status) => {
+            Built::Known(located, at, status) => {
                 step.evidence = located.evidence(status);
-                located.add_doubt(step, status);
+                located.add_doubt(step, status, at);
             }
             Built::Same | Built::Unknown(_) => {}
         }

@@ -81,8 +81,8 @@ impl<'a> LocatedChange<'a> {
         Ok(Some(Self { repository, history, heads, containment, remark, unexamined, unavailable }))
     }
 
-    /// Gives a step the evidence and the doubt of a status, in its fields and in its message.
-    pub(super) fn explain(&self, step: &mut WhereStep, status: ChangeStatus) {
+    /// Gives a step the evidence and the doubt of a status, in its fields and in its message. The step is about the commit `at`.
+    pub(super) fn explain(&self, step: &mut WhereStep, status: ChangeStatus, at: Vertex) {
         step.evidence = self.evidence(status);
         let is_named_already = |evidence: &Evidence| {
             step.kind() == StepKind::Merged
@@ -93,17 +93,15 @@ impl<'a> LocatedChange<'a> {
         if let Some(evidence) = step.evidence.as_ref().filter(|evidence| !is_named_already(evidence)) {
             step.message = format!("{}, {}", step.message, evidence.message);
         }
-        self.add_doubt(step, status);
+        self.add_doubt(step, status, at);
     }
 
-    pub(super) fn add_doubt(&self, step: &mut WhereStep, status: ChangeStatus) {
+    pub(super) fn add_doubt(&self, step: &mut WhereStep, status: ChangeStatus, at: Vertex) {
         add_doubt(step, doubt(&self.history, status));
         if status.presence != Presence::Present {
             return;
         }
-        let running = step.commit.as_ref().filter(|_| step.kind() == StepKind::Running);
-        let running = running.and_then(|commit| self.history.find(commit));
-        let has_revert = |revert: Vertex| running.is_none_or(|running| self.history.is_ancestor(revert, running));
+        let has_revert = |revert: Vertex| self.history.is_ancestor(revert, at);
         let is_named_already = |revert: Vertex| status.doubt == Some(Doubt::MayBeReverted(revert));
         let unavailable = self.unavailable.iter().find(|(revert, _)| has_revert(*revert) && !is_named_already(*revert));
         add_doubt(step, unavailable.map(|(_, doubt)| doubt.clone()));

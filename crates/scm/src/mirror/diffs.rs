@@ -95,8 +95,9 @@ impl Git {
     /// accepts `GIT_PROTOCOL`. Returns whether the mirror has these objects.
     async fn borrow_from_mirror(&self, scratch: &LocalRepository, ids: &BTreeSet<String>) -> Result<bool, ScmError> {
         let mirror = self.mirror.lock().await;
-        let types = mirror.git("cat-file").args(["--batch-check=%(objecttype)", "--buffer"]).input(ids).run().await?;
-        if types.lines().any(|line| line.ends_with("missing")) {
+        let types = mirror.git("cat-file").args(["--batch-check=%(objecttype)", "--buffer"]).input(ids).run().await;
+        // For an object that a filter has left out, some versions of git fail instead of saying that it is missing.
+        if types.ok().is_none_or(|types| types.contains("missing")) {
             return Ok(false);
         }
         let objects = mirror.with_files(|path| std::path::absolute(path.join("objects"))).await?;

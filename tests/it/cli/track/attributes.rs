@@ -259,7 +259,9 @@ fn a_renamed_document_keeps_what_people_have_set_until_its_file_or_a_person_chan
     );
     project.git(&["mv", "a.md", "b.md"]);
     project.commit(&[]);
-    assert_eq!(remarks(&project.track(&TRACK), "moved_attribute", "artifact_id"), ["b"; 3]);
+    // The owner is posted in another form than before, which is no change of the file.
+    let split = project.track(&[&TRACK[..], &["--split", "owner"]].concat());
+    assert_eq!(remarks(&split, "moved_attribute", "artifact_id"), ["b"; 3]);
     assert_eq!(stored(&project, "b"), json!({"owner": "bob", "due": 3}));
 
     project.git(&["mv", "b.md", "c.md"]);

@@ -193,5 +193,22 @@ fn a_default_status_is_for_documents_that_have_none() {
     project.commit(&[("a.md", "accepted")]);
     project.track_all(&[".", "--default-status", "proposed"]);
     assert_eq!(project.history("a", "status"), ["proposed", "accepted"]);
+    project.write("b.md", "# A header that was broken\n");
+    project.commit(&[]);
+    assert_eq!(remarks(&project.track(&[".", "--default-status", "proposed"]), "lost_status", "path"), ["b.md"]);
     assert_eq!(project.history("b", "status"), ["done"]);
+}
+
+#[test]
+fn a_status_that_was_set_by_hand_is_named_after_a_move_until_someone_sets_it_again() {
+    let project = Project::new();
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    assert_eq!(run(&project.node.url, &["set", "a", "approved"]).code, 0);
+    project.git(&["mv", "a.md", "b.md"]);
+    project.commit(&[]);
+    let left_behind = || remarks(&project.track(&["*.md"]), "status_left_behind", "status");
+    assert_eq!(left_behind(), ["approved"]);
+    assert_eq!(run(&project.node.url, &["set", "--", "b", "approved"]).code, 0);
+    assert!(left_behind().is_empty());
 }

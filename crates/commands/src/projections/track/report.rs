@@ -135,6 +135,16 @@ impl<'a> Report<'a> {
         });
     }
 
+    pub(super) fn status_left_behind(&mut self, artifact: &str, status: &str) {
+        let value = json!({"kind": "status_left_behind", "artifact_id": artifact, "status": status});
+        self.printer.remark_or(&value, || {
+            let command = format!("plimsoll set -- {} {}", shell_word(artifact), shell_word(status));
+            format!(
+                "{artifact}: someone had set the status {status:?} under its former name. To keep it, run: {command}"
+            )
+        });
+    }
+
     pub(super) fn moved_attribute(&mut self, MetadataTransition { artifact, id, attributes, .. }: &MetadataTransition) {
         let value =
             json!({"kind": "moved_attribute", "artifact_id": artifact, "transition_id": id, "attributes": attributes});

@@ -64,7 +64,8 @@ impl Repository {
         let field = arguments.field.clone().or(found_field).unwrap_or_else(Field::status);
         let documents = reader.documents(&field, &wanted, arguments.default_status.as_ref()).await.map_err(cannot)?;
         let timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
-        if timelines.artifacts.is_empty() {
+        let has_own_status = |document: &Document| document.status.is_some() && !document.has_default_status;
+        if timelines.artifacts.is_empty() || !documents.values().any(has_own_status) {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
         }
         name_lists(&timelines, report);
@@ -189,8 +190,8 @@ impl Reader<'_> {
         let versions = changes.filter_map(|change| Some((change.path.as_slice(), change.blob.as_ref()?)));
         let keep = |blob: &BlobId, format, bytes: &[u8]| {
             let mut document = Document::read_with_attributes(bytes, format, field, wanted);
-            if document.status.is_none() {
-                document.status = default_status.filter(|_| Document::is_text(bytes)).cloned();
+            if let Some(status) = default_status {
+                document.set_default_status(status, bytes);
             }
             documents.insert((blob.clone(), format), document);
         };

@@ -18,6 +18,9 @@ use crate::http::error::ApiError;
 /// The most filters of a request that are checked. Each costs time for every artifact.
 const SUSPECTS_MAX: usize = 32;
 
+/// At intervals of this many artifacts, the check gives up the filters that would get no warning so far. A list that is rightly empty must not cost a second scan.
+const ORDINARY_LOOKS_MAX: usize = 10_000;
+
 /// What other query languages put between alternatives, before a value, and into a pattern.
 const SEPARATORS: [char; 2] = [',', '|'];
 const OPERATORS: [char; 5] = ['!', '<', '>', '=', '~'];
@@ -29,6 +32,8 @@ const NO_OPERATORS: &str = "A filter matches whole values, and has no comparison
 pub(super) struct FilterCheck<'a> {
     attributes: Vec<SuspectAttribute<'a>>,
     statuses: Vec<SuspectStatus<'a>>,
+    /// The number of artifacts that it has looked at.
+    looks: usize,
 }
 
 #[derive(Clone)]
@@ -106,6 +111,10 @@ impl<'a> FilterCheck<'a> {
         self.statuses.retain(|suspect| suspect.text != status.as_str());
         for (name, text) in texts {
             self.attributes.retain_mut(|suspect| !suspect.is_cleared_by(name, text));
+        }
+        self.looks += 1;
+        if self.looks.is_multiple_of(ORDINARY_LOOKS_MAX) {
+            self.attributes.retain(|suspect| suspect.warning("").is_some());
         }
         if self.is_settled() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
