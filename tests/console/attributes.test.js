@@ -69,6 +69,17 @@ test("a column sorts the list, and a filter that is not understood is explained"
   assert.match(await tab.locator(".of-filter").innerText(), /named "Owner".*attribute=owner=ann/);
 });
 
+test("a list begins with its documents even if each has a folder, and a store of statuses asks for no change", async () => {
+  await times(20, (number) => post(`rfcs/${number}/README`, { status: "draft" }));
+  await visit("/artifacts?prefix=rfcs/");
+  const folders = tab.locator(".folders a:visible");
+  assert.equal(await folders.count(), 0);
+  await tab.locator("#folders summary").click();
+  assert.equal(await folders.count(), 20);
+  await visit("");
+  await shows(tab, "Find an artifact", "h1");
+});
+
 test("a click on a value lists and counts the artifacts that have it, until the filter is removed", async () => {
   await visit("/artifact?id=shop/a");
   await follow("api", "#attributes");

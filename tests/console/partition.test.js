@@ -55,6 +55,8 @@ test("on a phone, the warning and the first row of a list are on the first scree
     assert.ok(y + height <= viewport.height, `${selector} ends at ${y + height} px`);
   }
   await isSound(tab);
+  await tab.locator(".shown").scrollIntoViewIfNeeded();
+  assert.equal((await tab.locator("#staleness").boundingBox()).y, 0);
   us.process.kill("SIGCONT");
   await tab.locator("#staleness").waitFor({ state: "detached" });
   await tab.close();
