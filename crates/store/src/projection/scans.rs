@@ -11,7 +11,6 @@ use plimsoll_domain::projection::{AttributeName, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, ScannedHead};
-use plimsoll_wire::record::v5::HeadV5;
 
 use crate::error::ReadError;
 use crate::projection::layout;
@@ -118,19 +117,14 @@ impl Projections {
         Ok(ValueCensus { values: counts.most_frequent(limit), distinct, without_value, is_complete, unknown })
     }
 
-    /// Shows the status and the attributes of each projection in the prefix to `look`, until that has seen enough. Returns whether it has
-    /// seen all of them.
+    /// Shows each projection in the prefix to `look`, until that has seen enough. Returns whether it has seen all of them.
     pub async fn survey(
         &self,
         tenant: &TenantId,
         filter: ListFilter<'_>,
-        mut look: impl FnMut(&Status, &HeadV5<'_>) -> ControlFlow<()>,
+        mut look: impl FnMut(&ScannedHead<'_>) -> Result<ControlFlow<()>, RecordError>,
     ) -> Result<bool, ReadError> {
-        let visit = |_: &str, _: UnixNanos, head: ScannedHead<'_>| match &head.base.projection.winner {
-            Some(winner) => Ok(look(&winner.status, &head.attributes()?)),
-            None => Ok(ControlFlow::Continue(())),
-        };
-        let (is_complete, _) = self.scan(tenant, filter, visit).await?;
+        let (is_complete, _) = self.scan(tenant, filter, |_, _, head| look(&head)).await?;
         Ok(is_complete)
     }
 

@@ -9,7 +9,8 @@ use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions};
 use plimsoll_store::projection::Summary;
 use plimsoll_wire::http::v1::FilterWarning;
-use plimsoll_wire::record::v5::HeadV5;
+use plimsoll_wire::record::RecordError;
+use plimsoll_wire::record::v2::ScannedHead;
 
 use super::filters::Selected;
 use crate::http::app::App;
@@ -18,8 +19,8 @@ use crate::http::error::ApiError;
 /// The most filters of a request that are checked. Each costs time for every artifact.
 const SUSPECTS_MAX: usize = 32;
 
-/// At intervals of this many artifacts, the check gives up the filters that would get no warning so far. A list that is rightly empty must not cost a second scan.
-const ORDINARY_LOOKS_MAX: usize = 10_000;
+/// Similar names and values are looked for in only this many artifacts. A list that is rightly empty must not cost a second scan.
+const CLOSE_LOOKS_MAX: usize = 10_000;
 
 /// What other query languages put between alternatives, before a value, and into a pattern.
 const SEPARATORS: [char; 2] = [',', '|'];
@@ -106,6 +107,16 @@ impl<'a> FilterCheck<'a> {
         }
     }
 
+    fn look_at_head(&mut self, head: &ScannedHead<'_>) -> Result<ControlFlow<()>, RecordError> {
+        let Some(winner) = &head.base.projection.winner else { return Ok(ControlFlow::Continue(())) };
+        let may_clear = |suspect: &SuspectAttribute<'_>| head.may_have_attribute_text(suspect.missing_text());
+        if self.looks < CLOSE_LOOKS_MAX || self.attributes.iter().any(may_clear) {
+            Ok(self.look_at(&winner.status, head.attributes()?.texts()))
+        } else {
+            Ok(self.look_at(&winner.status, std::iter::empty()))
+        }
+    }
+
     /// Breaks once no filter is suspect.
     fn look_at<'b>(&mut self, status: &Status, texts: impl Iterator<Item = (&'b str, &'b str)>) -> ControlFlow<()> {
         self.statuses.retain(|suspect| suspect.text != status.as_str());
@@ -113,7 +124,7 @@ impl<'a> FilterCheck<'a> {
             self.attributes.retain_mut(|suspect| !suspect.is_cleared_by(name, text));
         }
         self.looks += 1;
-        if self.looks.is_multiple_of(ORDINARY_LOOKS_MAX) {
+        if self.looks.is_multiple_of(CLOSE_LOOKS_MAX) {
             self.attributes.retain(|suspect| suspect.warning("").is_some());
         }
         if self.is_settled() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -131,8 +142,7 @@ impl<'a> FilterCheck<'a> {
         let (caller, filter) = (&selected.reader.caller, selected.filter());
         let read = || async {
             let mut check = self.clone();
-            let look = |status: &Status, attributes: &HeadV5<'_>| check.look_at(status, attributes.texts());
-            let has_seen_all = app.projections.survey(&caller.tenant, filter, look).await;
+            let has_seen_all = app.projections.survey(&caller.tenant, filter, |head| check.look_at_head(head)).await;
             has_seen_all.map(|has_seen_all| (check, has_seen_all))
         };
         let (check, has_seen_all) = app.requests.turns.run(caller, read).await??;
@@ -158,6 +168,11 @@ impl<'a> SuspectAttribute<'a> {
             similar_value: None,
             containing_text: None,
         }
+    }
+
+    /// The name, or else the value, that no artifact has had so far.
+    fn missing_text(&self) -> &'a str {
+        self.value.filter(|_| self.is_name_used).unwrap_or(self.name)
     }
 
     /// Takes one text of an artifact's attribute, and notes it if it comes close.
