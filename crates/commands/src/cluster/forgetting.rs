@@ -62,6 +62,9 @@ pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &
 /// Scripts remove dead members at the last survivor too, so without a terminal this only warns.
 async fn warn_if_cut_off(client: &Client, node_id: &str, is_sure: bool, printer: &mut Printer) -> Result<(), Failure> {
     // The removal reports its own errors.
+    if node_id.len() != ID_DIGITS {
+        return Ok(());
+    }
     let Ok(status) = client.cluster().await else { return Ok(()) };
     let is_present = |member: &ClusterMember| member.node_id == node_id && member.state() != MemberState::Gone;
     let reach = Reach::of(&status.members);

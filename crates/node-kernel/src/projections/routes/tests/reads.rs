@@ -71,7 +71,7 @@ async fn a_path_or_query_that_cannot_be_read_is_refused() {
         ("/projections?limit=ten", 400, "bad-request", Some("limit")),
         ("/projections?page=x", 400, "bad-request", Some("page")),
         ("/projections?status=", 400, "bad-request", Some("status")),
-        ("/projections?status=s&status=s", 400, "bad-request", Some("status")),
+        ("/projections?order=id&order=id", 400, "bad-request", Some("order")),
         ("/projections?%ff=1", 400, "bad-request", None),
         ("/projections/changes?last_event_id=x", 400, "bad-request", Some("last_event_id")),
         ("/projections//cursor", 422, "invalid-field", Some("artifact_id")),

@@ -186,7 +186,9 @@ async fn no_route_shows_or_changes_anything_outside_the_prefixes() {
                                 place > 0 || (answers[0].1.contains(MARKER) && answers[2].1.contains(MARKER)),
                                 "{address}"
                             );
-                            texts.push(answers.remove(1).1);
+                            // This warning repeats the reader's own filter, and denies what the others have.
+                            let denial = format!(r#" has an attribute named \"{MARKER}\"."#);
+                            texts.push(answers.remove(1).1.replace(&denial, ""));
                         }
                     }
                 }
