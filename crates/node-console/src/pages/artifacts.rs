@@ -205,6 +205,7 @@ fn folders(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
 
 fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Markup {
     let is_filtered = selection.is_filtered();
+    let has_attribute_filter = selection.conditions.iter().any(|condition| condition.field() != Field::Status);
     html! {
         div.state {
             @if groups.items.is_empty() && !is_filtered {
@@ -215,7 +216,7 @@ fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPa
                 p.lead {
                     @match selection.search {
                         _ if page.next.is_some() => "No artifact matches so far.",
-                        Some(text) if groups.items.is_empty() && selection.conditions.is_empty() => {
+                        Some(text) if groups.items.is_empty() && !has_attribute_filter => {
                             "No artifact has " q { bdi { (text) } } " in its title, id or attributes."
                         },
                         _ => "No artifact matches.",
