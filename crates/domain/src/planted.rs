@@ -218,7 +218,7 @@ bugs! {
     MarkPurged = "mark-purged",
     /// A dead member counts like a living one for ever. Breaks *untended*. Needs members that die and are never forgotten.
     DeadMemberCounts = "dead-member-counts",
-    /// A full roster ignores a departure that is new to it. Breaks *honest*.
+    /// A full roster ignores a departure that is new to it. Breaks *followed*.
     /// Needs a full roster, and a member that joins and leaves while another is cut off.
     DepartureDropped = "departure-dropped",
 }

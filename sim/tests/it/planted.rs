@@ -74,7 +74,7 @@ const SEARCHES: [(&str, &str, usize, &str); 59] = [
     ("erased-comes-back", "repairs", 10, "erased: value came back"),
     ("mark-purged", "repairs", 10, "undone: purged with its amendments"),
     ("dead-member-counts", "untended", 10, "untended"),
-    ("departure-dropped", "untended", 10, "honest"),
+    ("departure-dropped", "untended", 10, "followed: missed change"),
 ];
 
 fn run(scenario: &str, seed: usize, more: &[&str]) -> String {
