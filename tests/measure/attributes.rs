@@ -122,6 +122,7 @@ fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
         (&rich, "/projections?order=since&any_attribute=owner=user-7&any_attribute=owner=nobody"),
         (&rich, "/attribute-values?name=owner"),
         (&rich, "/projections?order=-attribute:owner"),
+        (&rich, "/projections?order=attribute:unused"),
     ];
     let mut number = SCANNED_ARTIFACTS;
     let mut time = |(node, path): (&Node, &str)| {
@@ -152,6 +153,7 @@ fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
         "a list with a value that no artifact has",
         "the counts of all owners",
         "a list by owner",
+        "a list by a name that no artifact has",
     ];
     for (name, column) in new_reads.into_iter().zip(5..) {
         table.at_most(&format!("{name}, against that list"), 2.0, to_filter(column), "");

@@ -75,7 +75,7 @@ pub use repeats::Repeats;
 pub use search::SearchTerm;
 pub use selection::Selection;
 pub use shared_marks::comparable_url;
-pub use sort_key::{SortDirection, SortKey};
+pub use sort_key::{SortDirection, SortKey, split_attribute_order};
 pub use submission::{Draft, Submission};
 pub use token::{NotAToken, Token};
 pub use transition::{ProducedRef, RefDraft, Transition};

@@ -66,7 +66,7 @@ pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
 pub use remainders::Remainder;
 pub use repairs::{Example, RepairJob, RepairMode, RepairStep};
-pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, ValueCensus};
+pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, ScanObserver, ValueCensus};
 pub use shared::{ConflictCounts, Progress};
 pub use sorted::{SinceKey, SinceOrder};
 pub use write_log::{LogOrder, LogPage, Logged};

@@ -20,6 +20,15 @@ pub enum SortDirection {
     Descending,
 }
 
+/// Splits `attribute:NAME` or `-attribute:NAME`, which is how users write this order. The name is not checked.
+pub fn split_attribute_order(text: &str) -> Option<(&str, SortDirection)> {
+    match text.split_once(':')? {
+        ("attribute", name) => Some((name, SortDirection::Ascending)),
+        ("-attribute", name) => Some((name, SortDirection::Descending)),
+        _ => None,
+    }
+}
+
 /// Bytes that rise along the list.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SortKey(pub Vec<u8>);

@@ -16,6 +16,7 @@ use crate::projection::history::Retirement;
 use crate::projection::layout;
 use crate::projection::past::{AsOf, UnknownArtifacts};
 use crate::projection::projections::Projections;
+use crate::projection::scans::ScanObserver;
 
 /// The most rows one page looks at: a filter that fits few of them ends the page early.
 pub const PAGE_ROWS_MAX: usize = 10_000;
@@ -75,6 +76,8 @@ pub struct ListFilter<'a> {
     pub text: Option<&'a SearchTerm>,
     /// The list has the artifacts as they were then, and the filters apply to those states.
     pub as_of: Option<AsOf>,
+    /// Is shown the artifacts if the read scans the whole prefix, which a list by id does not.
+    pub observer: Option<&'a dyn ScanObserver>,
 }
 
 /// Applies a filter to one artifact after another.

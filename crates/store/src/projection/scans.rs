@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
+use std::fmt::Debug;
 use std::ops::ControlFlow;
 
 use plimsoll_domain::id::{Status, TenantId};
@@ -26,6 +27,14 @@ const FOLDERS_MAX: usize = 100;
 /// The most memory for the different values of an attribute, where each counts with what its entry takes.
 const VALUES_BYTES_MAX: usize = 16 << 20;
 const VALUE_ENTRY_BYTES: usize = 32;
+
+/// Sees every artifact that a scan passes, even those that its filter leaves out. That saves the caller a scan of its own.
+pub trait ScanObserver: Debug + Sync {
+    fn look_at(&self, head: &ScannedHead<'_>) -> Result<(), RecordError>;
+
+    /// The scan has reached the end of the prefix, or else [`SCANNED_MAX`]. It is not called for a scan that stops earlier.
+    fn scan_ended(&self, is_complete: bool);
+}
 
 /// The values of one attribute in numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,15 +126,16 @@ impl Projections {
         Ok(ValueCensus { values: counts.most_frequent(limit), distinct, without_value, is_complete, unknown })
     }
 
-    /// Shows each projection in the prefix to `look`, until that has seen enough. Returns whether it has seen all of them.
+    /// Scans the prefix only for the filter's observer, until that has seen enough.
     pub async fn survey(
         &self,
         tenant: &TenantId,
         filter: ListFilter<'_>,
-        mut look: impl FnMut(&ScannedHead<'_>) -> Result<ControlFlow<()>, RecordError>,
-    ) -> Result<bool, ReadError> {
-        let (is_complete, _) = self.scan(tenant, filter, |_, _, head| look(&head)).await?;
-        Ok(is_complete)
+        has_seen_enough: impl Fn() -> bool,
+    ) -> Result<(), ReadError> {
+        let flow = || if has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        self.scan(tenant, filter, |_, _, _| Ok(flow())).await?;
+        Ok(())
     }
 
     /// Calls `visit` for each projected artifact, by id. Returns whether it has come to the end of the prefix, and what it had to leave out.
@@ -160,13 +170,20 @@ impl Projections {
             if projected > SCANNED_MAX {
                 break;
             }
+            if let Some(observer) = filter.observer {
+                observer.look_at(&head)?;
+            }
             is_stopped = visit(id, since, head)?.is_break();
             if is_stopped {
                 break;
             }
         }
         self.wait_durable(newest).await?;
-        Ok((!is_stopped && projected <= SCANNED_MAX, unknown))
+        let is_complete = !is_stopped && projected <= SCANNED_MAX;
+        if !is_stopped && let Some(observer) = filter.observer {
+            observer.scan_ended(is_complete);
+        }
+        Ok((is_complete, unknown))
     }
 }
 

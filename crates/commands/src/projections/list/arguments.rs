@@ -2,7 +2,7 @@
 
 use clap::Args;
 use plimsoll_client::{AttributeOrder, ListCondition, ListOrder, ListQuery, UnixNanos};
-use plimsoll_domain::projection::{AttributeFilter, AttributeName};
+use plimsoll_domain::projection::{AttributeFilter, AttributeName, SortDirection, split_attribute_order};
 
 use crate::options::PageArguments;
 use crate::projections::times::past_time;
@@ -70,14 +70,17 @@ enum Sort {
 
 impl Sort {
     fn parse(text: &str) -> Result<Self, String> {
-        let checked =
-            |name: &str| AttributeName::parse(name).map(|name| name.to_string()).map_err(|rule| format!("it {rule}"));
-        match (text, text.split_once(':')) {
-            ("id", _) => Ok(Self::Fixed(ListOrder::Id)),
-            ("since" | "oldest", _) => Ok(Self::Fixed(ListOrder::OldestFirst)),
-            ("-since" | "newest", _) => Ok(Self::Fixed(ListOrder::NewestFirst)),
-            (_, Some(("attribute", name))) => Ok(Self::ByAttribute(AttributeOrder::Ascending(checked(name)?))),
-            (_, Some(("-attribute", name))) => Ok(Self::ByAttribute(AttributeOrder::Descending(checked(name)?))),
+        if let Some((name, direction)) = split_attribute_order(text) {
+            let name = AttributeName::parse(name).map_err(|rule| format!("it {rule}"))?.to_string();
+            return Ok(Self::ByAttribute(match direction {
+                SortDirection::Ascending => AttributeOrder::Ascending(name),
+                SortDirection::Descending => AttributeOrder::Descending(name),
+            }));
+        }
+        match text {
+            "id" => Ok(Self::Fixed(ListOrder::Id)),
+            "since" | "oldest" => Ok(Self::Fixed(ListOrder::OldestFirst)),
+            "-since" | "newest" => Ok(Self::Fixed(ListOrder::NewestFirst)),
             _ => Err("it must be id, since, -since, attribute:NAME or -attribute:NAME".to_owned()),
         }
     }

@@ -1,6 +1,6 @@
 //! Which artifacts the list has, in which order, and with which columns. All of it is in the address, and each link keeps the rest.
 
-use plimsoll_domain::projection::{AttributeName, REMOVED, status_group};
+use plimsoll_domain::projection::{AttributeName, REMOVED, SortDirection, split_attribute_order, status_group};
 use plimsoll_wire::http::v1::StatusGroups;
 
 use crate::form::Form;
@@ -123,11 +123,17 @@ pub(super) enum Order<'a> {
 
 impl<'a> Order<'a> {
     fn parse(text: &'a str) -> Option<Self> {
-        match (text, text.strip_prefix('-')) {
-            ("since", _) => Some(Self::OldestFirst),
-            ("id", _) => Some(Self::Id),
-            (_, Some(rest)) => attribute_in(rest).map(Self::Descending),
-            (_, None) => attribute_in(text).map(Self::Ascending),
+        if let Some((name, direction)) = split_attribute_order(text) {
+            AttributeName::parse(name).ok()?;
+            return Some(match direction {
+                SortDirection::Ascending => Self::Ascending(name),
+                SortDirection::Descending => Self::Descending(name),
+            });
+        }
+        match text {
+            "since" => Some(Self::OldestFirst),
+            "id" => Some(Self::Id),
+            _ => None,
         }
     }
 

@@ -66,7 +66,8 @@ pub(super) async fn list_status_groups(
 
 async fn count_statuses(app: App, selected: Selected) -> Result<StatusGroups, ApiError> {
     let caller = &selected.reader.caller;
-    let read = || app.projections.census(&caller.tenant, selected.filter());
+    let check = FilterCheck::new(selected.filter().conditions);
+    let read = || app.projections.census(&caller.tenant, check.observe(selected.filter()));
     let census = app.requests.turns.run(caller, read).await??;
     let (folders, deepest_folders) = census.folders.into_iter().map(|folder| (folder.path, folder.deepest)).unzip();
     let item = |GroupCount { group, count, oldest, spellings }| StatusGroup {
@@ -81,7 +82,7 @@ async fn count_statuses(app: App, selected: Selected) -> Result<StatusGroups, Ap
         deepest_folders,
         complete: census.is_complete,
         unknown: unknown_past(census.unknown),
-        warnings: FilterCheck::new(selected.filter().conditions).finish(&app, &selected).await?,
+        warnings: check.finish(&app, &selected).await?,
     })
 }
 
@@ -112,12 +113,10 @@ pub(super) async fn list_attribute_values(
 async fn count_values(app: App, selected: Selected, counted: Counted) -> Result<AttributeValues, ApiError> {
     let caller = &selected.reader.caller;
     let limit = Limit::or_default(counted.limit);
-    let read = || app.projections.value_census(&caller.tenant, selected.filter(), &counted.name, limit);
+    let check = FilterCheck::new(selected.filter().conditions);
+    check.add_name(&counted.name, "name=");
+    let read = || app.projections.value_census(&caller.tenant, check.observe(selected.filter()), &counted.name, limit);
     let census = app.requests.turns.run(caller, read).await??;
-    let mut check = FilterCheck::new(selected.filter().conditions);
-    if census.values.is_empty() {
-        check.add_name(&counted.name, "name=");
-    }
     Ok(AttributeValues {
         items: census.values.into_iter().map(|(value, count)| ValueCount { value, count }).collect(),
         distinct: census.distinct,

@@ -3,11 +3,11 @@
 //! Every text is a valid name or value, so none can be refused. Instead, a filter is suspect until some artifact in the prefix is seen to
 //! have its name and its value. That is usually one of the first artifacts.
 
-use std::ops::ControlFlow;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions};
-use plimsoll_store::projection::Summary;
+use plimsoll_store::projection::{ListFilter, ScanObserver, Summary};
 use plimsoll_wire::http::v1::FilterWarning;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::ScannedHead;
@@ -19,7 +19,7 @@ use crate::http::error::ApiError;
 /// The most filters of a request that are checked. Each costs time for every artifact.
 const SUSPECTS_MAX: usize = 32;
 
-/// Similar names and values are looked for in only this many artifacts. A list that is rightly empty must not cost a second scan.
+/// Similar names and values are looked for in only this many artifacts. Decoding the attributes of all would double the time of a scan.
 const CLOSE_LOOKS_MAX: usize = 10_000;
 
 /// What other query languages put between alternatives, before a value, and into a pattern.
@@ -29,15 +29,29 @@ const WILDCARD: char = '*';
 
 const NO_OPERATORS: &str = "A filter matches whole values, and has no comparisons or patterns.";
 
-#[derive(Clone, Default)]
-pub(super) struct FilterCheck<'a> {
+/// Checks the filters of one request. It looks at the artifacts during the request's own scan, if that has one.
+#[derive(Debug)]
+pub(super) struct FilterCheck<'a>(Mutex<Suspects<'a>>);
+
+#[derive(Debug, Default)]
+struct Suspects<'a> {
     attributes: Vec<SuspectAttribute<'a>>,
     statuses: Vec<SuspectStatus<'a>>,
     /// The number of artifacts that it has looked at.
     looks: usize,
+    scanned: Scanned,
 }
 
-#[derive(Clone)]
+/// How much of the prefix has been looked at.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Scanned {
+    #[default]
+    Unfinished,
+    UpToLimit,
+    Whole,
+}
+
+#[derive(Debug)]
 struct SuspectAttribute<'a> {
     /// What stands before the name in a query, such as `attribute=`.
     parameter: &'static str,
@@ -52,7 +66,7 @@ struct SuspectAttribute<'a> {
 }
 
 /// A status or a group that looks like an expression.
-#[derive(Clone)]
+#[derive(Debug)]
 struct SuspectStatus<'a> {
     parameter: &'static str,
     text: &'a str,
@@ -62,28 +76,82 @@ struct SuspectStatus<'a> {
 
 impl<'a> FilterCheck<'a> {
     pub(super) fn new(conditions: &'a Conditions) -> Self {
-        let mut check = Self::default();
-        for alternatives in &conditions.attributes {
-            check.add_filters(alternatives, if alternatives.len() == 1 { "attribute=" } else { "any_attribute=" });
+        Self(Mutex::new(Suspects::of(conditions)))
+    }
+
+    /// Also checks a name that has no value, such as that of the order. `parameter` is what stands before it in the query.
+    pub(super) fn add_name(&self, name: &'a AttributeName, parameter: &'static str) {
+        self.suspects().add_name(name, parameter);
+    }
+
+    /// The same filter, whose scan shows its artifacts to this check.
+    pub(super) fn observe<'b>(&'b self, filter: ListFilter<'b>) -> ListFilter<'b> {
+        ListFilter { observer: Some(self), ..filter }
+    }
+
+    /// The artifacts of a page often settle all doubts without a scan.
+    pub(super) fn look_at_items(&self, items: &[Summary]) {
+        let mut suspects = self.suspects();
+        for item in items {
+            if !suspects.needs_scan() {
+                return;
+            }
+            let values = item.metadata.attributes.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
+            let texts = values.flat_map(|(name, value)| value.texts().map(|text| (name.as_str(), text)));
+            suspects.look_at(&item.winner.status, texts);
         }
-        check.add_filters(&conditions.except_attributes, "except_attribute=");
+    }
+
+    /// Scans the prefix if that is still needed, and explains the filters that remain suspect.
+    pub(super) async fn finish(&self, app: &App, selected: &Selected) -> Result<Vec<FilterWarning>, ApiError> {
+        let caller = &selected.reader.caller;
+        let filter = self.observe(selected.filter());
+        if self.suspects().needs_scan() {
+            let read = || app.projections.survey(&caller.tenant, filter, || self.suspects().is_empty());
+            app.requests.turns.run(caller, read).await??;
+        }
+        Ok(self.suspects().warnings(filter.prefix))
+    }
+
+    fn suspects(&self) -> MutexGuard<'_, Suspects<'a>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ScanObserver for FilterCheck<'_> {
+    fn look_at(&self, head: &ScannedHead<'_>) -> Result<(), RecordError> {
+        self.suspects().look_at_head(head)
+    }
+
+    fn scan_ended(&self, is_complete: bool) {
+        self.suspects().scanned = if is_complete { Scanned::Whole } else { Scanned::UpToLimit };
+    }
+}
+
+impl<'a> Suspects<'a> {
+    fn of(conditions: &'a Conditions) -> Self {
+        let mut suspects = Self::default();
+        for alternatives in &conditions.attributes {
+            suspects.add_filters(alternatives, if alternatives.len() == 1 { "attribute=" } else { "any_attribute=" });
+        }
+        suspects.add_filters(&conditions.except_attributes, "except_attribute=");
         for name in &conditions.without_attributes {
-            check.add_name(name, "without_attribute=");
+            suspects.add_name(name, "without_attribute=");
         }
         for (parameter, statuses) in [("status", &conditions.statuses), ("except_status", &conditions.except_statuses)]
         {
             let suspect = |status: &'a Status| SuspectStatus { parameter, text: status.as_str(), group: None };
-            check.statuses.extend(statuses.iter().map(suspect));
+            suspects.statuses.extend(statuses.iter().map(suspect));
         }
         for (parameter, groups) in [("group", &conditions.groups), ("except_group", &conditions.except_groups)] {
             for filter in groups {
-                check.statuses.push(SuspectStatus { parameter, text: &filter.spelling, group: Some(&filter.group) });
+                suspects.statuses.push(SuspectStatus { parameter, text: &filter.spelling, group: Some(&filter.group) });
             }
         }
-        check.statuses.retain(|suspect| is_expression(suspect.text));
-        check.statuses.truncate(SUSPECTS_MAX);
-        check.attributes.truncate(SUSPECTS_MAX);
-        check
+        suspects.statuses.retain(|suspect| is_expression(suspect.text));
+        suspects.statuses.truncate(SUSPECTS_MAX);
+        suspects.attributes.truncate(SUSPECTS_MAX);
+        suspects
     }
 
     fn add_filters(&mut self, filters: &'a [AttributeFilter], parameter: &'static str) {
@@ -91,34 +159,24 @@ impl<'a> FilterCheck<'a> {
         self.attributes.extend(filters.iter().map(suspect));
     }
 
-    /// Also checks a name that has no value, such as that of the order. `parameter` is what stands before it in the query.
-    pub(super) fn add_name(&mut self, name: &'a AttributeName, parameter: &'static str) {
+    fn add_name(&mut self, name: &'a AttributeName, parameter: &'static str) {
         self.attributes.push(SuspectAttribute::new(parameter, name, None));
     }
 
-    /// The artifacts that were found often settle all doubts without another scan.
-    pub(super) fn look_at_items(&mut self, items: &[Summary]) {
-        for item in items {
-            let values = item.metadata.attributes.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-            let texts = values.flat_map(|(name, value)| value.texts().map(|text| (name.as_str(), text)));
-            if self.look_at(&item.winner.status, texts).is_break() {
-                return;
-            }
-        }
-    }
-
-    fn look_at_head(&mut self, head: &ScannedHead<'_>) -> Result<ControlFlow<()>, RecordError> {
-        let Some(winner) = &head.base.projection.winner else { return Ok(ControlFlow::Continue(())) };
-        let may_clear = |suspect: &SuspectAttribute<'_>| head.may_have_attribute_text(suspect.missing_text());
-        if self.looks < CLOSE_LOOKS_MAX || self.attributes.iter().any(may_clear) {
-            Ok(self.look_at(&winner.status, head.attributes()?.texts()))
+    fn look_at_head(&mut self, head: &ScannedHead<'_>) -> Result<(), RecordError> {
+        let Some(winner) = &head.base.projection.winner else { return Ok(()) };
+        let is_close_look = self.looks < CLOSE_LOOKS_MAX;
+        let needs_attributes =
+            |suspect: &SuspectAttribute<'_>| is_close_look || head.may_have_attribute_text(suspect.missing_text());
+        if self.attributes.iter().any(needs_attributes) {
+            self.look_at(&winner.status, head.attributes()?.texts());
         } else {
-            Ok(self.look_at(&winner.status, std::iter::empty()))
+            self.look_at(&winner.status, std::iter::empty());
         }
+        Ok(())
     }
 
-    /// Breaks once no filter is suspect.
-    fn look_at<'b>(&mut self, status: &Status, texts: impl Iterator<Item = (&'b str, &'b str)>) -> ControlFlow<()> {
+    fn look_at<'b>(&mut self, status: &Status, texts: impl Iterator<Item = (&'b str, &'b str)>) {
         self.statuses.retain(|suspect| suspect.text != status.as_str());
         for (name, text) in texts {
             self.attributes.retain_mut(|suspect| !suspect.is_cleared_by(name, text));
@@ -127,32 +185,24 @@ impl<'a> FilterCheck<'a> {
         if self.looks.is_multiple_of(CLOSE_LOOKS_MAX) {
             self.attributes.retain(|suspect| suspect.warning("").is_some());
         }
-        if self.is_settled() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    const fn is_settled(&self) -> bool {
+    const fn is_empty(&self) -> bool {
         self.statuses.is_empty() && self.attributes.is_empty()
     }
 
-    /// Looks at as many artifacts of the prefix as it needs, and explains the filters that are still suspect.
-    pub(super) async fn finish(self, app: &App, selected: &Selected) -> Result<Vec<FilterWarning>, ApiError> {
-        if self.is_settled() {
-            return Ok(Vec::new());
-        }
-        let (caller, filter) = (&selected.reader.caller, selected.filter());
-        let read = || async {
-            let mut check = self.clone();
-            let has_seen_all = app.projections.survey(&caller.tenant, filter, |head| check.look_at_head(head)).await;
-            has_seen_all.map(|has_seen_all| (check, has_seen_all))
+    const fn needs_scan(&self) -> bool {
+        !self.is_empty() && matches!(self.scanned, Scanned::Unfinished)
+    }
+
+    fn warnings(&self, prefix: &str) -> Vec<FilterWarning> {
+        let subject = match (self.scanned, prefix) {
+            (Scanned::Whole, "") => "No artifact",
+            (Scanned::Whole, _) => "No artifact with this prefix",
+            (Scanned::UpToLimit | Scanned::Unfinished, _) => "None of the first 250,000 artifacts",
         };
-        let (check, has_seen_all) = app.requests.turns.run(caller, read).await??;
-        let nobody = match (has_seen_all, filter.prefix) {
-            (false, _) => "None of the first 250,000 artifacts",
-            (true, "") => "No artifact",
-            (true, _) => "No artifact with this prefix",
-        };
-        let of_statuses = check.statuses.iter().map(|suspect| suspect.warning(nobody));
-        Ok(of_statuses.chain(check.attributes.iter().filter_map(|suspect| suspect.warning(nobody))).collect())
+        let of_statuses = self.statuses.iter().map(|suspect| suspect.warning(subject));
+        of_statuses.chain(self.attributes.iter().filter_map(|suspect| suspect.warning(subject))).collect()
     }
 }
 
@@ -194,13 +244,13 @@ impl<'a> SuspectAttribute<'a> {
     }
 
     /// `None` for an ordinary value that no artifact has at present.
-    fn warning(&self, nobody: &str) -> Option<FilterWarning> {
+    fn warning(&self, subject: &str) -> Option<FilterWarning> {
         let Self { parameter, name, .. } = self;
         if !self.is_name_used {
-            return Some(self.about_name(format!("{nobody} has an attribute named {name:?}.")));
+            return Some(self.about_name(format!("{subject} has an attribute named {name:?}.")));
         }
         let value = self.value?;
-        let mut detail = format!("{nobody} has the value {value:?} for {name:?}.");
+        let mut detail = format!("{subject} has the value {value:?} for {name:?}.");
         let mut suggestion = Vec::new();
         if let Some(similar) = &self.similar_value {
             suggestion.push(format!("{parameter}{name}={similar}"));
@@ -243,11 +293,11 @@ impl<'a> SuspectAttribute<'a> {
 }
 
 impl SuspectStatus<'_> {
-    fn warning(&self, nobody: &str) -> FilterWarning {
+    fn warning(&self, subject: &str) -> FilterWarning {
         let Self { parameter, text, group } = self;
         let mut detail = match group {
             Some(group) => format!("{text:?} is read as the one group {group:?}."),
-            None => format!("{nobody} has the status {text:?}."),
+            None => format!("{subject} has the status {text:?}."),
         };
         let mut suggestion = Vec::new();
         if let Some(negated) = text.strip_prefix('!').filter(|_| !parameter.starts_with("except_")) {

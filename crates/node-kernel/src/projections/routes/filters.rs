@@ -96,6 +96,7 @@ impl Selected {
             conditions: &self.conditions,
             text: self.text.as_ref(),
             as_of: self.as_of,
+            observer: None,
         }
     }
 }

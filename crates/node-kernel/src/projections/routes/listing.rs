@@ -7,9 +7,9 @@ use axum::response::Response;
 use data_encoding::BASE64URL_NOPAD;
 use http::{HeaderMap, Uri};
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{AttributeName, SortDirection, SortKey, status_group};
+use plimsoll_domain::projection::{AttributeName, SortDirection, SortKey, split_attribute_order, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{ListPage, SinceOrder, Summary};
+use plimsoll_store::projection::{ListFilter, ListPage, SinceOrder, Summary};
 use plimsoll_wire::http::v1::{ProjectionPage, ProjectionSummary};
 
 use super::accepted_write::updated_at;
@@ -54,16 +54,14 @@ pub(super) enum Order {
 
 impl Order {
     fn parse(text: &str) -> Result<Self, String> {
-        let by_attribute = |name, direction| match AttributeName::parse(name) {
-            Ok(name) => Ok(Self::Attribute(name, direction)),
-            Err(rule) => Err(rule.to_string()),
-        };
-        match (text, text.split_once(':')) {
-            ("id", _) => Ok(Self::Id),
-            ("since", _) => Ok(Self::Since(SinceOrder::OldestFirst)),
-            ("-since", _) => Ok(Self::Since(SinceOrder::NewestFirst)),
-            (_, Some(("attribute", name))) => by_attribute(name, SortDirection::Ascending),
-            (_, Some(("-attribute", name))) => by_attribute(name, SortDirection::Descending),
+        if let Some((name, direction)) = split_attribute_order(text) {
+            let name = AttributeName::parse(name).map_err(|rule| rule.to_string())?;
+            return Ok(Self::Attribute(name, direction));
+        }
+        match text {
+            "id" => Ok(Self::Id),
+            "since" => Ok(Self::Since(SinceOrder::OldestFirst)),
+            "-since" => Ok(Self::Since(SinceOrder::NewestFirst)),
             _ => Err("must be id, since, -since, attribute:NAME or -attribute:NAME".to_owned()),
         }
     }
@@ -120,20 +118,21 @@ struct Listing {
 impl Listing {
     async fn read(self, order: Order) -> Result<ProjectionPage, ApiError> {
         let filter = self.selected.filter();
-        let mut check = FilterCheck::new(filter.conditions);
+        let check = FilterCheck::new(filter.conditions);
+        match &order {
+            Order::Attribute(name, SortDirection::Ascending) => check.add_name(name, "order=attribute:"),
+            Order::Attribute(name, SortDirection::Descending) => check.add_name(name, "order=-attribute:"),
+            Order::Id | Order::Since(_) => {}
+        }
+        let is_first_page = self.paging.page.is_none();
+        let scanned = if is_first_page { check.observe(filter) } else { filter };
         let page = match &order {
             Order::Id => self.by_id().await?,
-            Order::Since(order) => self.by_since(*order).await?,
-            Order::Attribute(name, direction) => {
-                check.add_name(
-                    name,
-                    if *direction == SortDirection::Ascending { "order=attribute:" } else { "order=-attribute:" },
-                );
-                self.by_attribute(name, *direction).await?
-            }
+            Order::Since(order) => self.by_since(scanned, *order).await?,
+            Order::Attribute(name, direction) => self.by_attribute(scanned, name, *direction).await?,
         };
         let mut warnings = Vec::new();
-        if self.paging.page.is_none() {
+        if is_first_page {
             check.look_at_items(&page.items);
             warnings = check.finish(&self.app, &self.selected).await?;
         }
@@ -157,7 +156,7 @@ impl Listing {
         Ok(with_next(page, |artifact| page::encode(PROJECTIONS_LIST, artifact.as_str())))
     }
 
-    async fn by_since(&self, order: SinceOrder) -> Result<ListPage<Summary, String>, ApiError> {
+    async fn by_since(&self, filter: ListFilter<'_>, order: SinceOrder) -> Result<ListPage<Summary, String>, ApiError> {
         let Self { app, selected, search, paging } = self;
         let caller = &selected.reader.caller;
         let list = match order {
@@ -170,7 +169,7 @@ impl Listing {
         })?;
         let matches = |id: &str| search.matches(id);
         let start = (order, after.as_ref());
-        let read = || app.projections.list_by_since(&caller.tenant, selected.filter(), matches, start, paging.limit());
+        let read = || app.projections.list_by_since(&caller.tenant, filter, matches, start, paging.limit());
         let page = app.requests.turns.run(caller, read).await??;
         let page = page.ok_or_else(|| ApiError::bad_request("order", TOO_MANY))?;
         Ok(with_next(page, |(since, artifact)| page::encode(list, &format!("{} {artifact}", since.get()))))
@@ -178,6 +177,7 @@ impl Listing {
 
     async fn by_attribute(
         &self,
+        filter: ListFilter<'_>,
         name: &AttributeName,
         direction: SortDirection,
     ) -> Result<ListPage<Summary, String>, ApiError> {
@@ -192,7 +192,7 @@ impl Listing {
             Some((SortKey(BASE64URL_NOPAD.decode(key.as_bytes()).ok()?), ArtifactId::parse(artifact).ok()?))
         })?;
         let matches = |id: &str| search.matches(id);
-        let (artifacts, order) = ((&caller.tenant, selected.filter()), (name, direction));
+        let (artifacts, order) = ((&caller.tenant, filter), (name, direction));
         let read = || app.projections.list_by_attribute(artifacts, matches, order, after.as_ref(), paging.limit());
         let page = app.requests.turns.run(caller, read).await??;
         let page = page.ok_or_else(|| ApiError::bad_request("order", TOO_MANY))?;
