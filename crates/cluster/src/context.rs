@@ -172,8 +172,12 @@ impl Context {
             cluster: self.options.cluster.clone(),
             instance: self.instance,
             member: self.roster.here().clone(),
-            roster: self.refusals.undisputed(self.roster.entries()),
+            roster: self.roster_for_peers(),
         }
+    }
+
+    pub(crate) fn roster_for_peers(&self) -> Vec<RosterEntry> {
+        self.refusals.undisputed(self.roster.entries())
     }
 
     /// The parameters for a new connection. `calls_seed` is whether the called address is one of this node's seeds.

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::membership::{Frame as _, Remover, Removers};
+use plimsoll_wire::peer::management::Frame as _;
+use plimsoll_wire::peer::membership::{Remover, Removers};
 use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry};
 use tokio::time::Instant;
 

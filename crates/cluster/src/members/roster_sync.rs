@@ -7,7 +7,8 @@ use std::time::Duration;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::split_mix::mix;
 use plimsoll_store::error::{Fence, WriteError};
-use plimsoll_wire::peer::membership::{AskDeparted, Departed, DepartedMember, Frame as _, Removers};
+use plimsoll_wire::peer::management::Frame as _;
+use plimsoll_wire::peer::membership::{AskDeparted, Departed, DepartedMember, Removers};
 use plimsoll_wire::peer::v1::{Kept, RosterEntry, decode_roster, encode_cluster_id, encode_kept, encode_roster};
 use plimsoll_wire::peer::{TAKES_ROSTER_CHANGES, TELLS_MEMBERSHIP};
 use tokio::time::sleep;
@@ -125,7 +126,7 @@ pub(crate) async fn run(context: Arc<Context>, mut stored: Snapshot) {
 
 /// Exchanges whole rosters with a peer.
 pub(crate) async fn exchange(context: &Context, link: &Link) -> Result<(), LinkError> {
-    send_and_merge(context, link, &context.refusals.undisputed(context.roster.entries())).await
+    send_and_merge(context, link, &context.roster_for_peers()).await
 }
 
 /// Merges the whole roster of a peer, and the departed members that it no longer lists.

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_wire::peer::TELLS_MEMBERSHIP;
-use plimsoll_wire::peer::membership::{Absence, Absences, Frame as _};
+use plimsoll_wire::peer::management::Frame as _;
+use plimsoll_wire::peer::membership::{Absence, Absences};
 use tokio::time::sleep;
 
 use crate::context::Context;

@@ -4,7 +4,7 @@ use http::StatusCode;
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::management::{AskReport, AskTokens, Frame as _, InitRequest, Tokens};
-use plimsoll_wire::peer::membership::{AskDeparted, Frame as _};
+use plimsoll_wire::peer::membership::AskDeparted;
 use plimsoll_wire::peer::v1::{
     decode_datagrams, decode_nodes, decode_roster, encode_datagrams, encode_nodes, encode_roster,
 };
@@ -20,7 +20,7 @@ use crate::net::link::{Body, whole};
 
 pub(super) async fn roster(context: &Context, body: Incoming) -> Result<Body, Refused> {
     context.merge_roster(decode_roster(&frame_of(body).await?)?);
-    Ok(whole(encode_roster(&context.refusals.undisputed(context.roster.entries()))))
+    Ok(whole(encode_roster(&context.roster_for_peers())))
 }
 
 pub(super) async fn roster_changes(context: &Context, caller: NodeId, body: Incoming) -> Result<Body, Refused> {

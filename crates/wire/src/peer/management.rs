@@ -33,13 +33,16 @@ pub const TOKENS_PER_PAGE: usize = 1_000;
 const PREFIX_BYTES_PER_PAGE: usize = 256 << 10;
 
 pub trait Frame: Serialize + DeserializeOwned {
+    /// The version that brought the frame.
+    const SCHEMA: u8 = SCHEMA;
+
     /// Writes the frame with its length.
     fn encode(&self) -> Vec<u8> {
-        super::encode(SCHEMA, self)
+        super::encode(Self::SCHEMA, self)
     }
 
     fn decode(frame: &[u8]) -> Result<Self, FrameError> {
-        super::decode(SCHEMA, frame)
+        super::decode(Self::SCHEMA, frame)
     }
 }
 

@@ -6,31 +6,30 @@
 //! | `absent` | none | [`Absences`] |
 
 use plimsoll_domain::id::NodeId;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::FrameError;
+use super::management::Frame;
 use super::v1::RosterEntry;
 use crate::compact;
 
 /// The version that brought these frames.
 const SCHEMA: u8 = 23;
 
-pub trait Frame: Serialize + DeserializeOwned {
-    /// Writes the frame with its length.
-    fn encode(&self) -> Vec<u8> {
-        super::encode(SCHEMA, self)
-    }
-
-    fn decode(frame: &[u8]) -> Result<Self, FrameError> {
-        super::decode(SCHEMA, frame)
-    }
+impl Frame for AskDeparted {
+    const SCHEMA: u8 = SCHEMA;
 }
 
-impl Frame for AskDeparted {}
-impl Frame for Departed {}
-impl Frame for Absences {}
-impl Frame for Removers {}
+impl Frame for Departed {
+    const SCHEMA: u8 = SCHEMA;
+}
+
+impl Frame for Absences {
+    const SCHEMA: u8 = SCHEMA;
+}
+
+impl Frame for Removers {
+    const SCHEMA: u8 = SCHEMA;
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AskDeparted {

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::projection::{FormerIds, Projections};
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::membership::{Departed, DepartedMember, Frame as _};
+use plimsoll_wire::peer::management::Frame as _;
+use plimsoll_wire::peer::membership::{Departed, DepartedMember};
 
 use crate::error::ClusterError;
 
