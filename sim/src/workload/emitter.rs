@@ -129,7 +129,7 @@ impl Emitter<'_> {
         let late = self.clients.after(node);
         let first = posted[0]["transition_id"].as_str().unwrap_or_default();
         let (is_tried_again, part) = (self.rng.random_bool(0.5), self.rng.random_range(0.0..1.0));
-        if is_tried_again && late != node && !self.clients.plan.unposted.contains(first) {
+        if is_tried_again && late != node && self.may_be_accepted(first) {
             let half = LATE_MAX.min(self.clients.hosts[0].retention() / 2) / 2;
             sleep(half.mul_f64(part)).await;
             self.once(&posted[0], late, 1, half).await;
@@ -142,6 +142,13 @@ impl Emitter<'_> {
             && tries.iter().all(|one| one.store == store || one.asked >= told || one.outcome != Outcome::Stands)
             && self.clients.store(node) == store;
         seen.retired.insert(artifact.to_owned(), Retired { store, told, is_certain });
+    }
+
+    /// A post that no node has accepted is no retry when it is sent again. It is a new write, which brings a deleted artifact back.
+    fn may_be_accepted(&self, id: &str) -> bool {
+        let seen = self.clients.history.seen();
+        let mut tries = seen.posted.get(id).into_iter().flat_map(|posted| &posted.tries);
+        tries.any(|one| !matches!(one.outcome, Outcome::Refused { .. }))
     }
 
     /// Retries a post until its outcome is certain.

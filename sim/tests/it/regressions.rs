@@ -32,6 +32,8 @@ const SEEDS: &[&[&str]] = &[
     &["--seconds", "10", "--seed", "780036895"],
     // A callback moved a fact past the end of a resumed feed's backlog, and the feed said that it was current without it.
     &["untended", "--seed", "1014"],
+    // A false alarm: a post that all nodes had refused was sent again after a deletion, and counted as a retry.
+    &["churn", "--seed", "52091"],
 ];
 
 #[test]

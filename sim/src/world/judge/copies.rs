@@ -22,11 +22,23 @@ impl Judge {
         let until = now() + COPIED_WITHIN;
         loop {
             let short = self.files_short_of_copies();
-            if short.is_empty() || now() >= until {
-                return self.find(|found| found.files_short_of_copies = short);
+            if short.is_empty() {
+                return;
+            }
+            if now() >= until {
+                if !self.has_lost_ledger().await {
+                    self.find(|found| found.files_short_of_copies = short);
+                }
+                return;
             }
             sleep(PAUSE).await;
         }
+    }
+
+    /// Only the ledger knows which files exist. If most of its voters have died at once, new nodes never receive it.
+    async fn has_lost_ledger(&self) -> bool {
+        let Ok(statuses) = self.of_each(async |node| self.got(node, "/cluster").await).await else { return false };
+        self.lost_votes() > 0 && statuses.iter().all(|status| status["ledger"]["leader"].is_null())
     }
 
     /// A file without any copy is a matter of *whole*.
