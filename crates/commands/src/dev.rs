@@ -26,7 +26,7 @@ use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Format, Printer};
 use crate::runtime::block_on;
-use crate::serve::{Signals, failed, stop, telemetry};
+use crate::serve::{Signals, descriptors, failed, stop, telemetry};
 
 use node_control::NodeControl;
 use order::{Done, Order};
@@ -124,6 +124,7 @@ async fn carry_out(order: &Order, global: &Global) -> Result<Done, Failure> {
 fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(), Failure> {
     let tour = if arguments.full_tour || printer.format() == Format::Json { Tour::Full } else { Tour::Short };
     check_listen(arguments.listen)?;
+    descriptors::raise_limit();
     let runtime = Runtime::new().context("cannot start the runtime")?;
     let telemetry = telemetry::begin(EnvFilter::new(LOG), LogFormat::Text, runtime.handle())?;
     let shown = runtime.block_on(async {

@@ -1,22 +1,31 @@
 //! Keeps a user's command from leaving processes behind, for `validation worker` and `dev run`.
 
 mod descendants;
+mod listing;
 
-use std::fs;
 use std::process::Stdio;
 
 use rustix::process::Pid;
 use tokio::process::{Child, Command};
 
 pub(crate) use descendants::Descendants;
+pub(crate) use listing::has_proc;
 
 /// A watchdog is a shell that waits until its standard input closes. The kernel closes it however this process ends.
 const AWAIT_END_OF_PARENT: &str = "trap '' HUP INT TERM; read -r line";
 
-/// Kills the processes that have the variable `$1`. It looks three times, because a process shows no variables during an `exec`.
+/// Kills the processes whose variable `$1` has the value `$2`. It looks three times, because a process shows no variables during an `exec`.
+///
+/// The name and the value are two arguments, because `ps` does not tell arguments from variables, and the watchdog must not find itself.
 pub(crate) const KILL_BY_VARIABLE: &str = r#"for pause in 0 1 1; do
   sleep $pause
-  for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do id=${file#/proc/}; kill -s KILL "${id%/*}"; done
+  if [ -e /proc/self/stat ]; then
+    for file in $(grep -lsxzF "$1=$2" /proc/[0-9]*/environ); do id=${file#/proc/}; kill -s KILL "${id%/*}"; done
+  else
+    ps axeww -o pid= -o command= | while read -r id words; do
+      case "$words " in *" $1=$2 "*) kill -s KILL "$id" ;; esac
+    done
+  fi
 done"#;
 
 pub(crate) fn id_of(child: &Child) -> Pid {
@@ -31,9 +40,11 @@ pub(crate) fn watchdog(script: &str) -> Command {
     shell
 }
 
-/// Whether this process runs under `nohup`, which a handler would undo. Only Linux tells this without unsafe code.
+/// Whether this process runs under `nohup`, which a handler would undo. Call it before SIGHUP gets a handler.
+///
+/// Asking the kernel needs unsafe code. But a child inherits what is ignored, so it then survives its own SIGHUP.
 pub(crate) fn is_hangup_ignored() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    mask.is_some_and(|mask| mask & 1 == 1)
+    let mut shell = std::process::Command::new("/bin/sh");
+    shell.args(["-c", "kill -s HUP $$"]).env_clear();
+    shell.output().is_ok_and(|output| output.status.success())
 }

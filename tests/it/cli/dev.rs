@@ -242,3 +242,15 @@ fn dev_refuses_to_listen_on_a_non_loopback_address() {
         assert!(refused.remarks.contains("plimsoll serve"), "{refused:?}");
     }
 }
+
+#[test]
+fn the_demo_serves_more_clients_than_the_open_files_that_macos_starts_with() {
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", r#"ulimit -S -n 256 && exec "$0" "$@""#]).arg(binary());
+    let dev = Dev::start_as(shell, &["--output", "json", "--nodes", "1"]);
+    let url = &dev.urls()[0];
+    let connect = |_| std::net::TcpStream::connect(url.trim_start_matches("http://")).unwrap();
+    let _idle_clients = Vec::from_iter((0..300).map(connect));
+    let written = dev.run(url, &["set", "spec", "draft"]);
+    assert_eq!(written.code, 0, "{written:?}");
+}

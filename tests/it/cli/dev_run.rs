@@ -2,6 +2,7 @@
 
 mod faults;
 mod process;
+mod without_proc;
 
 use std::fs;
 use std::path::Path;

@@ -74,7 +74,7 @@ pub(super) async fn run(arguments: &RunArguments, printer: &mut Printer) -> Resu
         let (program, rest) = arguments.command.split_first().context("there is no command")?;
         let mut command = Command::new(program);
         environment::set(command.args(rest), &cluster, &control, folder.path())?;
-        let command = match UserCommand::spawn(command, &mut watchdog).await {
+        let command = match UserCommand::spawn(command, control.name(), &mut watchdog).await {
             Ok(command) => command,
             Err(error) => return Ok(report_failed_start(program.as_ref(), &error, printer)),
         };

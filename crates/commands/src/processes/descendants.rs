@@ -1,34 +1,37 @@
 //! Finds the processes of a command that have left its process group, as daemons and `timeout` do.
 //!
-//! This process is a subreaper: an orphan of the command becomes its child, and not that of init. So every process of the command stays below
-//! this process in `/proc`. Other systems than Linux have neither, so none is found there.
+//! On Linux this process is a subreaper: an orphan of the command becomes its child, and not that of init. So every process of the command
+//! stays below this process in `/proc`. Elsewhere, [`listing::from_ps`] recognises the orphans.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::process::ExitStatus;
-use std::{fs, io};
 
 use rustix::process::{Pid, Signal, WaitOptions, getpgid, getpid, kill_process, waitpid};
 use tokio::process::Child;
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::listing::{self, Process, has_proc};
+
 /// The processes below this process that were started after this value.
 pub(crate) struct Descendants {
     /// The children of this process that are no part of the command.
     others: BTreeSet<i32>,
-}
-
-struct Process {
-    id: i32,
-    is_zombie: bool,
+    /// The `NAME=VALUE` that only the processes of the command have.
+    variable: String,
 }
 
 impl Descendants {
-    pub(crate) fn from_now() -> Self {
-        // Without it, orphans are lost from sight, and the command works all the same.
+    /// The command must get the variable `name` with this value.
+    pub(crate) fn from_now(name: &str, value: &str) -> Self {
         #[cfg(target_os = "linux")]
-        let _ = rustix::process::set_child_subreaper(Some(getpid()));
-        let children = by_parent().remove(&getpid().as_raw_pid()).unwrap_or_default();
-        Self { others: children.iter().map(|child| child.id).collect() }
+        if has_proc() {
+            // Without it, orphans are lost from sight, and the command works all the same.
+            let _ = rustix::process::set_child_subreaper(Some(getpid()));
+        }
+        let mut descendants = Self { others: BTreeSet::new(), variable: format!("{name}={value}") };
+        descendants.others = descendants.children().iter().map(|child| child.id).collect();
+        descendants
     }
 
     /// Leaves out a child of this process.
@@ -69,7 +72,11 @@ impl Descendants {
 
     /// Reaps the orphans that have exited, as init would. Tokio waits for `command`.
     pub(crate) fn reap(&self, command: Pid) {
-        let children = by_parent().remove(&getpid().as_raw_pid()).unwrap_or_default();
+        // Only a subreaper gets orphans. And each exit of `ps` would be a reason to run it again.
+        if !has_proc() {
+            return;
+        }
+        let children = self.children();
         let orphans = children.iter().filter(|child| child.is_zombie && !self.others.contains(&child.id));
         for orphan in orphans.filter_map(|orphan| Pid::from_raw(orphan.id)).filter(|orphan| *orphan != command) {
             let _ = waitpid(Some(orphan), WaitOptions::NOHANG);
@@ -77,7 +84,7 @@ impl Descendants {
     }
 
     fn running(&self) -> Vec<i32> {
-        let mut by_parent = by_parent();
+        let mut by_parent = self.by_parent();
         let mut parents = vec![getpid().as_raw_pid()];
         let mut running = Vec::new();
         while let Some(parent) = parents.pop() {
@@ -90,22 +97,18 @@ impl Descendants {
         }
         running
     }
-}
 
-/// All processes of the machine, by the id of their parent.
-fn by_parent() -> BTreeMap<i32, Vec<Process>> {
-    let read = |id: i32| {
-        let stat = fs::read(format!("/proc/{id}/stat")).ok()?;
-        let stat = String::from_utf8_lossy(&stat);
-        // The name of the program comes before, and may have any character.
-        let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
-        let is_zombie = fields.next()? == "Z";
-        Some((fields.next()?.parse().ok()?, Process { id, is_zombie }))
-    };
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut processes = BTreeMap::<i32, Vec<Process>>::new();
-    for (parent, process) in entries.filter_map(|entry| read(entry.file_name().to_str()?.parse().ok()?)) {
-        processes.entry(parent).or_default().push(process);
+    fn children(&self) -> Vec<Process> {
+        self.by_parent().remove(&getpid().as_raw_pid()).unwrap_or_default()
     }
-    processes
+
+    /// All processes of the machine, by the id of their parent.
+    fn by_parent(&self) -> BTreeMap<i32, Vec<Process>> {
+        let all = if has_proc() { listing::from_proc() } else { listing::from_ps(&self.variable) };
+        let mut processes = BTreeMap::<i32, Vec<Process>>::new();
+        for process in all {
+            processes.entry(process.parent).or_default().push(process);
+        }
+        processes
+    }
 }

@@ -35,21 +35,26 @@ pub(crate) fn provide(config: &mut Config) -> Result<(), Failure> {
 }
 
 pub(crate) fn raise_limit() {
-    let mut limit = getrlimit(Resource::Nofile);
-    let wanted = if cfg!(target_os = "macos") { limit_on_macos(&limit) } else { limit.maximum };
-    if limit.current != wanted {
-        limit.current = wanted;
-        if let Err(error) = setrlimit(Resource::Nofile, limit) {
-            tracing::warn!(%error, "cannot raise the limit of open files");
+    let limit = getrlimit(Resource::Nofile);
+    let mut refusal = None;
+    for wanted in higher_limits(&limit) {
+        match setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit }) {
+            Ok(()) => return,
+            Err(error) => refusal = Some(error),
         }
+    }
+    if let Some(error) = refusal {
+        tracing::warn!(%error, "cannot raise the limit of open files");
     }
 }
 
-/// The hard limit of macOS is infinite, but it refuses a soft limit above `OPEN_MAX`. A higher limit that is set already stays.
-fn limit_on_macos(limit: &Rlimit) -> Option<u64> {
-    const OPEN_MAX: u64 = 10_240;
-    let allowed = limit.maximum.map_or(OPEN_MAX, |maximum| maximum.min(OPEN_MAX));
-    limit.current.map(|current| current.max(allowed))
+/// The soft limits to try, the highest first. The hard limit of macOS is infinite, but what it accepts depends on its version.
+fn higher_limits(limit: &Rlimit) -> Vec<u64> {
+    const OF_MACOS: [u64; 2] = [24_576, 10_240];
+    let mut limits = Vec::from_iter(limit.maximum);
+    limits.extend(OF_MACOS.into_iter().filter(|known| limit.maximum.is_none_or(|maximum| *known < maximum)));
+    limits.retain(|wanted| limit.current.is_some_and(|current| current < *wanted));
+    limits
 }
 
 const WAY_OUT: &str = "raise it (LimitNOFILE of systemd, `ulimit -n` of a shell)";
@@ -65,11 +70,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn on_macos_the_limit_is_raised_to_what_the_system_accepts_and_never_lowered() {
-        let raised = |current, maximum| limit_on_macos(&Rlimit { current: Some(current), maximum });
-        assert_eq!(raised(256, None), Some(10_240));
-        assert_eq!(raised(256, Some(1_024)), Some(1_024));
-        assert_eq!(raised(65_536, None), Some(65_536));
+    fn the_limit_is_raised_to_what_the_system_accepts_and_never_lowered() {
+        let tried = |current, maximum| higher_limits(&Rlimit { current: Some(current), maximum });
+        assert_eq!(tried(256, None), [24_576, 10_240]);
+        assert_eq!(tried(256, Some(1_024)), [1_024]);
+        assert_eq!(tried(1_024, Some(524_288)), [524_288, 24_576, 10_240]);
+        assert!(tried(65_536, None).is_empty());
     }
 
     #[test]

@@ -15,7 +15,7 @@ fn is_empty(folder: &TempDir) -> bool {
     fs::read_dir(folder).unwrap().next().is_none()
 }
 
-fn is_running(process: &str) -> bool {
+pub(super) fn is_running(process: &str) -> bool {
     fs::read_to_string(format!("/proc/{}/stat", process.trim())).is_ok_and(|stat| !stat.contains(") Z "))
 }
 

@@ -1,6 +1,4 @@
 //! The user's command as a process: its signals, its exit code, and the processes that it leaves behind.
-//!
-//! It stays in this process group, so that it can read the terminal, and job control works as without `dev run`.
 
 use std::fs::File;
 use std::io;
@@ -9,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::select_all;
-use rustix::process::{Pid, Signal, getpgrp, kill_process};
+use rustix::process::{Pid, Signal, getpgrp, kill_process, kill_process_group, test_kill_process_group};
 use rustix::termios::tcgetpgrp;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, Command};
@@ -17,7 +15,7 @@ use tokio::signal::unix::{self, SignalKind};
 use tokio::time::{sleep, timeout};
 
 use super::control;
-use crate::processes::{Descendants, KILL_BY_VARIABLE, id_of, is_hangup_ignored, watchdog};
+use crate::processes::{Descendants, KILL_BY_VARIABLE, has_proc, id_of, is_hangup_ignored, watchdog};
 
 /// How long the command has for its own cleanup after a signal. With the next one, it stays below Docker's 10 seconds.
 const INTERRUPT_GRACE: Duration = Duration::from_secs(5);
@@ -27,19 +25,35 @@ const TERMINATION_GRACE: Duration = Duration::from_secs(2);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+const TERMINAL: &str = "/dev/tty";
+
 pub(super) struct UserCommand {
     id: Pid,
     process: Child,
+    group: Group,
     descendants: Descendants,
 }
 
+/// The process group of the command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Group {
+    /// That of this process, so that the command can read the terminal, and job control works as without `dev run`.
+    Shared,
+    /// Without `/proc`, this is the surest way to reach its orphans. It is used only if there is no terminal, as in CI.
+    Own,
+}
+
 impl UserCommand {
-    pub(super) async fn spawn(mut command: Command, watchdog: &mut Watchdog) -> io::Result<Self> {
-        let descendants = Descendants::from_now();
+    pub(super) async fn spawn(mut command: Command, run_name: &str, watchdog: &mut Watchdog) -> io::Result<Self> {
+        let descendants = Descendants::from_now(control::VARIABLE, run_name);
+        let group = if has_proc() || File::open(TERMINAL).is_ok() { Group::Shared } else { Group::Own };
+        if group == Group::Own {
+            command.process_group(0);
+        }
         let process = command.spawn()?;
         let id = id_of(&process);
-        watchdog.watch(id).await;
-        Ok(Self { id, process, descendants })
+        watchdog.watch(id, group).await;
+        Ok(Self { id, process, group, descendants })
     }
 
     /// Waits for the command, ends all processes that it has left, and returns its exit code.
@@ -63,24 +77,42 @@ impl UserCommand {
     }
 
     async fn terminate(&mut self) {
-        self.signal(Signal::TERM);
-        self.descendants.signal_except(self.id, Signal::TERM);
+        self.signal_all(Signal::TERM);
         let ended = async {
             let _ = self.process.wait().await;
-            while self.descendants.are_running() {
+            while self.are_others_running() {
                 sleep(POLL_INTERVAL).await;
             }
         };
         let _ = timeout(TERMINATION_GRACE, ended).await;
-        self.signal(Signal::KILL);
         let killed = async {
             // A process may start another one before the signal reaches it.
-            while self.descendants.signal_except(self.id, Signal::KILL) {
+            while self.signal_all(Signal::KILL) {
                 sleep(POLL_INTERVAL).await;
             }
         };
         let _ = timeout(TERMINATION_GRACE, killed).await;
         self.descendants.reap(self.id);
+    }
+
+    fn are_others_running(&self) -> bool {
+        self.descendants.are_running() || (self.group == Group::Own && test_kill_process_group(self.id).is_ok())
+    }
+
+    /// Sends a signal to the command and its processes. Returns whether some of them had to be found one by one.
+    fn signal_all(&self, signal: Signal) -> bool {
+        match self.group {
+            Group::Shared => {
+                self.signal(signal);
+                self.descendants.signal_except(self.id, signal)
+            }
+            Group::Own => {
+                // These come first, because they are harder to find once their parents have ended.
+                let has_found_some = self.descendants.signal_outside(self.id, signal);
+                let _ = kill_process_group(self.id, signal);
+                has_found_some
+            }
+        }
     }
 
     fn signal(&self, signal: Signal) {
@@ -93,7 +125,7 @@ impl UserCommand {
 
 /// A terminal sends Ctrl-C to its whole foreground group, and so to the command too. Test runners skip their cleanup if they get it twice.
 fn is_from_terminal(signal: Signal) -> bool {
-    signal == Signal::INT && File::open("/dev/tty").is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()))
+    signal == Signal::INT && File::open(TERMINAL).is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()))
 }
 
 /// The exit code that a shell reports for a process that a signal has ended.
@@ -125,15 +157,16 @@ pub(super) struct Watchdog(Option<Child>);
 
 impl Watchdog {
     pub(super) fn start(run_name: &str, folder: &Path) -> Self {
-        let script = format!("[ -z \"$line\" ] || kill -s KILL \"$line\"\nrm -rf -- \"$2\"\n{KILL_BY_VARIABLE}");
-        let variable = format!("{}={run_name}", control::VARIABLE);
-        Self(watchdog(&script).arg(variable).arg(folder).process_group(0).spawn().ok())
+        let script = format!("[ -z \"$line\" ] || kill -KILL \"$line\"\nrm -rf -- \"$3\"\n{KILL_BY_VARIABLE}");
+        Self(watchdog(&script).args([control::VARIABLE, run_name]).arg(folder).process_group(0).spawn().ok())
     }
 
-    async fn watch(&mut self, command: Pid) {
+    async fn watch(&mut self, command: Pid, group: Group) {
+        // For `kill`, a negative id means the whole group.
+        let target = if group == Group::Own { -command.as_raw_pid() } else { command.as_raw_pid() };
         if let Some(input) = self.0.as_mut().and_then(|shell| shell.stdin.as_mut()) {
             // Without a line break, so that the shell keeps waiting.
-            let _ = input.write_all(command.as_raw_pid().to_string().as_bytes()).await;
+            let _ = input.write_all(target.to_string().as_bytes()).await;
         }
     }
 

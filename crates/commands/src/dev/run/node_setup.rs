@@ -64,15 +64,18 @@ impl Setup {
 /// A loopback port that belongs to a node, even while the node is stopped.
 pub(super) struct Port {
     pub(super) address: SocketAddr,
-    /// A socket that is bound and does not listen. Linux refuses its connections, and does not hand its port out as a free one.
-    /// BSD and macOS would let the connections time out.
-    _reservation: Option<TcpSocket>,
+    /// Both ends of an idle connection to the port. While it exists, the system does not hand the port out as a free one, and refuses
+    /// new connections unless the node listens. With a socket that is only bound, macOS would let them time out.
+    _reservation: [std::net::TcpStream; 2],
 }
 
 impl Port {
     pub(super) fn reserve() -> io::Result<Self> {
-        let socket = bind((Ipv4Addr::LOCALHOST, 0).into())?;
-        Ok(Self { address: socket.local_addr()?, _reservation: cfg!(target_os = "linux").then_some(socket) })
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let address = listener.local_addr()?;
+        let caller = std::net::TcpStream::connect(address)?;
+        let (accepted, _) = listener.accept()?;
+        Ok(Self { address, _reservation: [caller, accepted] })
     }
 
     fn listen(&self) -> anyhow::Result<TcpListener> {
@@ -127,5 +130,26 @@ impl Listener for GatedListener {
                 }
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_port_of_a_stopped_node_is_taken_and_refuses_connections() {
+        let port = Port::reserve().unwrap();
+        let taken = TcpSocket::new_v4().unwrap().bind(port.address).unwrap_err();
+        assert_eq!(taken.kind(), io::ErrorKind::AddrInUse);
+        // A process that another test is starting may hold the first listener for a moment.
+        let is_refused = || {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            std::net::TcpStream::connect(port.address)
+                .is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
+        };
+        assert!((0..500).any(|_| is_refused()));
+        let _listener = port.listen().unwrap();
+        assert!(!is_refused());
     }
 }

@@ -53,9 +53,8 @@ impl ProcessGroup {
         })?;
         let build = format!("{:016x}", RandomState::new().hash_one(0));
         // It starts before the build, so that no moment is unwatched. A build works without watchdogs, as in an image that has no shell.
-        let variable = format!("{BUILD_VARIABLE}={build}");
-        let variable_watchdog = watchdog(KILL_BY_VARIABLE).arg(variable).process_group(0).spawn().ok();
-        let mut descendants = Descendants::from_now();
+        let variable_watchdog = watchdog(KILL_BY_VARIABLE).args([BUILD_VARIABLE, &build]).process_group(0).spawn().ok();
+        let mut descendants = Descendants::from_now(BUILD_VARIABLE, &build);
         command.env(BUILD_VARIABLE, &build).process_group(0);
         let leader = command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
         let id = id_of(&leader);
