@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-const BINARY =
+export const BINARY =
   process.env.PLIMSOLL_TEST_BINARY ?? fileURLToPath(new URL("../../../../target/debug/plimsoll", import.meta.url));
 
 export const TOKEN = "secret-of-the-tests-of-the-client";
