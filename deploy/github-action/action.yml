@@ -9,6 +9,10 @@ inputs:
     description: The URL of a node, or of several with commas between them. The default is the variable PLIMSOLL_URL.
   token:
     description: The API token. The default is the file that the variable PLIMSOLL_TOKEN_FILE names, or else the variable PLIMSOLL_TOKEN.
+  releases:
+    description: >-
+      The URL below which the files of releases are, for a runner on which the nodes' own program does not run. The default is the variable
+      PLIMSOLL_RELEASES, or else the releases of the repository from which this action is used.
   path:
     description: For `push` and `pull`, the folder.
   package:
@@ -71,6 +75,8 @@ runs:
         INPUT_COMMAND: ${{ inputs.command }}
         INPUT_URL: ${{ inputs.url }}
         INPUT_TOKEN: ${{ inputs.token }}
+        INPUT_RELEASES: ${{ inputs.releases }}
+        ACTION_REPOSITORY: ${{ github.action_repository }}
         INPUT_PATH: ${{ inputs.path }}
         INPUT_PACKAGE: ${{ inputs.package }}
         INPUT_NAME: ${{ inputs.name }}

@@ -2,7 +2,8 @@
 # Usage: fetch-plimsoll.sh FOLDER
 #
 # Downloads the program that the nodes in PLIMSOLL_URL run as FOLDER/plimsoll, with the token in the file PLIMSOLL_TOKEN_FILE, or else
-# in PLIMSOLL_TOKEN. It needs only curl and sha256sum, and works in any CI system. The exit codes are those of plimsoll.
+# in PLIMSOLL_TOKEN. If their program does not run here, it takes that of the same release from the URL in PLIMSOLL_RELEASES.
+# It needs curl, tar, and sha256sum or shasum, and works in any CI system. The exit codes are those of plimsoll.
 set -euf
 
 say() {
@@ -12,6 +13,14 @@ say() {
 usage() {
     say "$1"
     exit 2
+}
+
+sha256() {
+    if command -v sha256sum >/dev/null; then
+        sha256sum <"$1" | cut -d ' ' -f 1
+    else
+        shasum -a 256 <"$1" | cut -d ' ' -f 1
+    fi
 }
 
 # The `detail` of a problem document. The error page of a reverse proxy has none.
@@ -58,13 +67,13 @@ fetch() {
         say "$1 answered $status$(detail)"
         case $status in
             401 | 403) return 2 ;;
-            404) return 5 ;;
+            404) unsuited_node=$1 && return 5 ;;
             408 | 429 | 5??) return 3 ;;
             *) return 1 ;;
         esac
     fi
     expected=$(tr -d ' \r' <"$download/headers" | tr '[:upper:]' '[:lower:]' | sed -n 's/^plimsoll-sha256://p')
-    actual=$(sha256sum <"$download/plimsoll" | cut -d ' ' -f 1)
+    actual=$(sha256 "$download/plimsoll")
     if [ -z "$expected" ] || [ "$actual" != "$expected" ]; then
         say "the download from $1 has the digest $actual, but its header Plimsoll-Sha256 is ${expected:-missing}"
         return 1
@@ -72,15 +81,73 @@ fetch() {
     chmod +x "$download/plimsoll"
     if ! version=$("$download/plimsoll" --version); then
         say "the program of $1 does not start here. It needs glibc, in the version of the node or newer: Alpine has none"
+        unsuited_node=$1
         return 1
     fi
     say "$version from $1"
+}
+
+# This machine as the archives of a release name it. Those for Linux are static, so they need no C library.
+platform() {
+    case $(uname -s)-$(uname -m) in
+        Linux-x86_64) echo linux-x86_64-musl ;;
+        Linux-aarch64 | Linux-arm64) echo linux-aarch64-musl ;;
+        Darwin-x86_64) echo macos-x86_64 ;;
+        Darwin-arm64) echo macos-aarch64 ;;
+        *) return 1 ;;
+    esac
+}
+
+# Saves a URL as a file in the folder of the download, or says why not and returns an exit code. It never sends the token.
+save() {
+    status=$(curl --silent --show-error --globoff --location --connect-timeout 10 --speed-limit 1024 --speed-time 60 \
+        --output "$download/$2" --write-out '%{http_code}' --url "$1") || case $? in
+        1 | 3) say "$1 is not a URL" && return 2 ;;
+        60 | 77) say "$1 has a certificate that is not trusted. For a private CA, set SSL_CERT_FILE" && return 1 ;;
+        *) say "the download of $1 failed" && return 3 ;;
+    esac
+    [ "$status" != 200 ] || return 0
+    say "$1 answered $status"
+    case $status in
+        408 | 429 | 5??) return 3 ;;
+        *) return 5 ;;
+    esac
+}
+
+# As `fetch`, but from the files of the release that a node runs.
+fetch_release() {
+    if ! platform=$(platform); then
+        say "no release has a program for $(uname -s) on $(uname -m). On Windows, run this job in WSL. Elsewhere, build it with cargo"
+        return 5
+    fi
+    save "$1/healthz" health || return
+    release=$(LC_ALL=C sed -nE 's/.*"version": *"([0-9][0-9A-Za-z.+-]*)".*/\1/p' "$download/health")
+    [ -n "$release" ] || { say "$1/healthz does not name a version: check that this is the URL of a node" && return 5; }
+    name=plimsoll-$release-$platform
+    advice="Set PLIMSOLL_RELEASES to a URL below which v$release/$name.tar.gz and v$release/SHA256SUMS can be downloaded"
+    advice="$advice, such as https://github.com/OWNER/REPOSITORY/releases/download. Releases have that archive from 0.1.9 on"
+    [ -n "${PLIMSOLL_RELEASES:-}" ] || { say "no node has a program that runs here. $advice" && return 5; }
+    files=${PLIMSOLL_RELEASES%/}/v$release
+    for file in SHA256SUMS "$name.tar.gz"; do
+        save "$files/$file" "$file" || { failure=$? && say "$advice" && return "$failure"; }
+    done
+    expected=$(tr -d '\r' <"$download/SHA256SUMS" | sed -n "s/ [ *]$name.tar.gz\$//p")
+    actual=$(sha256 "$download/$name.tar.gz")
+    if [ -z "$expected" ] || [ "$actual" != "$expected" ]; then
+        say "$files/$name.tar.gz has the digest $actual, but its line in SHA256SUMS is ${expected:-missing}"
+        return 1
+    fi
+    tar -xzOf - "$name/plimsoll" <"$download/$name.tar.gz" >"$download/plimsoll" || { say "cannot unpack $name.tar.gz" && return 1; }
+    chmod +x "$download/plimsoll"
+    version=$("$download/plimsoll" --version) || { say "the program in $name.tar.gz does not start here" && return 1; }
+    say "$version from $files"
 }
 
 [ $# = 1 ] || usage "give the folder for the program as the only argument"
 nodes=$(printf %s "${PLIMSOLL_URL:-}" | tr , ' ')
 case $nodes in *[![:space:]]*) ;; *) usage "PLIMSOLL_URL is empty: set it to the URL of a node, or to several with commas between them" ;; esac
 command -v curl >/dev/null || usage "curl is not installed"
+command -v sha256sum >/dev/null || command -v shasum >/dev/null || usage "neither sha256sum nor shasum is installed"
 
 mkdir -p "$1"
 download=$(mktemp -d "$1/download.XXXXXX")
@@ -88,6 +155,7 @@ trap 'rm -rf "$download"' EXIT
 
 # Another node may be up, or run on another system. If all fail, a refusal says more than a node that is down.
 code=3
+unsuited_node=
 for node in $nodes; do
     read_token
     if fetch "${node%/}"; then
@@ -98,4 +166,11 @@ for node in $nodes; do
         [ "$failure" = 3 ] || code=$failure
     fi
 done
-exit "$code"
+[ -n "$unsuited_node" ] || exit "$code"
+fetch_release "$unsuited_node" || {
+    failure=$?
+    # If there is no release to take, the failure of the node stands.
+    [ "$failure" = 5 ] || code=$failure
+    exit "$code"
+}
+mv -f "$download/plimsoll" "$1/plimsoll"

@@ -43,7 +43,8 @@ output() {
     echo "$1=$2" | tee -a "$GITHUB_OUTPUT"
 }
 
-operands=()
+# It is never empty, because the bash 3.2 of macOS takes an empty array for an unset variable.
+operands=(--)
 case $INPUT_COMMAND in
     install) ;;
     push)
@@ -89,13 +90,18 @@ if [[ $INPUT_TOKEN ]]; then
     export PLIMSOLL_TOKEN=$INPUT_TOKEN
     unset PLIMSOLL_TOKEN_FILE
 fi
+export PLIMSOLL_RELEASES=${INPUT_RELEASES:-${PLIMSOLL_RELEASES:-}}
+# The variable is empty for a copy of the action in the job's own repository.
+if [[ -z $PLIMSOLL_RELEASES && $ACTION_REPOSITORY ]]; then
+    PLIMSOLL_RELEASES=$GITHUB_SERVER_URL/$ACTION_REPOSITORY/releases/download
+fi
 # The runner empties RUNNER_TEMP for each job, so a job downloads once from each cluster.
-folder=$RUNNER_TEMP/plimsoll-$(sha256sum <<<"$PLIMSOLL_URL" | cut -c 1-16)
+folder=$RUNNER_TEMP/plimsoll-$(cksum <<<"$PLIMSOLL_URL" | cut -d ' ' -f 1)
 [[ -x $folder/plimsoll ]] || sh "$GITHUB_ACTION_PATH/fetch-plimsoll.sh" "$folder"
 echo "$folder" >>"$GITHUB_PATH"
 [[ $INPUT_COMMAND != install ]] || exit 0
 
-answer=$("$folder/plimsoll" "${options[@]}" -- "${operands[@]}")
+answer=$("$folder/plimsoll" "${options[@]}" "${operands[@]}")
 case $INPUT_COMMAND in
     push)
         output id "${answer% *}"

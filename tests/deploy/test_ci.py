@@ -28,7 +28,7 @@ READER = "token-of-a-job-that-only-reads"
 BUILD = "https://git.example/acme/web/actions/runs/7"
 EXTERNAL = "web/external"
 COREUTILS = ["cat", "chmod", "cut", "head", "mkdir", "mktemp", "mv", "rm", "sha256sum", "tee", "touch", "tr", "uname"]
-TOOLS = [*COREUTILS, "bash", "curl", "git", "jq", "make", "sed", "sh", "tar"]
+TOOLS = [*COREUTILS, "bash", "cksum", "curl", "git", "gzip", "jq", "make", "sed", "sh", "tar"]
 
 MAKEFILE = """site:
 \tmkdir site
@@ -109,7 +109,11 @@ class Job:
         git(self.workspace, "checkout", "-q", project.pushed)
         self.variables = {"PATH": str(folder / "bin"), "HOME": str(folder), **variables}
         self.context = {"github.repository": "acme/web", "github.sha": project.pushed, "secrets.PLIMSOLL_TOKEN": TOKEN}
-        self.context |= {"github.server_url": "https://git.example", "github.run_id": "7"}
+        self.context |= {
+            "github.server_url": "https://git.example",
+            "github.run_id": "7",
+            "github.action_repository": "",
+        }
 
     def run(self, *command, **variables):
         options = {"capture_output": True, "text": True, "timeout": PATIENCE_S, "stdin": subprocess.DEVNULL}
@@ -124,7 +128,7 @@ class Job:
         action = yaml.safe_load((folder / "action.yml").read_text())
         assert set(inputs) <= set(action["inputs"])
         defaults = {name: expand(input.get("default", ""), self.context) for name, input in action["inputs"].items()}
-        context = {f"inputs.{name}": value for name, value in (defaults | inputs).items()}
+        context = self.context | {f"inputs.{name}": value for name, value in (defaults | inputs).items()}
         (step,) = action["runs"]["steps"]
         assert step["shell"] == "bash"
         assert "${{" not in step["run"], "an input would be read as shell code"
