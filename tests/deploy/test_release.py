@@ -26,6 +26,7 @@ TAG = f"v{VERSION}"
 NODE, SIMULATOR = (f"{name}-{VERSION}-linux-{platform.machine()}" for name in ["plimsoll", "plimsoll-sim"])
 CHART, NPM = "deploy/helm/Chart.yaml", "crates/client/npm"
 VERSIONED = ["Cargo.toml", CHART, f"{NPM}/package.json", f"{NPM}/package-lock.json"]
+OF_NPM = ["README.md", ".gitignore", "cli/README.md", "cli/package.json", "cli/plimsoll.js", "scripts/pack-cli.js"]
 PAGES = ["docs/start.md", "docs/operate/install.md", "docs/guides/simulation.md", "sim/SCENARIOS.md"]
 
 PROGRAM = """
@@ -44,7 +45,7 @@ STAND_INS = {
             eval "$DURING_BUILD"
             printf '{"executable": null}\\n{"executable": "%s"}\\n' "$HOME/$6" ;;
     esac""",
-    "npm": f'[ "$1" = ci ] || {{ for last; do :; done; ls > "$last/plimsoll-client-{VERSION}.tgz"; }}',
+    "npm": f'[ "$1" != pack ] || {{ for last; do :; done; ls > "$last/plimsoll-client-{VERSION}.tgz"; }}',
     "dpkg-shlibdeps": "echo shlibs:Depends=libc6",
     "getconf": "echo glibc 2.36",
 }
@@ -108,7 +109,7 @@ def template(tmp_path_factory):
     need("cc", "dpkg-deb", "jq", "readelf", "unzip")
     builder = Builder(tmp_path_factory.mktemp("template"))
     shutil.copytree(ROOT / "deploy", builder.clone / "deploy")
-    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", "UPGRADING.md", f"{NPM}/README.md", f"{NPM}/.gitignore"]:
+    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", "UPGRADING.md", *(f"{NPM}/{name}" for name in OF_NPM)]:
         write(builder.clone / name, (ROOT / name).read_text().replace(WORKSPACE["version"], VERSION))
     write(builder.clone / "CHANGELOG.md", f"## {VERSION}\n")
     git(builder.clone, "init", "-q", "--template=")
@@ -293,6 +294,21 @@ def test_a_cancelled_build_leaves_nothing_behind(builder):
     assert os.listdir(builder.out.parent) == []
 
 
-def test_the_workflow_builds_on_debian_12_with_the_toolchain_of_the_workspace():
-    workflow = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())
-    assert workflow["jobs"]["build"]["container"] == f"rust:{WORKSPACE['rust-version']}-bookworm"
+def test_the_chart_and_the_client_name_where_they_are_published(builder):
+    builder.stand_in("npm", f'[ "$1" != pkg ] || echo "$*" > "$HOME/settings"\n{STAND_INS["npm"]}')
+    builder.build("--image", "registry.example/acme/plimsoll", "--repository", "https://git.example/acme/plimsoll")
+    values = subprocess.check_output(["helm", "show", "values", builder.out / f"plimsoll-{VERSION}.tgz"], text=True)
+    assert yaml.safe_load(values)["image"]["repository"] == "registry.example/acme/plimsoll"
+    assert "no published image" not in values
+    assert "repository.url=git+https://git.example/acme/plimsoll.git" in (builder.home / "settings").read_text()
+
+
+def test_the_workflows_use_debian_12_and_the_toolchain_of_the_workspace():
+    for file in (ROOT / ".github/workflows").iterdir():
+        for name, job in yaml.safe_load(file.read_text())["jobs"].items():
+            toolchain = job.get("env", {}).get("RUSTUP_TOOLCHAIN", WORKSPACE["rust-version"])
+            assert toolchain == WORKSPACE["rust-version"], name
+            if container := job.get("container"):
+                image = container if isinstance(container, str) else container["image"]
+                assert image == f"rust:{toolchain}-bookworm", name
+    assert "container" in yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]["build"]

@@ -1,4 +1,4 @@
-//! Lints the scripts in `deploy`, and runs the tests of what is there: they need YAML, Helm and Prometheus, and are in `tests/deploy`.
+//! Lints the scripts in `deploy` and `.ci`, and runs the tests of what is there: they need YAML, Helm and Prometheus, and are in `tests/deploy`.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -19,6 +19,9 @@ const REGIONS: &str = "tests/deploy/long_regions.py";
 /// Like [`REGIONS`], it runs only if it is named.
 const KUBERNETES: &str = "tests/deploy/long_kubernetes.py";
 
+/// Like [`REGIONS`], it runs only if it is named.
+const PLATFORMS: &str = "tests/deploy/long_platforms.py";
+
 /// The programs that real kubelets and their pods need, with their Debian packages.
 const LAB_PROGRAMS: [(&str, &str); 9] = [
     ("containerd", "containerd"),
@@ -33,7 +36,8 @@ const LAB_PROGRAMS: [(&str, &str); 9] = [
 ];
 
 /// The programs that the tests run, with their Debian packages.
-const PROGRAMS: [(&str, &str); 17] = [
+const PROGRAMS: [(&str, &str); 19] = [
+    ("file", "file"),
     ("fuser", "psmisc"),
     ("shellcheck", "shellcheck"),
     ("prometheus", "prometheus"),
@@ -43,6 +47,7 @@ const PROGRAMS: [(&str, &str); 17] = [
     ("ip", "iproute2"),
     ("jq", "jq"),
     ("make", "make"),
+    ("npm", "npm"),
     ("openssl", "openssl"),
     ("pgrep", "procps"),
     ("systemd-analyze", "systemd"),
@@ -60,7 +65,7 @@ const PROGRAMS: [(&str, &str); 17] = [
 pub(crate) fn check(program: &Path, depth: Depth) -> Result<(), Trouble> {
     tools::programs(&PROGRAMS)?;
     let (python, path) = (tools::deployment_tests()?, tools::path_with_helm()?);
-    let scripts = "git grep --untracked -lE '^#!.*sh$' deploy tests/deploy | xargs shellcheck";
+    let scripts = "git grep --untracked -lE '^#!.*sh$' .ci deploy tests/deploy | xargs shellcheck";
     run(Command::new("sh").args(["-c", scripts]).current_dir(root()))?;
     run(tools::actionlint()?.current_dir(root()))?;
     run(python.program("ruff").args(["check", "--no-cache", TESTS]).current_dir(root()))?;
@@ -88,6 +93,17 @@ pub(crate) fn check_regions(program: &Path) -> Result<(), Trouble> {
 pub(crate) fn check_kubernetes(program: &Path) -> Result<(), Trouble> {
     tools::programs(&LAB_PROGRAMS)?;
     run_with_kubernetes(KUBERNETES, program)
+}
+
+/// Runs the static programs without glibc, under emulation, and in one cluster with `native`.
+pub(crate) fn check_static_programs(native: &Path, x86_64: &Path, aarch64: &Path) -> Result<(), Trouble> {
+    if !tools::is_root() {
+        return Err(Trouble::NotRun("a root without glibc needs root".to_owned()));
+    }
+    tools::programs(&[("qemu-aarch64-static", "qemu-user-static"), ("busybox", "busybox-static"), ("zsh", "zsh")])?;
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let mut pytest = pytest(&tools::deployment_tests()?, PLATFORMS, &path, native);
+    run(pytest.env("PLIMSOLL_TEST_STATIC_X86_64", x86_64).env("PLIMSOLL_TEST_STATIC_AARCH64", aarch64))
 }
 
 /// All tests of such a file are skipped if their cluster cannot run here, and pytest then exits with 0.

@@ -4,6 +4,7 @@
 
 #![expect(clippy::print_stdout, reason = "these are programs for a terminal")]
 
+mod cross;
 mod deployments;
 pub mod lints;
 mod long_tests;

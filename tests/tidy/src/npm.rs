@@ -10,14 +10,25 @@ use crate::{Trouble, root, run, tools};
 /// What developers have made there.
 const MADE: [&str; 3] = ["node_modules", "dist", "generated"];
 
+const CLIENT: &str = "crates/client/npm";
+
+/// The types of its calls come from the API.
+const READ_BY_CLIENT: [&str; 2] = ["docs/openapi.json", "LICENSE"];
+
 /// Checks the client for browsers and Node.js: its lints, its types, what users install, and its tests.
 ///
 /// # Errors
 /// [`Trouble::NotRun`] without npm, its registry, a browser or nginx; [`Trouble::Failed`], with what was found above it.
 pub(crate) fn check_client(program: &Path) -> Result<(), Trouble> {
     tools::programs(&[("/usr/sbin/nginx", "nginx-light")])?;
-    // The types of its calls come from the API.
-    check("crates/client/npm", &["docs/openapi.json", "LICENSE"], &["lint", "build", "lint:package", "test"], program)
+    check(CLIENT, &READ_BY_CLIENT, &["lint", "build", "lint:package", "test"], program)
+}
+
+/// Packs this program for npm, installs it into an empty project, and runs the tests of the example there.
+pub(crate) fn check_packed_program(program: &Path) -> Result<(), Trouble> {
+    // The step for the client may be using the usual copy.
+    let copy = tools::target().join("cross/npm");
+    check_in(&copy, CLIENT, &READ_BY_CLIENT, &["build", "test:packed"], program)
 }
 
 /// Lints the console's script and stylesheet, and runs its tests in Chromium.
@@ -30,11 +41,14 @@ pub(crate) fn check_console(program: &Path) -> Result<(), Trouble> {
 
 /// Runs scripts in a copy of a package and of the `others` that it reads, so that nothing is written beside the source.
 fn check(package: &str, others: &[&str], scripts: &[&str], program: &Path) -> Result<(), Trouble> {
+    check_in(&tools::target().join("npm"), package, others, scripts, program)
+}
+
+fn check_in(copy: &Path, package: &str, others: &[&str], scripts: &[&str], program: &Path) -> Result<(), Trouble> {
     tools::programs(&[("npm", "npm"), ("chromium", "chromium")])?;
-    let copy = tools::target().join("npm");
     for path in others.iter().chain([&package]) {
         let (from, to) = (root().join(path), copy.join(path));
-        let copied = fs::create_dir_all(to.parent().unwrap_or(&copy))
+        let copied = fs::create_dir_all(to.parent().unwrap_or(copy))
             .and_then(|()| if from.is_dir() { replace(&from, &to) } else { fs::copy(&from, &to).map(drop) });
         copied.map_err(|error| Trouble::Failed(format!("{path} cannot be copied: {error}")))?;
     }

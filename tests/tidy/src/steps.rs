@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use crate::{
-    Depth, Trouble, cargo, deployments, lints, macos, manifests, npm, run, rust_tests, schema_fuzz, simulation, tools,
+    Depth, Trouble, cargo, cross, deployments, lints, macos, manifests, npm, run, rust_tests, schema_fuzz, simulation,
+    tools,
 };
 
 /// The step that builds the programs and tests that later steps run.
@@ -64,7 +65,7 @@ impl Step {
 }
 
 /// All steps, in their order within each lane.
-pub static STEPS: [Step; 22] = [
+pub static STEPS: [Step; 23] = [
     Step::new(Lane::First, "test", "`cargo test`, with larger sizes", rust_tests::quick),
     // It replaces the programs in the target folder, so it comes before the build.
     Step::new(Lane::First, "plain-test", "`cargo test` as the README runs it", rust_tests::plain).long(),
@@ -81,6 +82,9 @@ pub static STEPS: [Step; 22] = [
     Step::new(Lane::Computing, "docs", "rustdoc", documentation).long(),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
     Step::new(Lane::Computing, "macos", "the workspace and its tests compile for macOS", macos::check).long(),
+    Step::new(Lane::Computing, "cross", "the static programs for x86-64 and ARM work", |_| cross::check(&program()))
+        .after_build()
+        .long(),
     Step::new(
         Lane::Computing,
         "planted",

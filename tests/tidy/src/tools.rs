@@ -21,6 +21,12 @@ const KUBERNETES: [&str; 5] =
 /// A toolchain with the standard library for macOS, and a C compiler for it.
 const MACOS: [&str; 3] = ["rust=1.96", "rust-std-aarch64-apple-darwin=1.96", "zig=0.15"];
 
+/// A toolchain that can build its standard library for another target.
+const CROSS: [&str; 2] = ["rust=1.95", "rust-src=1.95"];
+
+/// A C compiler and a linker for musl.
+const ZIGBUILD: [&str; 2] = ["cargo-zigbuild==0.24.1", "ziglang==0.15.2"];
+
 /// The version of schemathesis the checks are written for.
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
@@ -189,6 +195,21 @@ pub fn path_with_macos_toolchain() -> Result<OsString, Trouble> {
     let mut path = prefix.join("bin").into_os_string();
     path.extend([OsStr::new(":"), &env::var_os("PATH").unwrap_or_default()]);
     Ok(path)
+}
+
+/// A `cargo-zigbuild` whose `PATH` begins with the toolchains that it needs.
+pub(crate) fn cargo_zigbuild() -> Result<Command, Trouble> {
+    let prefix = folder().join("cross");
+    if !prefix.join("bin/cargo").exists() {
+        from_conda_forge(&CROSS, &prefix)
+            .map_err(|_| Trouble::NotRun("micromamba cannot install the toolchain for cross builds".into()))?;
+    }
+    let python = Python::with("zigbuild", &ZIGBUILD)?;
+    let mut path = prefix.join("bin").into_os_string();
+    path.extend([OsStr::new(":"), &env::var_os("PATH").unwrap_or_default()]);
+    let mut command = python.program("cargo-zigbuild");
+    command.env("PATH", path).env("CARGO_ZIGBUILD_PYTHON_PATH", python.0.join("bin/python3"));
+    Ok(command)
 }
 
 /// The program `gitea` of conda-forge; `None` where it cannot be installed.

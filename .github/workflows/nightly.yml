@@ -1,0 +1,57 @@
+# Runs the checks that are too slow for a pull request. See docs/internals/contributing.md.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    # It needs more disk space than a standard runner promises.
+    runs-on: ${{ vars.LARGE_RUNNER || 'ubuntu-24.04' }}
+    container:
+      image: rust:1.95-bookworm
+      # The tests mount disks, create network namespaces, and leave orphans that must be reaped.
+      options: --privileged --init
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: .ci/prepare
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: cargo verify --long
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: logs
+          path: target/verify/*.log
+
+  seeds:
+    runs-on: ubuntu-24.04
+    container: rust:1.95-bookworm
+    # The build, five hours of seeds, and the last batch.
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: .ci/prepare
+      - run: cargo build --locked --profile sim --package plimsoll-sim
+        timeout-minutes: 45
+      - run: .ci/seeds target/sim/plimsoll-sim 18000 target/failing-seeds
+      - if: ${{ failure() || cancelled() }}
+        uses: actions/upload-artifact@v7
+        with:
+          name: failing-seeds-${{ github.sha }}
+          path: target/failing-seeds
