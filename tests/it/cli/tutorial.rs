@@ -20,7 +20,7 @@ pub(super) fn examples(page: &str) -> Vec<(String, String)> {
         (lines[..=last].join("\n"), lines[last + 1..].join("\n"))
     });
     // This test is part of the one, and starts the program of the other.
-    examples.filter(|(command, _)| !command.starts_with("cargo test ") && !command.starts_with("cargo demo ")).collect()
+    examples.filter(|(command, _)| command != "cargo test" && !command.starts_with("cargo demo")).collect()
 }
 
 /// The words of an output, without the times, ids and hashes that differ from run to run.

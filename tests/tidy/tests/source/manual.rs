@@ -98,3 +98,45 @@ fn the_whole_manual_is_within_its_word_limit() {
     let count = words("README.md") + pages().iter().map(String::as_str).map(words).sum::<usize>();
     assert!(count <= MANUAL_WORDS_MAX, "{count} words");
 }
+
+/// A pasted comment is passed on as arguments, and in `$token:read`, the `:r` modifies the variable.
+fn is_misread_by_zsh(command: &str) -> bool {
+    let has_modifier = |variable: &str| {
+        let after_name = variable.trim_start_matches(|letter: char| letter.is_alphanumeric() || letter == '_');
+        after_name.strip_prefix(':').is_some_and(|rest| rest.starts_with(char::is_alphabetic))
+    };
+    command.split_whitespace().any(|word| word == "#") || command.split('$').skip(1).any(has_modifier)
+}
+
+/// A block that begins with a comment is a script to save, and not to paste.
+fn commands_misread_by_zsh(page: &str) -> Vec<&str> {
+    let mut commands = Vec::new();
+    for block in page.split("```").skip(1).step_by(2) {
+        let (language, body) = block.split_once('\n').unwrap_or_default();
+        let lines = body.lines().map(str::trim_start);
+        match language {
+            "sh" if !body.starts_with('#') => commands.extend(lines),
+            "console" => commands.extend(lines.filter_map(|line| line.strip_prefix("$ "))),
+            _ => {}
+        }
+    }
+    commands.retain(|command| is_misread_by_zsh(command));
+    commands
+}
+
+#[test]
+fn a_comment_is_found_in_a_command_but_not_in_its_output_or_in_a_script() {
+    let page = "```console\n$ where web#5 # why\n# 5\n```\n```sh\n#!/bin/sh\ntrue # fine\n```\n```sh\na\n# b\n```";
+    assert_eq!(commands_misread_by_zsh(page), ["where web#5 # why", "# b"]);
+    assert!(is_misread_by_zsh("echo $token:read") && !is_misread_by_zsh("echo ${token}:read $image:0.1"));
+}
+
+/// zsh is the shell of macOS.
+#[test]
+fn the_commands_of_the_manual_can_be_pasted_into_zsh() {
+    let mut found = Vec::new();
+    for page in tracked(&["md"]) {
+        found.extend(commands_misread_by_zsh(&read(&page)).into_iter().map(|command| format!("{page}: {command}")));
+    }
+    assert!(found.is_empty(), "{found:#?}");
+}
