@@ -1,10 +1,9 @@
 //! The frames about members that are dead or have departed.
 
 use plimsoll_domain::id::NodeId;
+use plimsoll_wire::peer::management::Frame;
 use plimsoll_wire::peer::management::{AskReport, Files, Report};
-use plimsoll_wire::peer::membership::{
-    Absence, Absences, AskDeparted, Departed, DepartedMember, Frame, Remover, Removers,
-};
+use plimsoll_wire::peer::membership::{Absence, Absences, AskDeparted, Departed, DepartedMember, Remover, Removers};
 
 use super::*;
 

@@ -1,6 +1,7 @@
 //! Lists of a tenant's artifacts, a page at a time: the projected ones, and the retired ones.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
@@ -16,7 +17,6 @@ use crate::projection::history::Retirement;
 use crate::projection::layout;
 use crate::projection::past::{AsOf, UnknownArtifacts};
 use crate::projection::projections::Projections;
-use crate::projection::scans::ScanObserver;
 
 /// The most rows one page looks at: a filter that fits few of them ends the page early.
 pub const PAGE_ROWS_MAX: usize = 10_000;
@@ -78,6 +78,14 @@ pub struct ListFilter<'a> {
     pub as_of: Option<AsOf>,
     /// Is shown the artifacts if the read scans the whole prefix, which a list by id does not.
     pub observer: Option<&'a dyn ScanObserver>,
+}
+
+/// Sees every artifact that a scan passes, even those that its filter leaves out. That saves the caller a scan of its own.
+pub trait ScanObserver: Debug + Sync {
+    fn look_at(&self, head: &ScannedHead<'_>) -> Result<(), RecordError>;
+
+    /// The scan has reached the end of the prefix, or the most artifacts that it looks at. It is not called for a scan that stops earlier.
+    fn scan_ended(&self, is_complete: bool);
 }
 
 /// Applies a filter to one artifact after another.

@@ -4,7 +4,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
-use std::fmt::Debug;
 use std::ops::ControlFlow;
 
 use plimsoll_domain::id::{Status, TenantId};
@@ -27,14 +26,6 @@ const FOLDERS_MAX: usize = 100;
 /// The most memory for the different values of an attribute, where each counts with what its entry takes.
 const VALUES_BYTES_MAX: usize = 16 << 20;
 const VALUE_ENTRY_BYTES: usize = 32;
-
-/// Sees every artifact that a scan passes, even those that its filter leaves out. That saves the caller a scan of its own.
-pub trait ScanObserver: Debug + Sync {
-    fn look_at(&self, head: &ScannedHead<'_>) -> Result<(), RecordError>;
-
-    /// The scan has reached the end of the prefix, or else [`SCANNED_MAX`]. It is not called for a scan that stops earlier.
-    fn scan_ended(&self, is_complete: bool);
-}
 
 /// The values of one attribute in numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]

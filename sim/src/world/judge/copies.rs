@@ -38,7 +38,7 @@ impl Judge {
     /// Only the ledger knows which files exist. If most of its voters have died at once, new nodes never receive it.
     async fn has_lost_ledger(&self) -> bool {
         let Ok(statuses) = self.of_each(async |node| self.got(node, "/cluster").await).await else { return false };
-        self.lost_votes() > 0 && statuses.iter().all(|status| status["ledger"]["leader"].is_null())
+        self.lost_votes() >= 2 && statuses.iter().all(|status| status["ledger"]["leader"].is_null())
     }
 
     /// A file without any copy is a matter of *whole*.
