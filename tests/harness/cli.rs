@@ -110,6 +110,12 @@ impl Background {
         Self { process, output }
     }
 
+    /// The id of its process.
+    #[must_use]
+    pub fn id(&self) -> u32 {
+        self.process.id()
+    }
+
     /// The lines that it prints from now on, for another thread to read.
     ///
     /// # Panics

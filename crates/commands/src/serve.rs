@@ -11,7 +11,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
 use clap::error::ErrorKind;
@@ -427,23 +427,37 @@ pub(crate) fn failure(error: &StartError) -> Failure {
 /// The signal by which supervisors stop a node.
 const TERMINATE: &str = "SIGTERM";
 
+/// Under npm, one Ctrl-C arrives several times: from the terminal, and from each parent that passes it on.
+const INTERRUPT_ECHO_MAX: Duration = Duration::from_millis(250);
+
 /// The signals that stop a node.
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
+    interrupted_at: Option<Instant>,
 }
 
 impl Signals {
     pub(crate) fn new() -> io::Result<Self> {
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+            interrupted_at: None,
+        })
     }
 
     /// The name of the next one.
     pub(crate) async fn next(&mut self) -> &'static str {
-        tokio::select! {
-            biased;
-            _ = self.terminate.recv() => TERMINATE,
-            _ = self.interrupt.recv() => "SIGINT",
+        loop {
+            tokio::select! {
+                biased;
+                _ = self.terminate.recv() => return TERMINATE,
+                _ = self.interrupt.recv() => {}
+            }
+            if self.interrupted_at.is_none_or(|at| at.elapsed() > INTERRUPT_ECHO_MAX) {
+                self.interrupted_at = Some(Instant::now());
+                return "SIGINT";
+            }
         }
     }
 }

@@ -1,12 +1,14 @@
 //! `plimsoll dev`.
 
 use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli::{Background, Run, command, run, text};
 use plimsoll_tests::cluster::until;
+use plimsoll_tests::machine;
 use plimsoll_tests::node::binary;
 use serde_json::{Value, json};
 
@@ -244,13 +246,27 @@ fn dev_refuses_to_listen_on_a_non_loopback_address() {
 }
 
 #[test]
-fn the_demo_serves_more_clients_than_the_open_files_that_macos_starts_with() {
+fn the_demo_raises_the_limit_of_open_files_that_macos_starts_with() {
     let mut shell = std::process::Command::new("sh");
     shell.args(["-c", r#"ulimit -S -n 256 && exec "$0" "$@""#]).arg(binary());
     let dev = Dev::start_as(shell, &["--output", "json", "--nodes", "1"]);
-    let url = &dev.urls()[0];
-    let connect = |_| std::net::TcpStream::connect(url.trim_start_matches("http://")).unwrap();
-    let _idle_clients = Vec::from_iter((0..300).map(connect));
-    let written = dev.run(url, &["set", "spec", "draft"]);
-    assert_eq!(written.code, 0, "{written:?}");
+    let limits = std::fs::read_to_string(format!("/proc/{}/limits", dev.process.id())).unwrap();
+    let line = limits.lines().find_map(|line| line.strip_prefix("Max open files")).unwrap();
+    let soft_and_hard = Vec::from_iter(line.split_whitespace());
+    assert_eq!(soft_and_hard[0], soft_and_hard[1]);
+}
+
+#[test]
+fn a_ctrl_c_that_npm_repeats_is_no_second_signal() {
+    let mut dev = Dev::start(&["--output", "json", "--nodes", "1"]);
+    // The node waits for the rest of this request before it stops.
+    let mut request = std::net::TcpStream::connect(dev.urls()[0].trim_start_matches("http://")).unwrap();
+    let head = "POST /projections/transitions HTTP/1.1\r\nhost: node\r\nauthorization: Bearer dev-token\r\n\
+                content-type: application/json\r\ncontent-length: 2\r\nexpect: 100-continue\r\n\r\n";
+    request.write_all(head.as_bytes()).unwrap();
+    request.read_exact(&mut [0; 12]).unwrap();
+    let id = dev.process.id();
+    machine::command("bash", &["-c", &format!("kill -INT {id}; read -t 0.01 <> <(:); kill -INT {id}")]).unwrap();
+    request.write_all(b"{}").unwrap();
+    assert_eq!(dev.process.wait().code(), Some(0));
 }

@@ -12,6 +12,8 @@ const PLATFORMS = ["linux-x64", "linux-arm64", "darwin-x64", "darwin-arm64"];
 /** @type {NodeJS.Signals[]} */
 const FORWARDED_SIGNALS = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM"];
 
+const PARENT_CHECK_INTERVAL_MS = 200;
+
 // The exit codes of a shell.
 const NOT_EXECUTABLE = 126;
 const NOT_FOUND = 127;
@@ -63,12 +65,32 @@ function findProgram() {
   return join(dirname(manifest), "plimsoll");
 }
 
+/** Whether npx or an npm script has started this process, and is waiting for it. */
+function isAwaitedByNpm() {
+  return /^"?plimsoll\b[^&]*$/.test(process.env.npm_lifecycle_script ?? "");
+}
+
+/**
+ * npm passes SIGTERM on only to the shell that it has started. Debian's shell then ends without telling its child.
+ * @param {() => void} react
+ */
+function whenParentEnds(react) {
+  const parent = process.ppid;
+  const timer = setInterval(() => {
+    if (process.ppid === parent) return;
+    clearInterval(timer);
+    react();
+  }, PARENT_CHECK_INTERVAL_MS);
+  timer.unref();
+}
+
 const program = findProgram();
 
 // The handlers come first, so that no signal can end this process and leave the program running.
 for (const signal of FORWARDED_SIGNALS) {
   process.on(signal, () => child.kill(signal));
 }
+if (isAwaitedByNpm()) whenParentEnds(() => child.kill("SIGTERM"));
 const child = spawn(program, process.argv.slice(2), { stdio: "inherit" });
 
 child.on("error", (error) => fail(NOT_EXECUTABLE, `cannot run ${program}: ${error.message}`));

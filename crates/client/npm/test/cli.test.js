@@ -111,6 +111,23 @@ for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) {
   });
 }
 
+test("SIGTERM to npx reaches the command, even through a shell that does not pass it on", async () => {
+  const script = "trap 'echo cleaned up; exit' TERM; echo started; sleep 600 >&- & wait";
+  const options = { cwd: project, env, detached: true, stdio: ["ignore", "pipe", "inherit"] };
+  const npx = spawn("npx", ["plimsoll", "dev", "run", "--", "sh", "-c", script], options);
+  const lines = [];
+  for await (const line of createInterface({ input: npx.stdout })) {
+    if (lines.push(line) === 1) npx.kill("SIGTERM");
+  }
+  assert.deepEqual(lines, ["started", "cleaned up"]);
+});
+
+test("a program that an npm script starts in the background outlives the script", async (t) => {
+  await replace(t, "plimsoll", "#!/bin/sh\n: > started; sleep 1; echo survived\n");
+  const script = "plimsoll & until [ -e started ]; do sleep 0.1; done";
+  assert.equal(await succeed("npx", ["--call", script]), "survived\n");
+});
+
 test("arguments, input and long output pass through unchanged", async (t) => {
   await replace(t, "plimsoll", `#!/bin/sh\nprintf '%s|' "$@"\ncat\n`);
   const input = "é".repeat(1 << 20);

@@ -15,10 +15,12 @@ use super::listing::{self, Process, has_proc};
 
 /// The processes below this process that were started after this value.
 pub(crate) struct Descendants {
-    /// The children of this process that are no part of the command.
+    /// The processes that are no part of the command, although they may look like children of this process.
     others: BTreeSet<i32>,
     /// The `NAME=VALUE` that only the processes of the command have.
     variable: String,
+    /// Those that were running at the last look. Without a subreaper, they could not be found again once their parents have ended.
+    known: BTreeSet<i32>,
 }
 
 impl Descendants {
@@ -29,8 +31,11 @@ impl Descendants {
             // Without it, orphans are lost from sight, and the command works all the same.
             let _ = rustix::process::set_child_subreaper(Some(getpid()));
         }
-        let mut descendants = Self { others: BTreeSet::new(), variable: format!("{name}={value}") };
-        descendants.others = descendants.children().iter().map(|child| child.id).collect();
+        let mut descendants =
+            Self { others: BTreeSet::new(), variable: format!("{name}={value}"), known: BTreeSet::new() };
+        // Without `/proc`, any process of this job is adopted once it is an orphan, even the next one of a pipeline.
+        let existing = if has_proc() { descendants.children() } else { descendants.all() };
+        descendants.others = existing.iter().map(|process| process.id).collect();
         descendants
     }
 
@@ -40,14 +45,14 @@ impl Descendants {
     }
 
     /// Sends a signal to each that runs outside a process group. Returns whether there was one.
-    pub(crate) fn signal_outside(&self, group: Pid, signal: Signal) -> bool {
+    pub(crate) fn signal_outside(&mut self, group: Pid, signal: Signal) -> bool {
         let running = self.running().into_iter().filter_map(Pid::from_raw);
         let outside = running.filter(|process| getpgid(Some(*process)) != Ok(group));
         outside.filter(|process| kill_process(*process, signal).is_ok()).count() > 0
     }
 
     /// Sends a signal to each but the command itself. Returns whether there was one.
-    pub(crate) fn signal_except(&self, command: Pid, signal: Signal) -> bool {
+    pub(crate) fn signal_except(&mut self, command: Pid, signal: Signal) -> bool {
         let others = self.running().into_iter().filter_map(Pid::from_raw).filter(|process| *process != command);
         others.filter(|process| kill_process(*process, signal).is_ok()).count() > 0
     }
@@ -66,8 +71,13 @@ impl Descendants {
         }
     }
 
-    pub(crate) fn are_running(&self) -> bool {
+    pub(crate) fn are_running(&mut self) -> bool {
         !self.running().is_empty()
+    }
+
+    /// Call this before you end the command, whose children may be hard to find afterwards.
+    pub(crate) fn remember(&mut self) {
+        self.running();
     }
 
     /// Reaps the orphans that have exited, as init would. Tokio waits for `command`.
@@ -83,7 +93,7 @@ impl Descendants {
         }
     }
 
-    fn running(&self) -> Vec<i32> {
+    fn running(&mut self) -> Vec<i32> {
         let mut by_parent = self.by_parent();
         let mut parents = vec![getpid().as_raw_pid()];
         let mut running = Vec::new();
@@ -95,6 +105,7 @@ impl Descendants {
                 running.extend((!child.is_zombie).then_some(child.id));
             }
         }
+        self.known = running.iter().copied().collect();
         running
     }
 
@@ -104,11 +115,15 @@ impl Descendants {
 
     /// All processes of the machine, by the id of their parent.
     fn by_parent(&self) -> BTreeMap<i32, Vec<Process>> {
-        let all = if has_proc() { listing::from_proc() } else { listing::from_ps(&self.variable) };
         let mut processes = BTreeMap::<i32, Vec<Process>>::new();
-        for process in all {
-            processes.entry(process.parent).or_default().push(process);
+        for process in self.all() {
+            let parent = if self.known.contains(&process.id) { getpid().as_raw_pid() } else { process.parent };
+            processes.entry(parent).or_default().push(process);
         }
         processes
+    }
+
+    fn all(&self) -> Vec<Process> {
+        if has_proc() { listing::from_proc() } else { listing::from_ps(&self.variable) }
     }
 }

@@ -84,6 +84,13 @@ fn orphans_and_daemons_end_in_a_terminal_which_the_command_can_use() {
 }
 
 #[test]
+fn a_hidden_daemon_is_killed_even_if_its_parent_ends_first() {
+    let Some(mac) = Mac::new("a hidden daemon without /proc") else { return };
+    let daemon = "(trap '' TERM; exec env -i setsid sleep 600 >&- 2>&-) & echo $!; wait";
+    orphans_end(&mac, &WITHOUT_TERMINAL, &format!("({daemon}) & sleep 1"), 1);
+}
+
+#[test]
 fn orphans_end_even_without_ps() {
     let Some(mac) = Mac::new("dev run without /proc and ps") else { return };
     mac.set_ps("exit 1");

@@ -77,6 +77,7 @@ impl UserCommand {
     }
 
     async fn terminate(&mut self) {
+        self.descendants.remember();
         self.signal_all(Signal::TERM);
         let ended = async {
             let _ = self.process.wait().await;
@@ -95,22 +96,20 @@ impl UserCommand {
         self.descendants.reap(self.id);
     }
 
-    fn are_others_running(&self) -> bool {
+    fn are_others_running(&mut self) -> bool {
         self.descendants.are_running() || (self.group == Group::Own && test_kill_process_group(self.id).is_ok())
     }
 
     /// Sends a signal to the command and its processes. Returns whether some of them had to be found one by one.
-    fn signal_all(&self, signal: Signal) -> bool {
+    fn signal_all(&mut self, signal: Signal) -> bool {
         match self.group {
             Group::Shared => {
                 self.signal(signal);
                 self.descendants.signal_except(self.id, signal)
             }
             Group::Own => {
-                // These come first, because they are harder to find once their parents have ended.
-                let has_found_some = self.descendants.signal_outside(self.id, signal);
                 let _ = kill_process_group(self.id, signal);
-                has_found_some
+                self.descendants.signal_outside(self.id, signal)
             }
         }
     }

@@ -73,6 +73,7 @@ impl ProcessGroup {
     /// Ends all processes that are left, and waits for their last output.
     pub(super) async fn terminate(mut self) {
         let Self { id, leader, descendants, reading, .. } = &mut self;
+        descendants.remember();
         // The group may be empty.
         let _ = kill_process_group(*id, Signal::TERM);
         descendants.signal_outside(*id, Signal::TERM);
