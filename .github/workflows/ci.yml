@@ -20,6 +20,8 @@ jobs:
       image: rust:1.95-bookworm
       # The tests mount disks, create network namespaces, and leave orphans that must be reaped.
       options: --privileged --init
+      # Without the host's /dev, a new loop device would have no file.
+      volumes: ["/dev:/dev"]
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5

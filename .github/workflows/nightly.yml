@@ -17,6 +17,8 @@ jobs:
       image: rust:1.95-bookworm
       # The tests mount disks, create network namespaces, and leave orphans that must be reaped.
       options: --privileged --init
+      # Without the host's /dev, a new loop device would have no file.
+      volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro"]
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5
@@ -30,6 +32,8 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # The Services of the Kubernetes tests need this module.
+      - run: apt-get install --yes kmod && modprobe br_netfilter
       - run: cargo verify --long
       - if: failure()
         uses: actions/upload-artifact@v7

@@ -19,6 +19,7 @@ jobs:
     permissions:
       actions: read
       contents: read
+      packages: read
     steps:
       - uses: actions/checkout@v5
         with:
@@ -28,6 +29,11 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           IMAGE: ${{ vars.IMAGE }}
           CHARTS: ${{ vars.CHARTS }}
+      # Only GitHub's own registry accepts this token, which can only read here.
+      - run: docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+        env:
+          GH_TOKEN: ${{ github.token }}
+          IMAGE: ${{ vars.IMAGE }}
 
   build:
     needs: settings

@@ -103,7 +103,7 @@ def test_alpine_gets_the_static_program(mac, machine):
     assert platform_of(mac) == f"linux-{machine}-musl"
 
 
-def test_the_action_finds_the_releases_of_its_own_repository_and_runs_a_command_without_operands(mac):
+def test_the_action_finds_the_releases_of_its_own_repository(mac):
     mac.context["github.action_repository"] = "acme/plimsoll"
     with serve(release_files()) as server:
         mac.variables["GITHUB_SERVER_URL"] = server.url

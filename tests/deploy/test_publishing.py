@@ -206,12 +206,14 @@ def test_the_image_gets_the_program_of_the_archive_and_is_tried_before_it_is_sav
         ("exit 1", {}, "needs an environment"),
         ("", {"IMAGE": "registry.example/Acme/plimsoll"}, "IMAGE must be"),
         ("", {"CHARTS": ""}, "CHARTS must be"),
+        ("", {"GITHUB_REF_NAME": "v7.8.9"}, f"needs {TAG}"),
         ("", {"CHARTS": "oci://registry.example/acme"}, "would replace the image"),
     ],
 )
 def test_a_release_does_not_begin_without_its_settings(publisher, gh, variables, message):
     publisher.stand_in("gh", gh)
-    ran = run(publisher, "check-settings", **(SETTINGS | variables), GITHUB_REPOSITORY="acme/plimsoll")
+    of_github = {"GITHUB_REPOSITORY": "acme/plimsoll", "GITHUB_REF_NAME": TAG}
+    ran = run(publisher, "check-settings", **(SETTINGS | of_github | variables))
     assert ran.returncode == (2 if message else 0), ran.stderr
     assert (message or "") in ran.stderr
 
