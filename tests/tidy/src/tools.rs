@@ -209,6 +209,8 @@ pub(crate) fn cargo_zigbuild() -> Result<Command, Trouble> {
     path.extend([OsStr::new(":"), &env::var_os("PATH").unwrap_or_default()]);
     let mut command = python.program("cargo-zigbuild");
     command.env("PATH", path).env("CARGO_ZIGBUILD_PYTHON_PATH", python.0.join("bin/python3"));
+    // `cargo run` has set it to the machine's own toolchain, whose libraries have the same names.
+    command.env_remove("LD_LIBRARY_PATH");
     Ok(command)
 }
 
