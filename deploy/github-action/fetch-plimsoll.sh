@@ -128,6 +128,7 @@ fetch_release() {
     advice="$advice, such as https://github.com/OWNER/REPOSITORY/releases/download. Releases have that archive from 0.1.9 on"
     [ -n "${PLIMSOLL_RELEASES:-}" ] || { say "no node has a program that runs here. $advice" && return 5; }
     files=${PLIMSOLL_RELEASES%/}/v$release
+    say "no node has a program that runs here, so trying the release's $name.tar.gz"
     for file in SHA256SUMS "$name.tar.gz"; do
         save "$files/$file" "$file" || { failure=$? && say "$advice" && return "$failure"; }
     done

@@ -67,7 +67,7 @@ function findProgram() {
 
 /** Whether npx or an npm script has started this process, and is waiting for it. */
 function isAwaitedByNpm() {
-  return /^"?plimsoll\b[^&]*$/.test(process.env.npm_lifecycle_script ?? "");
+  return /^["']?plimsoll\b[^&]*$/.test(process.env.npm_lifecycle_script ?? "");
 }
 
 /**
