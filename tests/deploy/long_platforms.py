@@ -24,7 +24,8 @@ VARYING = r"\d{4}-\d\d-\d\dT\S+|\b(set-)?[0-9a-f]{7,}\b"
 SESSION = """
 ip link set lo up
 cd /clone
-target/debug/plimsoll dev > /demo.log 2>&1 &
+: > /demo.log
+target/debug/plimsoll dev >> /demo.log 2>&1 &
 until grep -q 'Serving until' /demo.log; do kill -0 $! || exit; sleep 0.2; done
 "$@" < /steps
 kill $!
