@@ -9,7 +9,7 @@ use rustix::process::Pid;
 use tokio::process::{Child, Command};
 
 pub(crate) use descendants::Descendants;
-pub(crate) use listing::has_proc;
+pub(crate) use listing::can_be_subreaper;
 
 /// A watchdog is a shell that waits until its standard input closes. The kernel closes it however this process ends.
 const AWAIT_END_OF_PARENT: &str = "trap '' HUP INT TERM; read -r line";

@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, WaitOptions, getpgid, getpid, kill_process, w
 use tokio::process::Child;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::listing::{self, Process, has_proc};
+use super::listing::{self, Process, can_be_subreaper};
 
 /// The processes below this process that were started after this value.
 pub(crate) struct Descendants {
@@ -27,14 +27,14 @@ impl Descendants {
     /// The command must get the variable `name` with this value.
     pub(crate) fn from_now(name: &str, value: &str) -> Self {
         #[cfg(target_os = "linux")]
-        if has_proc() {
+        if can_be_subreaper() {
             // Without it, orphans are lost from sight, and the command works all the same.
             let _ = rustix::process::set_child_subreaper(Some(getpid()));
         }
         let mut descendants =
             Self { others: BTreeSet::new(), variable: format!("{name}={value}"), known: BTreeSet::new() };
-        // Without `/proc`, any process of this job is adopted once it is an orphan, even the next one of a pipeline.
-        let existing = if has_proc() { descendants.children() } else { descendants.all() };
+        // Without a subreaper, any process of this job is adopted once it is an orphan, even the next one of a pipeline.
+        let existing = if can_be_subreaper() { descendants.children() } else { descendants.all() };
         descendants.others = existing.iter().map(|process| process.id).collect();
         descendants
     }
@@ -83,7 +83,7 @@ impl Descendants {
     /// Reaps the orphans that have exited, as init would. Tokio waits for `command`.
     pub(crate) fn reap(&self, command: Pid) {
         // Only a subreaper gets orphans. And each exit of `ps` would be a reason to run it again.
-        if !has_proc() {
+        if !can_be_subreaper() {
             return;
         }
         let children = self.children();
@@ -124,6 +124,9 @@ impl Descendants {
     }
 
     fn all(&self) -> Vec<Process> {
-        if has_proc() { listing::from_proc() } else { listing::from_ps(&self.variable) }
+        if can_be_subreaper() {
+            return listing::from_proc();
+        }
+        listing::from_ps(&self.variable).unwrap_or_else(listing::from_proc)
     }
 }

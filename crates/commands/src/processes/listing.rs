@@ -1,7 +1,6 @@
 //! Lists the processes of the machine: from `/proc` on Linux, and with `ps` on macOS, which has no `/proc`.
 
 use std::fs;
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 use rustix::process::getpid;
@@ -16,8 +15,12 @@ pub(super) struct Process {
     pub(super) is_zombie: bool,
 }
 
-pub(crate) fn has_proc() -> bool {
-    Path::new("/proc/self/stat").exists()
+/// Whether this process can adopt orphans, and find them in `/proc`. macOS has neither, and emulators such as qemu refuse the first.
+pub(crate) fn can_be_subreaper() -> bool {
+    #[cfg(target_os = "linux")]
+    return std::path::Path::new("/proc/self/stat").exists() && rustix::process::child_subreaper().is_ok();
+    #[cfg(not(target_os = "linux"))]
+    false
 }
 
 pub(super) fn from_proc() -> Vec<Process> {
@@ -33,22 +36,20 @@ pub(super) fn from_proc() -> Vec<Process> {
     entries.filter_map(|entry| read(entry.file_name().to_str()?.parse().ok()?)).collect()
 }
 
-/// `variable` is a `NAME=VALUE` that only the processes of one command have. The list is empty if `ps` cannot run.
-pub(super) fn from_ps(variable: &str) -> Vec<Process> {
+/// `variable` is a `NAME=VALUE` that only the processes of one command have. `None` if `ps` cannot run.
+pub(super) fn from_ps(variable: &str) -> Option<Vec<Process>> {
     let mut command = Command::new("ps");
     // Without a dash, `e` adds the variables on both macOS and Linux.
     command.args(["axeww", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "command="]);
-    let Ok(ps) = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn() else {
-        return Vec::new();
-    };
+    let ps = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
     let id_of_ps = ps.id().cast_signed();
-    let output = ps.wait_with_output().map(|output| output.stdout).unwrap_or_default();
-    let output = String::from_utf8_lossy(&output);
+    let output = ps.wait_with_output().ok()?;
+    let output = String::from_utf8_lossy(&output.stdout);
     let processes = output.lines().filter_map(|line| parse_line(line, variable, getpid().as_raw_pid()));
-    processes.filter(|process| process.id != id_of_ps).collect()
+    Some(processes.filter(|process| process.id != id_of_ps).collect())
 }
 
-/// macOS has no subreapers. So the orphans of the command are recognised here, and listed as children of `this_process`.
+/// Without a subreaper, the orphans of the command are recognised here, and listed as children of `this_process`.
 fn parse_line(line: &str, variable: &str, this_process: i32) -> Option<Process> {
     let mut words = line.split_whitespace();
     let id = words.next()?.parse().ok()?;

@@ -15,7 +15,7 @@ use tokio::signal::unix::{self, SignalKind};
 use tokio::time::{sleep, timeout};
 
 use super::control;
-use crate::processes::{Descendants, KILL_BY_VARIABLE, has_proc, id_of, is_hangup_ignored, watchdog};
+use crate::processes::{Descendants, KILL_BY_VARIABLE, can_be_subreaper, id_of, is_hangup_ignored, watchdog};
 
 /// How long the command has for its own cleanup after a signal. With the next one, it stays below Docker's 10 seconds.
 const INTERRUPT_GRACE: Duration = Duration::from_secs(5);
@@ -39,14 +39,14 @@ pub(super) struct UserCommand {
 enum Group {
     /// That of this process, so that the command can read the terminal, and job control works as without `dev run`.
     Shared,
-    /// Without `/proc`, this is the surest way to reach its orphans. It is used only if there is no terminal, as in CI.
+    /// Without a subreaper, this is the surest way to reach its orphans. It is used only if there is no terminal, as in CI.
     Own,
 }
 
 impl UserCommand {
     pub(super) async fn spawn(mut command: Command, run_name: &str, watchdog: &mut Watchdog) -> io::Result<Self> {
         let descendants = Descendants::from_now(control::VARIABLE, run_name);
-        let group = if has_proc() || File::open(TERMINAL).is_ok() { Group::Shared } else { Group::Own };
+        let group = if can_be_subreaper() || File::open(TERMINAL).is_ok() { Group::Shared } else { Group::Own };
         if group == Group::Own {
             command.process_group(0);
         }
