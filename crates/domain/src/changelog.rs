@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::command_ids;
 use crate::projection::{Fact, Place, Transition};
 use crate::timestamp::UnixNanos;
-use crate::tracking::ids;
 
 /// The commands place a transition this far from another one, to decide which of the two wins.
 const NANOSECOND: Duration = Duration::from_nanos(1);
@@ -76,13 +76,13 @@ pub fn changes<'a>(
 pub fn place_of(fact: &Fact) -> Option<Place> {
     match fact.transition() {
         Some(_) if !sets_status(fact) && fact.refs().is_empty() => None,
-        Some(transition) if ids::is_repeat_of_set(transition.id.as_str()) => {
+        Some(transition) if command_ids::is_repeat_of_set(transition.id.as_str()) => {
             let created = fact.refs().iter().filter_map(|produced| Some(&*produced.resolution.as_ref()?.created_at));
             Some(Place::new(Some(linked_at(created, fact.first.time)), fact.first))
         }
         // A repeated status is no news, so it stands where the status began. A restored artifact is news.
         Some(Transition { id, since: Some(since), .. })
-            if fact.refs().is_empty() && !ids::is_of_undelete(id.as_str()) =>
+            if fact.refs().is_empty() && !command_ids::is_of_undelete(id.as_str()) =>
         {
             Some(Place::new(Some(*since), fact.first).min(fact.place()))
         }
@@ -93,7 +93,7 @@ pub fn place_of(fact: &Fact) -> Option<Place> {
 /// Whether a fact has a status for its own sake.
 pub fn sets_status(fact: &Fact) -> bool {
     fact.transition()
-        .is_some_and(|transition| transition.status.is_some() && !ids::is_repeat_of_set(transition.id.as_str()))
+        .is_some_and(|transition| transition.status.is_some() && !command_ids::is_repeat_of_set(transition.id.as_str()))
 }
 
 /// The refs have the time of `set --at`, and keep their time in an import.
@@ -106,18 +106,20 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
     let mut following = None;
     for change in changes {
         let Some(status) = change.status else { continue };
-        if ids::is_repeat_of_set(change.id) {
+        if command_ids::is_repeat_of_set(change.id) {
             change.status = None;
             change.title = None;
             change.url = None;
             change.attributes.clear();
-            if !ids::is_of_moved_ref(change.id) {
+            if !command_ids::is_of_moved_ref(change.id) {
                 change.removed_refs.clear();
             }
             // The copy of a pending ref does not say when the ref was opened.
-            change.refs.retain(|one| one.url.is_some() || !ids::is_of_moved_ref(change.id));
+            change.refs.retain(|one| one.url.is_some() || !command_ids::is_of_moved_ref(change.id));
             change.happened_at = linked_at(change.refs.iter().filter_map(|one| one.created_at), change.posted_at);
-        } else if ids::is_of_track(change.id) && following == Some((status, change.happened_at.after(NANOSECOND))) {
+        } else if command_ids::is_of_track(change.id)
+            && following == Some((status, change.happened_at.after(NANOSECOND)))
+        {
             // A run with the whole history has moved the reading of a shallow clone below its own.
             change.status = None;
         } else {
@@ -145,7 +147,7 @@ fn drop_unchanged_attributes(changes: &mut [Change<'_>]) {
         change.attributes.retain(|&(name, value)| match current.insert(name, value) {
             Some(before) => before != value,
             // `track` posts the removal of a field even when the store has never had its value.
-            None => !(value.is_null() && ids::is_of_track(change.id)),
+            None => !(value.is_null() && command_ids::is_of_track(change.id)),
         });
         if change.is_undelete() {
             change.attributes.clear();
@@ -183,7 +185,7 @@ fn drop_unchanged_titles_and_urls(changes: &mut [Change<'_>]) {
         let is_correction = previous_at == Some(change.happened_at.before(NANOSECOND));
         previous_at = Some(change.happened_at);
         // No commit has caused these, but a run with another remote or of another release.
-        if ids::is_of_track(change.id) && change.status.is_none() && (is_correction || change.title.is_none()) {
+        if command_ids::is_of_track(change.id) && change.status.is_none() && (is_correction || change.title.is_none()) {
             change.happened_at = change.posted_at;
         }
     }
@@ -195,7 +197,7 @@ fn changed_value<'a>(id: &str, posted: Option<&'a str>, current: &mut Option<&'a
     let posted = posted?;
     let is_new = match current.replace(posted) {
         Some(before) => before != posted,
-        None => !ids::is_of_track(id) && !ids::is_of_undelete(id),
+        None => !command_ids::is_of_track(id) && !command_ids::is_of_undelete(id),
     };
     is_new.then_some(posted)
 }
@@ -203,7 +205,7 @@ fn changed_value<'a>(id: &str, posted: Option<&'a str>, current: &mut Option<&'a
 impl Change<'_> {
     /// Whether it brings back a retired artifact.
     pub fn is_undelete(&self) -> bool {
-        ids::is_of_undelete(self.id)
+        command_ids::is_of_undelete(self.id)
     }
 
     /// Whether it has a title, a URL or attributes, or removes or restores a ref.

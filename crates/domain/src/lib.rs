@@ -8,10 +8,8 @@
 //! - [`skew`]: how far apart clocks are.
 //! - [`clock_history`]: which times are past for sure, though the wall clock may jump.
 //! - [`projection`]: transitions, the facts they become, and the projection folded from them.
-//! - [`documents`]: the status and the title of a text. [`tracking`]: the transitions that its history in git becomes.
-//! - [`changelog`]: what happened to an artifact, as people read it.
+//! - [`changelog`]: what happened to an artifact, as people read it. [`command_ids`]: which command has posted a transition.
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
-//! - [`history`]: the commits of a repository, and which of them contain a change.
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 //! - [`tokens`]: the API tokens that a cluster manages.
 //! - [`back_off`]: the pause before a retry.
@@ -23,10 +21,9 @@ pub mod changelog;
 pub mod checked_clock;
 pub mod clock;
 pub mod clock_history;
+pub mod command_ids;
 pub mod coverage;
 mod digester;
-pub mod documents;
-pub mod history;
 pub mod id;
 pub mod ledger;
 mod newtype;
@@ -37,5 +34,4 @@ pub mod skew;
 pub mod split_mix;
 pub mod timestamp;
 pub mod tokens;
-pub mod tracking;
 pub mod whereabouts;

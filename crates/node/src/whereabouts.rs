@@ -12,7 +12,7 @@
 //! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `plimsoll_node_kernel::projections::artifact_index` and
 //!   `package_index`.
 //!
-//! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_domain::history`.
+//! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_conventions::history`.
 
 mod answer_builder;
 mod artifact_rows;

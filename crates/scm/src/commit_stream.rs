@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use plimsoll_domain::history::{Appender, Commits, NewCommit, Refs, TooManyCommits};
+use plimsoll_conventions::history::{Appender, Commits, NewCommit, Refs, TooManyCommits};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 

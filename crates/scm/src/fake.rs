@@ -5,7 +5,7 @@ use std::iter;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Commits, NewCommit, Refs, TagTarget};
+use plimsoll_conventions::history::{Commits, NewCommit, Refs, TagTarget};
 use plimsoll_domain::ledger::validation::{Commit, CommitId, Label, MERGED_COMMITS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
 

@@ -8,7 +8,7 @@ mod origin;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-use plimsoll_domain::tracking::{BlobId, FileChange, FileCommit};
+use plimsoll_conventions::tracking::{BlobId, FileChange, FileCommit};
 use tokio::sync::mpsc;
 
 pub use self::origin::Origin;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::history::{Refs, TagTarget};
+use plimsoll_conventions::history::{Refs, TagTarget};
 use plimsoll_domain::ledger::validation::CommitId;
 
 const BRANCHES: &str = "refs/heads/";

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_conventions::history::{Commits, Refs};
 use plimsoll_domain::ledger::validation::CommitId;
 use tokio::sync::watch;
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Commits, Edit, FileChange, Lines, Refs};
+use plimsoll_conventions::history::{Commits, Edit, FileChange, Lines, Refs};
 use plimsoll_domain::ledger::validation::CommitId;
 
 use crate::repository::ScmError;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_conventions::history::{Commits, Refs};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_scm::{ScmError, Upstream};
 use tokio::time::sleep;

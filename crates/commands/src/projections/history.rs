@@ -7,8 +7,8 @@ use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, UnixNanos};
 use plimsoll_domain::changelog::{Change, ChangedRef, changes};
+use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
 use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
 use plimsoll_domain::whereabouts::PullRequestName;
 
 use super::amendments::amendment_notes;

@@ -1,6 +1,6 @@
 //! `plimsoll track`: an emitter for documents in git, on the public API.
 //!
-//! The rules are in [`plimsoll_domain::tracking`]. Here, [`repository`] reads git, [`store`] asks the node, and [`report`] tells the user.
+//! The rules are in [`plimsoll_conventions::tracking`]. Here, [`repository`] reads git, [`store`] asks the node, and [`report`] tells the user.
 
 mod arguments;
 mod report;
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
 use plimsoll_client::Client;
-use plimsoll_domain::tracking::{
+use plimsoll_conventions::tracking::{
     self, Difference, Force, History, MetadataTransition, MovedRefs, StatusTransition, Stored, Timeline, Timelines,
 };
 

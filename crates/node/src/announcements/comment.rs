@@ -3,7 +3,7 @@
 //! It is edited only when the change arrives in an environment or leaves one. So it must say nothing that another deployment would make
 //! untrue, such as the version that runs.
 
-use plimsoll_domain::history::{Containment, History, Presence};
+use plimsoll_conventions::history::{Containment, History, Presence};
 use plimsoll_domain::ledger::environments::{EnvironmentName, Objections};
 use plimsoll_domain::whereabouts::markdown_text;
 

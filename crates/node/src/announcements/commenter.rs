@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use plimsoll_domain::history::{Change, Difference, Direction, Number};
+use plimsoll_conventions::history::{Change, Difference, Direction, Number};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::EnvironmentPrefix;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::history::Vertex;
+use plimsoll_conventions::history::Vertex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::announcements::Consumer;
 use plimsoll_domain::ledger::environments::{Environment, EnvironmentName};

@@ -1,6 +1,6 @@
 //! The JSON of `environment.deployed`, in the envelope of the other webhook events.
 
-use plimsoll_domain::history::Direction;
+use plimsoll_conventions::history::Direction;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{ComparedChange, Deployment};

@@ -5,7 +5,7 @@ use std::slice;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use plimsoll_domain::history::has_version;
+use plimsoll_conventions::history::has_version;
 use plimsoll_domain::whereabouts::{ImageRef, commit_digits_in, tags_for};
 use plimsoll_node_kernel::http::error::ApiError;
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, StatusCode, header};
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
-use plimsoll_domain::history::has_version;
+use plimsoll_conventions::history::has_version;
 use plimsoll_domain::ledger::environments::{Command, Source, Target, Timeline};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::{self, Actor, Expected};

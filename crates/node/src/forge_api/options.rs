@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::history::matches_pattern;
+use plimsoll_conventions::history::matches_pattern;
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
 

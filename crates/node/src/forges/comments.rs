@@ -4,7 +4,7 @@
 //! it and it begins with the marker: anybody can copy the marker, and that user can quote it.
 
 use http::Method;
-use plimsoll_domain::history::{Number, Sign};
+use plimsoll_conventions::history::{Number, Sign};
 use plimsoll_domain::ledger::validation::CommitId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -4,7 +4,7 @@
 //! of the job's run, which need not be the commit that the job has deployed. A record that proves no deployment of its commit changes no
 //! environment. It becomes an objection, which answers show as a doubt.
 
-use plimsoll_domain::history::{has_version, matches_pattern};
+use plimsoll_conventions::history::{has_version, matches_pattern};
 use plimsoll_domain::ledger::environments::Source;
 
 use super::report::{Deployment, Job, Maker, USUAL_TASK};

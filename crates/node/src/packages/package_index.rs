@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::history::has_version;
+use plimsoll_conventions::history::has_version;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};

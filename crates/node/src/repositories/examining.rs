@@ -5,8 +5,8 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_conventions::history::{Diffs, Finding, Findings, History, Vertex};
 use plimsoll_domain::back_off::BackOff;
-use plimsoll_domain::history::{Diffs, Finding, Findings, History, Vertex};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_scm::{DiffSource, ScmError};
 use tokio::sync::Semaphore;

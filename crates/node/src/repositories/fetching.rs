@@ -5,7 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use plimsoll_domain::history::Refs;
+use plimsoll_conventions::history::Refs;
 use plimsoll_node_kernel::tasks::health::Product;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{ScmError, Upstream, host_of};

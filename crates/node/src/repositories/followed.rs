@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::history::{Finding, History, Vertex};
+use plimsoll_conventions::history::{Finding, History, Vertex};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::RepositoryName;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 
-use plimsoll_domain::history::{Commits, Findings, History, Refs};
+use plimsoll_conventions::history::{Commits, Findings, History, Refs};
 use plimsoll_domain::ledger::validation::{Commit, CommitId, LinePosition};
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_store::ledger::LedgerError;

@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_conventions::history::{Commits, Refs};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::RepositoryName;

@@ -1,6 +1,6 @@
 //! Connects what was asked for with its pull request and its commit.
 
-use plimsoll_domain::history::{Number, ReportedMerge, Sign};
+use plimsoll_conventions::history::{Number, ReportedMerge, Sign};
 use plimsoll_domain::ledger::directives::{MergeCommit, MergeDescription, PullRequest};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::{CommitId, Label};

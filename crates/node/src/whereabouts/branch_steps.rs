@@ -1,6 +1,6 @@
 //! The steps on branches and tags: where a change was merged, whether it is green there, and which releases have it.
 
-use plimsoll_domain::history::{ChangeStatus, Presence, Vertex, is_release_branch, matches_pattern};
+use plimsoll_conventions::history::{ChangeStatus, Presence, Vertex, is_release_branch, matches_pattern};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
 use plimsoll_store::ledger::LedgerError;

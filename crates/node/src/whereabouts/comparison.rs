@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use plimsoll_domain::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
+use plimsoll_conventions::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_store::ledger::{Ledger, LedgerError};

@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::response::Response;
 use futures_util::future::join_all;
 use http::request::Parts;
-use plimsoll_domain::history::{Direction, History, Vertex};
+use plimsoll_conventions::history::{Direction, History, Vertex};
 use plimsoll_domain::ledger::environments::Objections;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};

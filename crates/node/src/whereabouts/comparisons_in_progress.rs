@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use plimsoll_domain::history::{Difference, History, Vertex};
+use plimsoll_conventions::history::{Difference, History, Vertex};
 
 /// The longest comparison takes 7 MB. A reader whose comparison was evicted only waits longer.
 const KEPT_MAX: usize = 4;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::history::{ChangeStatus, Presence, Vertex};
+use plimsoll_conventions::history::{ChangeStatus, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Deployment, Environment};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::ProjectName;

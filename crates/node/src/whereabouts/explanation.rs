@@ -1,6 +1,6 @@
 //! Puts into words why a commit has a change, or has not.
 
-use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, Finding, History, Presence, Vertex};
+use plimsoll_conventions::history::{ChangeStatus, Containment, Doubt, Finding, History, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Objection, Objections};
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, History, Number, Presence, Sign, Vertex};
+use plimsoll_conventions::history::{ChangeStatus, Containment, Doubt, History, Number, Presence, Sign, Vertex};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;

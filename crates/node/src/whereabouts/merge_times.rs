@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use plimsoll_domain::history::{Direction, Vertex};
+use plimsoll_conventions::history::{Direction, Vertex};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use plimsoll_domain::history::{Changes, History, Number, ReportedMerge, ReportedMerges, Sign};
+use plimsoll_conventions::history::{Changes, History, Number, ReportedMerge, ReportedMerges, Sign};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{PullRequestId, PullRequestName};

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::slice;
 
-use plimsoll_domain::history::has_version;
+use plimsoll_conventions::history::has_version;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::directives::{Directive, DirectiveId};

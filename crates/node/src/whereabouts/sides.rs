@@ -3,7 +3,7 @@
 use std::iter;
 use std::sync::Arc;
 
-use plimsoll_domain::history::Vertex;
+use plimsoll_conventions::history::Vertex;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Objections};
 use plimsoll_domain::ledger::validation::ProjectName;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use plimsoll_domain::history::{History, Vertex};
+use plimsoll_conventions::history::{History, Vertex};
 
 use crate::packages::package_index::Source;
 use crate::repositories::all::Repositories;

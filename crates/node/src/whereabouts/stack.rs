@@ -2,7 +2,7 @@
 //!
 //! After a squash, git has no trace of that. The forge names both branches.
 
-use plimsoll_domain::history::{History, Presence, Vertex};
+use plimsoll_conventions::history::{History, Presence, Vertex};
 use plimsoll_domain::ledger::directives::MergeDescription;
 use plimsoll_domain::whereabouts::PullRequestName;
 use plimsoll_store::ledger::LedgerError;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 
-use plimsoll_domain::tracking::FileCommit;
+use plimsoll_conventions::tracking::FileCommit;
 
 use super::{AS_IN_A_PARTIAL_CLONE, FileLog, read_all};
 use crate::repository::ScmError;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use async_trait::async_trait;
-use plimsoll_domain::history::{Blob, Edit, FileChange, Lines};
+use plimsoll_conventions::history::{Blob, Edit, FileChange, Lines};
 use plimsoll_domain::ledger::validation::CommitId;
 use tokio::task::spawn_blocking;
 

@@ -1,6 +1,6 @@
 //! What the diffs of reverts show, with real git. Each script makes the changes #1, #2 and so on, and then a revert.
 
-use plimsoll_domain::history::{Commits, Diffs, Findings, History, Number, Presence, Refs, Sign};
+use plimsoll_conventions::history::{Commits, Diffs, Findings, History, Number, Presence, Refs, Sign};
 use plimsoll_scm::{DiffSource as _, Git, Upstream as _};
 
 use self::State::{Doubted, Reverted, Running};

@@ -4,7 +4,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::path::Path;
 
-use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_conventions::history::{Commits, Refs};
 use plimsoll_scm::{DiffSource as _, Git, Repository as _, Upstream as _};
 
 use crate::contract::check_git;

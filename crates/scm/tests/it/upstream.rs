@@ -5,7 +5,7 @@ use std::fs;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use plimsoll_domain::history::{Commits, History, Refs, TagTarget};
+use plimsoll_conventions::history::{Commits, History, Refs, TagTarget};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_scm::{FakeRepository, Git, Host, LocalClone, Repository as _, Upstream, clone_at};
 use tokio::time::timeout;

@@ -9,9 +9,10 @@ use serde_json::Value;
 /// For each crate, the crates of the workspace it may depend on.
 const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-domain", &[]),
+    ("plimsoll-conventions", &["plimsoll-domain"]),
     ("plimsoll-wire", &["plimsoll-domain"]),
     ("plimsoll-dial", &[]),
-    ("plimsoll-scm", &["plimsoll-domain"]),
+    ("plimsoll-scm", &["plimsoll-conventions", "plimsoll-domain"]),
     ("plimsoll-store", &["plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-cluster", &["plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"]),
     (
@@ -26,6 +27,7 @@ const MAP: &[(&str, &[&str])] = &[
         "plimsoll-node",
         &[
             "plimsoll-cluster",
+            "plimsoll-conventions",
             "plimsoll-dial",
             "plimsoll-domain",
             "plimsoll-node-console",
@@ -36,9 +38,29 @@ const MAP: &[(&str, &[&str])] = &[
         ],
     ),
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-commands", &["plimsoll-client", "plimsoll-dial", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
+    (
+        "plimsoll-commands",
+        &[
+            "plimsoll-client",
+            "plimsoll-conventions",
+            "plimsoll-dial",
+            "plimsoll-domain",
+            "plimsoll-node",
+            "plimsoll-scm",
+        ],
+    ),
     ("plimsoll-cli", &["plimsoll-commands"]),
-    ("plimsoll-sim", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
+    (
+        "plimsoll-sim",
+        &[
+            "plimsoll-client",
+            "plimsoll-conventions",
+            "plimsoll-domain",
+            "plimsoll-node",
+            "plimsoll-scm",
+            "plimsoll-wire",
+        ],
+    ),
     (
         "plimsoll-tests",
         &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-tidy", "plimsoll-wire"],
@@ -113,13 +135,20 @@ fn no_dev_dependency_adds_a_feature_to_a_library() {
 
 /// The rules may not wait, do IO, know the time or draw lots: no dependency that could bring that in.
 #[test]
-fn the_domain_crate_has_only_pure_dependencies() {
-    let manifest = fs::read_to_string(root().join("crates/domain/Cargo.toml")).unwrap();
-    let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();
-    let names: Vec<&str> =
-        section.lines().filter_map(|line| line.split(['.', ' ', '=']).next()).filter(|name| !name.is_empty()).collect();
-    let pure = "blake3 percent-encoding quick-xml saphyr-parser serde_json smol_str thiserror time toml unicode-normalization uuid";
-    assert_eq!(names.join(" "), pure);
+fn the_crates_with_rules_have_only_pure_dependencies() {
+    for (folder, pure) in [
+        ("domain", "blake3 serde_json smol_str thiserror time unicode-normalization uuid"),
+        ("conventions", "blake3 percent-encoding plimsoll-domain quick-xml saphyr-parser serde_json thiserror toml"),
+    ] {
+        let manifest = fs::read_to_string(root().join("crates").join(folder).join("Cargo.toml")).unwrap();
+        let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();
+        let names: Vec<&str> = section
+            .lines()
+            .filter_map(|line| line.split(['.', ' ', '=']).next())
+            .filter(|name| !name.is_empty())
+            .collect();
+        assert_eq!(names.join(" "), pure);
+    }
 }
 
 #[test]

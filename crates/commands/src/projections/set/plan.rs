@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use plimsoll_client::UnixNanos;
 use plimsoll_client::wire::http::v1::{Attributes, NewTransition, Projection};
-use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
+use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
 use plimsoll_node::platform::system_time;
 use serde_json::{Value, json};
 

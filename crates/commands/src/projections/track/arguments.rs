@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use plimsoll_domain::documents::{Field, Shape, WantedFields};
+use plimsoll_conventions::documents::{Field, Shape, WantedFields};
+use plimsoll_conventions::tracking::Links;
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{ATTRIBUTES_MAX, AttributeName, AttributeRule};
-use plimsoll_domain::tracking::Links;
 
 use crate::failure::Failure;
 use crate::options::AckArguments;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
 use indicatif::ProgressBar;
-use plimsoll_domain::documents::Field;
-use plimsoll_domain::projection::RefMark;
-use plimsoll_domain::tracking::{
+use plimsoll_conventions::documents::Field;
+use plimsoll_conventions::tracking::{
     Cause, Difference, MarkTransition, MetadataTransition, RefTransition, Skipped, StatusTransition, Timelines,
 };
+use plimsoll_domain::projection::RefMark;
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -3,12 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX, WantedFields, example_of_list};
-use plimsoll_domain::id::Status;
-use plimsoll_domain::projection::{AttributeName, AttributeValue};
-use plimsoll_domain::tracking::{
+use plimsoll_conventions::documents::{
+    Document, Field, FieldSurvey, Format, READ_BYTES_MAX, WantedFields, example_of_list,
+};
+use plimsoll_conventions::tracking::{
     BlobId, Documents, FileCommit, Line, Links, Naming, Timeline, Timelines, current_files,
 };
+use plimsoll_domain::id::Status;
+use plimsoll_domain::projection::{AttributeName, AttributeValue};
 use plimsoll_node::platform::system_time;
 use plimsoll_scm::{FileLog, Origin, ScmError};
 

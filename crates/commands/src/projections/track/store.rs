@@ -10,10 +10,10 @@ use plimsoll_client::wire::http::v1::{
 };
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Error, PageQuery, UnixNanos, WriteOrder};
-use plimsoll_domain::projection::{Field, RefKey, RefMark, Resolution};
-use plimsoll_domain::tracking::{
+use plimsoll_conventions::tracking::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };
+use plimsoll_domain::projection::{Field, RefKey, RefMark, Resolution};
 
 use super::report::Progress;
 use crate::failure::Failure;

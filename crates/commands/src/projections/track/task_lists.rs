@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use plimsoll_domain::documents::{Document, Field, Format, READ_BYTES_MAX, is_template};
-use plimsoll_domain::tracking::{BlobId, FileCommit, current_files};
+use plimsoll_conventions::documents::{Document, Field, Format, READ_BYTES_MAX, is_template};
+use plimsoll_conventions::tracking::{BlobId, FileCommit, current_files};
 use plimsoll_scm::{FileLog, ScmError};
 
 /// The paths of the task lists that give a status, and are in the folder of a document. `commits` are those of the documents.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use plimsoll_domain::history::{Change, Presence, Vertex};
+use plimsoll_conventions::history::{Change, Presence, Vertex};
 use plimsoll_domain::ledger::environments::Objections;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::Query;

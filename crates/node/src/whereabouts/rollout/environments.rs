@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use plimsoll_domain::history::Direction;
+use plimsoll_conventions::history::Direction;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::{Query, any_text};

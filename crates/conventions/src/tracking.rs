@@ -1,0 +1,38 @@
+//! The rules of `plimsoll track`: from the history of files in git to transitions.
+//!
+//! A run keeps no state. It derives all transitions from the history, with ids and times that every run derives alike, and posts them again.
+//! The node recognises the repeats and orders by time, so runs may come in any order, or at once.
+//!
+//! 1. [`Timelines`] replays the commits: the changes of each artifact's status, through moves.
+//! 2. [`transitions`] gives each change its id and its time.
+//! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
+//! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
+//! 5. [`moved_refs()`] copies the refs that a document has under its former names, and [`moved_attributes()`] what people have set there.
+
+mod commits;
+mod former_names;
+mod ids;
+mod links;
+mod metadata;
+mod moved_attributes;
+mod moved_refs;
+mod moves;
+mod naming;
+mod plan;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod timeline;
+
+pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
+pub use self::former_names::FormerName;
+pub use self::links::Links;
+pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
+pub use self::moved_attributes::{moved_attributes, status_left_behind};
+pub use self::moved_refs::{MovedRefs, moved_refs};
+pub use self::naming::Naming;
+pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
+pub use self::stored::{
+    Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
+};
+pub use self::timeline::{Documents, Skipped, Timeline, Timelines};

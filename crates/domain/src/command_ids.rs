@@ -1,0 +1,27 @@
+//! The beginnings of the transition ids that the commands make. They tell which command has posted a transition, and why.
+
+use crate::id::UNDELETE_PREFIX;
+
+pub const TRACK_PREFIX: &str = "track-";
+
+/// What the ids begin with when `plimsoll set` repeats the status just below the winner, as it must to add a ref.
+pub const SET_REPEAT_PREFIX: &str = "set-repeat-";
+
+/// The copy of a ref is such a repeat too, and earlier releases treat it as one.
+pub const MOVED_REF_PREFIX: &str = "set-repeat-moved-";
+
+pub fn is_of_moved_ref(id: &str) -> bool {
+    id.starts_with(MOVED_REF_PREFIX)
+}
+
+pub fn is_of_track(id: &str) -> bool {
+    id.starts_with(TRACK_PREFIX)
+}
+
+pub fn is_of_undelete(id: &str) -> bool {
+    id.starts_with(UNDELETE_PREFIX)
+}
+
+pub fn is_repeat_of_set(id: &str) -> bool {
+    id.starts_with(SET_REPEAT_PREFIX)
+}
