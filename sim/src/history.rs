@@ -18,9 +18,9 @@ pub(crate) mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::timestamp::Timestamp;
 use serde_json::Value;
 
@@ -187,48 +187,48 @@ pub struct History {
 impl History {
     /// What was seen up to now.
     pub(crate) fn seen(&self) -> MutexGuard<'_, Observations> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock()
     }
 
     pub(crate) fn git_logs(&self) -> MutexGuard<'_, GitLogs> {
-        self.git_logs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.git_logs.lock()
     }
 
     pub(crate) fn edits(&self) -> MutexGuard<'_, Edits> {
-        self.edits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.edits.lock()
     }
 
     pub(crate) fn repairs(&self) -> MutexGuard<'_, Repairs> {
-        self.repairs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.repairs.lock()
     }
 
     pub(crate) fn followers(&self) -> MutexGuard<'_, Followers> {
-        self.followers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.followers.lock()
     }
 
     pub(crate) fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
-        self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.attempts.lock()
     }
 
     pub(crate) fn readiness(&self) -> MutexGuard<'_, Readiness> {
-        self.readiness.lock().unwrap_or_else(PoisonError::into_inner)
+        self.readiness.lock()
     }
 
     pub(crate) fn refusals(&self) -> MutexGuard<'_, Vec<Refused>> {
-        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
+        self.refusals.lock()
     }
 
     pub(crate) fn forming(&self) -> MutexGuard<'_, Forming> {
-        self.forming.lock().unwrap_or_else(PoisonError::into_inner)
+        self.forming.lock()
     }
 
     pub(crate) fn user_requests(&self) -> MutexGuard<'_, UserRequests> {
-        self.user_requests.lock().unwrap_or_else(PoisonError::into_inner)
+        self.user_requests.lock()
     }
 
     /// In order of creation.
     pub(crate) fn tokens(&self) -> MutexGuard<'_, Vec<Token>> {
-        self.tokens.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tokens.lock()
     }
 
     /// A node that waits for `cluster init` has to be neither ready nor available.

@@ -6,10 +6,11 @@ mod options;
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::access::Entropy;
 use plimsoll_node::config::Config;
@@ -102,11 +103,6 @@ struct Backup {
     ledger: Disk,
 }
 
-/// A lock that is never held across anything that can panic.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn true_time() -> Duration {
     turmoil::since_epoch().unwrap_or_default()
 }
@@ -172,17 +168,17 @@ impl Host {
 
     /// Its clock.
     pub fn clock(&self) -> MutexGuard<'_, HostClock> {
-        lock(&self.state.clock)
+        self.state.clock.lock()
     }
 
     pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
-        lock(&self.state.observed)
+        self.state.observed.lock()
     }
 
     /// Its disk.
     #[must_use]
     pub fn disk(&self) -> Disk {
-        lock(&self.state.disk).clone()
+        self.state.disk.lock().clone()
     }
 
     /// The disk of its ledger, until a rollback or a wipe replaces it.
@@ -192,7 +188,7 @@ impl Host {
     }
 
     pub(crate) fn current_ledger_disk(&self) -> Disk {
-        lock(&self.state.replaced_ledger).clone().unwrap_or_else(|| self.state.ledger.clone())
+        self.state.replaced_ledger.lock().clone().unwrap_or_else(|| self.state.ledger.clone())
     }
 
     /// The disk with the bytes of packages.
@@ -208,16 +204,16 @@ impl Host {
     }
 
     fn replace_disk(&self, disk: Disk) {
-        *lock(&self.state.disk) = disk;
+        *self.state.disk.lock() = disk;
         self.state.stores.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Replaces the disk with an empty one, which belongs to no node yet.
     pub fn wipe(&self) {
-        lock(&self.state.node).clear();
+        self.state.node.lock().clear();
         // A node that kept its ledger could not form a second one.
         if self.scenario.needs_init() {
-            *lock(&self.state.replaced_ledger) = Some(Disk::new(self.scenario.settings.disk));
+            *self.state.replaced_ledger.lock() = Some(Disk::new(self.scenario.settings.disk));
         }
         self.replace_disk(Disk::new(self.scenario.settings.disk));
     }
@@ -225,14 +221,14 @@ impl Host {
     /// Copies what a power cut would leave on the disks.
     pub fn back_up(&self) {
         let ledger = self.current_ledger_disk().backup();
-        *lock(&self.state.backup) = Some(Backup { node: self.node_id(), store: self.disk().backup(), ledger });
+        *self.state.backup.lock() = Some(Backup { node: self.node_id(), store: self.disk().backup(), ledger });
     }
 
     /// Another copy of the last backup, unless its node is no member any more.
     fn usable_backup(&self) -> Option<Backup> {
-        let backup = lock(&self.state.backup);
+        let backup = self.state.backup.lock();
         let Backup { node, store, ledger } = backup.as_ref()?;
-        let is_member = !lock(&self.state.gone).contains(node);
+        let is_member = !self.state.gone.lock().contains(node);
         is_member.then(|| Backup { node: node.clone(), store: store.backup(), ledger: ledger.backup() })
     }
 
@@ -240,7 +236,7 @@ impl Host {
     pub fn restore(&self) {
         match self.usable_backup() {
             Some(Backup { node, store, .. }) => {
-                *lock(&self.state.node) = node;
+                *self.state.node.lock() = node;
                 self.state.was_restored.store(true, Ordering::Relaxed);
                 self.replace_disk(store);
             }
@@ -251,7 +247,7 @@ impl Host {
     /// Like [`Host::restore`], and puts the ledger back too.
     pub(crate) fn roll_back(&self) {
         if let Some(Backup { ledger, .. }) = self.usable_backup() {
-            *lock(&self.state.replaced_ledger) = Some(ledger);
+            *self.state.replaced_ledger.lock() = Some(ledger);
         }
         self.restore();
     }
@@ -282,12 +278,12 @@ impl Host {
 
     /// A node that was here is no member any more: its disk is never restored.
     pub fn set_gone(&self, node: &str) {
-        lock(&self.state.gone).insert(node.to_owned());
+        self.state.gone.lock().insert(node.to_owned());
     }
 
     /// A node that was to leave is a member still.
     pub fn set_member(&self, node: &str) {
-        lock(&self.state.gone).remove(node);
+        self.state.gone.lock().remove(node);
     }
 
     /// How long its disk takes for a sync.
@@ -346,7 +342,7 @@ impl Host {
     /// The id of the node that was started last; empty before the first.
     #[must_use]
     pub fn node_id(&self) -> String {
-        lock(&self.state.node).clone()
+        self.state.node.lock().clone()
     }
 
     /// None: no node starts afresh any more.
@@ -425,7 +421,7 @@ impl Host {
             self.state.has_run_whole.store(true, Ordering::Relaxed);
             Node::start_with(options, platform, validation).await?
         };
-        *lock(&self.state.node) = node.node_id().to_string();
+        *self.state.node.lock() = node.node_id().to_string();
         Ok(node)
     }
 
@@ -438,7 +434,7 @@ impl Host {
         let (clock, low, disk) = (Arc::clone(&self.state), Arc::clone(&self.state), Arc::clone(&self.state));
         let is_started = AtomicBool::new(false);
         let wall_clock = move || {
-            let shown = lock(&clock.clock).shows(true_time());
+            let shown = clock.clock.lock().shows(true_time());
             if !is_started.swap(true, Ordering::Relaxed) && shown != true_time() {
                 clock.first_wrong_start.get_or_init(now);
             }

@@ -3,16 +3,16 @@
 //! [`CheckedClock`] has the rules. In a cluster, `members::clock_fence` decides on the steps of the wall clock.
 
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::checked_clock::{CheckedClock, Comparison, Step};
 use plimsoll_domain::skew::{Moment, Skew, SteadyNanos};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use tokio::time::Instant;
 
-use crate::mutex::lock;
 use crate::ticker::Ticker;
 
 /// How often an idle node looks for a step.
@@ -109,7 +109,7 @@ impl NodeClock {
 
     pub(crate) fn read(&self) -> Now {
         let moment = self.now();
-        let mut checked = lock(&self.0.checked);
+        let mut checked = self.0.checked.lock();
         let before = checked.step();
         let time = checked.read(moment);
         let now = Now { moment, time, step: checked.step(), is_being_corrected: checked.is_being_corrected() };
@@ -127,7 +127,7 @@ impl NodeClock {
     }
 
     pub(crate) fn follow(&self, step: Step) {
-        let mut checked = lock(&self.0.checked);
+        let mut checked = self.0.checked.lock();
         let is_correction = checked.is_being_corrected();
         if !checked.follow(step) {
             return;
@@ -142,12 +142,12 @@ impl NodeClock {
     }
 
     pub(crate) fn note_contradicted(&self) {
-        lock(&self.0.checked).note_contradicted();
+        self.0.checked.lock().note_contradicted();
     }
 
     /// The sum of the steps that the node has followed.
     pub(crate) fn followed(&self) -> Skew {
-        lock(&self.0.checked).followed()
+        self.0.checked.lock().followed()
     }
 
     pub(crate) fn uptime(&self) -> Duration {

@@ -9,10 +9,11 @@ pub(crate) mod refusals;
 pub(crate) mod seeds;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::Fence;

@@ -21,7 +21,6 @@ mod deprecated;
 mod error;
 pub mod managed_tokens;
 pub mod members;
-mod mutex;
 pub mod net;
 mod options;
 pub mod projection;

@@ -2,8 +2,9 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use plimsoll_store::error::Fence;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;

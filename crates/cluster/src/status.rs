@@ -17,7 +17,6 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::{condition, ledger_members, probing, removals};
-use crate::mutex::lock;
 use crate::projection::acknowledging::{self, Ack};
 use crate::projection::{earlier_releases, joining};
 
@@ -239,7 +238,7 @@ impl Cluster {
 
     /// For how long no member has acknowledged this node's feed. `None` if one does, or if the node is the only member.
     pub fn unacknowledged_for(&self) -> Option<Duration> {
-        lock(&self.context.acks.missing_since).map(|since| since.elapsed())
+        self.context.acks.missing_since.lock().map(|since| since.elapsed())
     }
 
     pub fn node(&self) -> NodeId {
@@ -261,7 +260,7 @@ fn tunnel_reason(context: &Context, peer: &Peer) -> Option<String> {
 }
 
 fn status(context: &Context, peer: &Peer) -> MemberStatus {
-    let is_unheard = lock(&context.acks.missing_since).is_some() && peer.link.is_some();
+    let is_unheard = context.acks.missing_since.lock().is_some() && peer.link.is_some();
     let unheard = || is_unheard.then(|| "it does not receive this node's writes".to_owned());
     let refuses_posts = peer.report.condition.refuses_posts.map(|why| condition::describe(why).to_owned());
     let of_connection = peer.trouble.clone().or_else(|| tunnel_reason(context, peer)).or_else(unheard);

@@ -10,12 +10,13 @@ pub(crate) mod table;
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal as _, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use parking_lot::Mutex;
 use plimsoll_client::{Retry, Switch, SwitchReason};
 use serde::Serialize;
 
@@ -91,7 +92,7 @@ impl Notices {
     }
 
     fn remarks<Told>(&self, tell: impl FnOnce(&mut Remarks) -> Told) -> Told {
-        tell(&mut self.stream.lock().unwrap_or_else(PoisonError::into_inner))
+        tell(&mut self.stream.lock())
     }
 
     /// Writes a remark for people; programs get none.

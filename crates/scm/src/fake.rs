@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_conventions::history::{Commits, NewCommit, Refs, TagTarget};
 use plimsoll_domain::ledger::validation::{Commit, CommitId, Label, MERGED_COMMITS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -81,7 +81,7 @@ impl FakeRepository {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn connect(&self) -> Result<MutexGuard<'_, State>, ScmError> {

@@ -9,9 +9,9 @@ mod diffs;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_conventions::history::{Commits, Refs};
 use plimsoll_domain::ledger::validation::CommitId;
 use tokio::sync::watch;
@@ -90,7 +90,7 @@ impl Git {
     }
 
     fn last(&self) -> MutexGuard<'_, Option<Mirrored>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last.lock()
     }
 
     fn is_path(&self) -> bool {

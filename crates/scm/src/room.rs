@@ -1,9 +1,10 @@
 //! A mirror is a cache, so a fetch ends before it takes the disk space that the node needs for its own data.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::files;
@@ -42,7 +43,7 @@ impl Room {
     ) -> Result<(), ScmError> {
         let Some(spare_bytes) = &self.spare_bytes else { return fetch.await };
         let spare = || spare_bytes().unwrap_or(u64::MAX);
-        let too_small = || self.too_small.lock().unwrap_or_else(PoisonError::into_inner);
+        let too_small = || self.too_small.lock();
         let at_start = spare();
         let is_hopeless =
             too_small().is_some_and(|(at, bytes)| at.elapsed() < RETRY_AFTER && at_start < bytes + MARGIN_BYTES);

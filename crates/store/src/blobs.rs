@@ -12,9 +12,10 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::mem;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{Blob, Sha256};
 use plimsoll_domain::ledger::{Digest, Sequence};
@@ -84,7 +85,7 @@ pub struct HeldFile {
 impl Folder {
     /// Makes a folder of a tenant's bytes, durably.
     fn make(&self, folder: &Path) -> io::Result<()> {
-        let durable = || self.durable.lock().unwrap_or_else(PoisonError::into_inner);
+        let durable = || self.durable.lock();
         // It may have been removed from outside.
         if durable().contains(folder) && folder.is_dir() {
             return Ok(());

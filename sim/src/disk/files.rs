@@ -7,9 +7,10 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_node::platform::{BlobDisk, Blobs};
 use tempfile::TempDir;
 
@@ -47,7 +48,7 @@ impl Files {
     }
 
     fn named(&self) -> MutexGuard<'_, BTreeSet<PathBuf>> {
-        self.named.lock().unwrap_or_else(PoisonError::into_inner)
+        self.named.lock()
     }
 
     /// Takes away what was not synced.

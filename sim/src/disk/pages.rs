@@ -2,8 +2,9 @@
 //! be torn between two sectors (Pillai et al. 2014, *All File Systems Are Not Created Equal*, section 2).
 
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_node::platform::StorageBackend;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -37,7 +38,7 @@ enum Change {
 
 impl Pages {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// A handle for a database, which is of use until the power goes.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join;
+use parking_lot::Mutex;
 use plimsoll_node::Observer;
 use tokio::time::sleep;
 
@@ -102,7 +102,7 @@ impl Observed {
 
 /// Watches a node until the future is dropped.
 pub(super) async fn watch(observer: Observer, store: u64, observed: &Mutex<Observed>) -> Infallible {
-    let observed = || observed.lock().unwrap_or_else(PoisonError::into_inner);
+    let observed = || observed.lock();
     let following = observer.follow_transitions(|id| observed().arrive(id, Arrival { store, at: now() }));
     let polling = async {
         loop {

@@ -1,10 +1,11 @@
 //! One CI system for all nodes. It loses requests and answers, lists runs late, and rate-limits. Like a real one, it starts a new run for
 //! every call, also with a mark that it knows. The product's fake runner decides the outcomes.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Run};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::validation::{Build, FakeRunner, RunStatus, Runner, RunnerError};
@@ -40,7 +41,7 @@ impl CiSystem {
     }
 
     fn runs(&self) -> MutexGuard<'_, Vec<CiRun>> {
-        self.runs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.runs.lock()
     }
 
     /// Serves a call, unless something goes wrong before or after it.

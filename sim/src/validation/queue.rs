@@ -2,10 +2,11 @@
 
 use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::Method;
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CommitId, QueueName};
 use plimsoll_node::validation::QueueSettings;
@@ -73,7 +74,7 @@ impl SimulatedQueue {
     }
 
     pub(crate) fn history(&self) -> MutexGuard<'_, QueueHistory> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+        self.history.lock()
     }
 
     /// Adds a commit to the branch.
@@ -122,7 +123,7 @@ impl SimulatedQueue {
     }
 
     pub(super) fn rng(&self) -> MutexGuard<'_, StdRng> {
-        self.rng.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rng.lock()
     }
 
     /// Draws whether something goes wrong. Nothing does after the scenario's faults have ended.

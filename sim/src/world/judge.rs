@@ -15,12 +15,13 @@ mod repairs;
 mod whereabouts;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use futures_util::future::{join, join_all, try_join_all};
 use http::Method;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
@@ -104,11 +105,11 @@ impl Judge {
     }
 
     pub(super) fn found(&self) -> Found {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.found.lock().clone()
     }
 
     fn find(&self, find: impl FnOnce(&mut Found)) {
-        find(&mut self.found.lock().unwrap_or_else(PoisonError::into_inner));
+        find(&mut self.found.lock());
     }
 
     /// The nodes that are to be there in the end.

@@ -1,8 +1,8 @@
 //! A node's work for the bucket: uploads new blobs, backfills older ones, and evicts blobs from the local cache.
 
-use std::sync::MutexGuard;
 use std::time::Duration;
 
+use parking_lot::MutexGuard;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::Blob;
@@ -14,7 +14,6 @@ use super::bucket::{Bucket, BucketError};
 use super::garbage_collection::collect_bucket;
 use super::{BlobError, BlobStore, RecentUploads};
 use crate::consensus::Consensus;
-use crate::mutex::lock;
 
 /// How often the free disk space is checked.
 const TICK: Duration = Duration::from_secs(5);
@@ -54,7 +53,7 @@ impl BlobStore {
     }
 
     fn uploads(&self) -> MutexGuard<'_, RecentUploads> {
-        lock(&self.uploads)
+        self.uploads.lock()
     }
 
     /// Whether this node has recently uploaded the blob, and it was not dropped since. The ledger refuses a file if any blob was dropped

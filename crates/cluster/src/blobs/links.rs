@@ -2,9 +2,10 @@
 //! one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::PACES_COPIES;
 use tokio::sync::Mutex as AsyncMutex;
@@ -14,7 +15,6 @@ use super::send_window::{self, SendWindow};
 use crate::context::Context;
 use crate::members::link_pool::LinkPool;
 use crate::members::roster::Peer;
-use crate::mutex::lock;
 use crate::net::link::{CONNECTION_WINDOW, Greeting, Link, LinkError, STREAM_WINDOW};
 use crate::projection::earlier_releases::has_any_before;
 
@@ -69,7 +69,7 @@ impl BlobLinks {
     pub(super) fn window(&self, node: NodeId) -> Arc<SendWindow> {
         let offset = self.context.roster.peer(node, Peer::offset).flatten();
         let round_trip = offset.map_or(Duration::ZERO, |offset| offset.error * 2);
-        let mut windows = lock(&self.windows);
+        let mut windows = self.windows.lock();
         windows.retain(|_, window| Arc::strong_count(window) > 1 || window.idle_for() < WINDOW_IDLE_MAX);
         Arc::clone(windows.entry(node).or_insert_with(|| Arc::new(SendWindow::new(round_trip))))
     }
@@ -79,7 +79,7 @@ impl BlobLinks {
         if *self.context.cut.borrow() {
             return Err(LinkError::Ended);
         }
-        let connecting = Arc::clone(lock(&self.connecting).entry(node).or_default());
+        let connecting = Arc::clone(self.connecting.lock().entry(node).or_default());
         let mut is_narrow = connecting.lock().await;
         let has_earlier_member = has_any_before(&self.context, PACES_COPIES);
         let is_outdated = *is_narrow && !has_earlier_member;

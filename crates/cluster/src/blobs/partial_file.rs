@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_store::blobs::pieces::PieceHashes;
@@ -13,7 +14,6 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, timeout};
 
 use super::blocking::{STEP_TIME_MAX, disk_hangs};
-use crate::mutex::lock;
 
 /// An attempt whose source is silent ends sooner, so a file that has not grown for this long is on a disk that hangs.
 const PAUSE_MAX: Duration = STEP_TIME_MAX.saturating_add(Duration::from_secs(15));
@@ -33,7 +33,7 @@ pub(super) struct Fetches(Mutex<BTreeMap<(TenantId, Digest), Arc<Fetch>>>);
 impl Fetches {
     /// Joins the fetch of a blob, or registers a new one.
     pub(super) fn of(&self, tenant: &TenantId, digest: &Digest) -> Arc<Fetch> {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         all.retain(|_, fetching| Arc::strong_count(fetching) > 1);
         Arc::clone(all.entry((tenant.clone(), *digest)).or_default())
     }

@@ -3,13 +3,11 @@
 //! A fixed window is either too small for a fast link between continents, or it fills the queue of a slow link, where statuses and
 //! heartbeats then wait behind files. So this one grows while acknowledgements come promptly, and shrinks when they come late.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
-
-use crate::mutex::lock;
 
 /// Three pieces of a file: enough for 20 Mbit/s at a distance of 200 ms.
 const BYTES_MIN: usize = 768 << 10;
@@ -49,7 +47,7 @@ impl SendWindow {
     }
 
     pub(super) fn idle_for(&self) -> Duration {
-        lock(&self.state).used_at.elapsed()
+        self.state.lock().used_at.elapsed()
     }
 
     /// Waits until one piece of a file may be sent. Callers get their turns in order.
@@ -57,7 +55,7 @@ impl SendWindow {
         assert!(bytes <= BYTES_MIN as u64, "a piece of {bytes} bytes fits into the smallest window");
         let permits = u32::try_from(bytes).expect("the window is far below 4 GiB");
         let permit = self.room.acquire_many(permits).await.expect("the semaphore is never closed");
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.used_at = Instant::now();
         let was_busy = self.room.available_permits() <= state.size / 2;
         InFlight { window: self, permit, sent_at: state.used_at, was_busy }
@@ -71,7 +69,7 @@ impl InFlight<'_> {
         let bytes = self.permit.num_permits();
         let queueing_delay = self.sent_at.elapsed().saturating_sub(*round_trip);
         let tolerated = DELAY_TOLERATED_MIN.max(*round_trip);
-        let mut state = lock(state);
+        let mut state = state.lock();
         if queueing_delay > tolerated {
             let less = (bytes / 2).min(state.size - BYTES_MIN);
             self.permit.split(less).expect("it is at most half of the permit").forget();
@@ -114,7 +112,7 @@ mod tests {
     }
 
     fn size(window: &SendWindow) -> usize {
-        lock(&window.state).size
+        window.state.lock().size
     }
 
     #[tokio::test(start_paused = true)]

@@ -6,11 +6,11 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::pending;
-use std::sync::Mutex;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::StatusCode;
+use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::Blob;
@@ -27,7 +27,6 @@ use super::piece_reader::{self, framed};
 use super::receiving::PIECE_TIME_MAX;
 use super::send_window::{InFlight, SendWindow};
 use super::{BlobStore, Replication};
-use crate::mutex::lock;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{FrameReader, Link, LinkError, streamed};
 
@@ -142,7 +141,7 @@ impl BlobStore {
                 let piece = pieces.next().await.ok_or(UNREADABLE)?;
                 at += piece.len() as u64;
                 let in_flight = window.reserve(piece.len() as u64).await;
-                lock(unacknowledged).push_back(in_flight);
+                unacknowledged.lock().push_back(in_flight);
                 for bytes in framed(piece) {
                     send_frame(&sender, bytes).await;
                 }
@@ -170,7 +169,7 @@ async fn follow_progress(
         let frame = timeout(PIECE_TIME_MAX, frames.next()).await.map_err(|_| TIMEOUT)??;
         match decode_copy_progress(&frame.ok_or(LinkError::Ended)?)? {
             CopyProgress::Received => {
-                let oldest = lock(unacknowledged).pop_front();
+                let oldest = unacknowledged.lock().pop_front();
                 oldest.ok_or(LinkError::Unexpected("an acknowledgement of a piece that was not sent"))?.acknowledge();
             }
             CopyProgress::Wanted { from, to } => {

@@ -1,12 +1,10 @@
 //! Owns the transfers that outlive their request. They are aborted when the node stops, since a large one would delay that.
 
 use std::io;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-
-use crate::mutex::lock;
 
 /// The running transfers, or `None` once stopped.
 #[derive(Debug)]
@@ -25,7 +23,7 @@ impl TransferTasks {
         transfer: impl Future<Output = T> + Send + 'static,
     ) -> impl Future<Output = io::Result<T>> {
         let (sender, result) = oneshot::channel();
-        if let Some(tasks) = lock(&self.0).as_mut() {
+        if let Some(tasks) = self.0.lock().as_mut() {
             while tasks.try_join_next().is_some() {}
             tasks.spawn(async move { drop(sender.send(transfer.await)) });
         }
@@ -34,7 +32,7 @@ impl TransferTasks {
 
     /// Aborts all transfers, and starts no more.
     pub(super) async fn stop(&self) {
-        let tasks = lock(&self.0).take();
+        let tasks = self.0.lock().take();
         if let Some(mut tasks) = tasks {
             tasks.shutdown().await;
         }

@@ -9,7 +9,6 @@ use tokio::time::timeout;
 
 use super::seat::Seat;
 use super::shared::Shared;
-use crate::mutex::lock;
 
 /// Adds a member's seat as a learner, or updates the node id of a known seat.
 pub(super) async fn admit(shared: &Shared, leader: &Seat, node: NodeId, seat: SeatId) -> Answer {
@@ -41,7 +40,7 @@ pub(super) async fn admit(shared: &Shared, leader: &Seat, node: NodeId, seat: Se
 
 /// The caller's seat, and all others that wait to be added.
 fn new_seats(shared: &Shared, leader: &Seat, own: (SeatId, NodeId)) -> BTreeMap<u64, u64> {
-    let waiting = lock(&shared.admissions.waiting).clone();
+    let waiting = shared.admissions.waiting.lock().clone();
     let new = waiting.into_iter().filter(|(seat, _)| leader.node_of(*seat).is_none());
     new.chain([own]).map(|(seat, node)| (seat.number(), node.number())).collect()
 }
@@ -54,13 +53,13 @@ struct Waiting<'a> {
 
 impl<'a> Waiting<'a> {
     fn begin(shared: &'a Shared, seat: SeatId, node: NodeId) -> Self {
-        lock(&shared.admissions.waiting).insert(seat, node);
+        shared.admissions.waiting.lock().insert(seat, node);
         Self { shared, seat }
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        lock(&self.shared.admissions.waiting).remove(&self.seat);
+        self.shared.admissions.waiting.lock().remove(&self.seat);
     }
 }

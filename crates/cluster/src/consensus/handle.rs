@@ -2,10 +2,11 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU8};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use plimsoll_domain::id::{LedgerId, NodeId};
 use plimsoll_domain::ledger::packages::{PackageId, UploadId};
 use plimsoll_domain::ledger::validation::Mark;
@@ -31,7 +32,6 @@ use super::status::{LedgerState, LedgerStatus};
 use super::{bootstrap, hand_over, quorum_recovery, read_index, rejoining, rpc_handlers, submitting};
 use crate::clock::NodeClock;
 use crate::counters::Count;
-use crate::mutex::lock;
 
 pub struct ConsensusOptions {
     pub node: NodeId,
@@ -356,7 +356,7 @@ impl Consensus {
 fn without_jumps(wall_clock: WallClock) -> WallClock {
     let started = Instant::now();
     let clock = Mutex::new(LedgerClock::default());
-    Arc::new(move || lock(&clock).read(started.elapsed(), wall_clock()))
+    Arc::new(move || clock.lock().read(started.elapsed(), wall_clock()))
 }
 
 /// A handle that does not keep the ledger open.

@@ -4,14 +4,12 @@
 //! ledger while it runs. A new leader knows no renewals, and gives each lease its whole duration again.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::ledger::validation::Mark;
 use plimsoll_wire::peer::ledger::LeaseCall;
 use tokio::time::Instant;
-
-use crate::mutex::lock;
 
 /// How much of the end of a build's output is kept.
 pub const OUTPUT_BYTES_MAX: usize = 1 << 20;
@@ -34,21 +32,21 @@ struct Lease {
 impl Leases {
     /// When a lease was last renewed here.
     pub fn renewed_at(&self, attempt: Mark) -> Option<Instant> {
-        lock(&self.0).get(&attempt).map(|lease| lease.renewed_at)
+        self.0.lock().get(&attempt).map(|lease| lease.renewed_at)
     }
 
     pub fn remove(&self, attempt: Mark) {
-        lock(&self.0).remove(&attempt);
+        self.0.lock().remove(&attempt);
     }
 
     /// Forgets all leases, when this node no longer leads.
     pub fn clear(&self) {
-        lock(&self.0).clear();
+        self.0.lock().clear();
     }
 
     /// Handles a call on the leader. Returns the output if that is asked for.
     pub(super) fn answer(&self, attempt: Mark, call: LeaseCall) -> Vec<u8> {
-        let mut leases = lock(&self.0);
+        let mut leases = self.0.lock();
         let LeaseCall::Renew { offset, output } = call else {
             return leases.get(&attempt).map(|lease| lease.output.clone().into()).unwrap_or_default();
         };

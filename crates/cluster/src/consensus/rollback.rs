@@ -10,8 +10,8 @@
 //! then refuses that leader's log, keeps its own, and reports that it has diverged.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::LedgerError;
@@ -23,7 +23,6 @@ use tokio::time::timeout;
 use super::peers::Peers;
 use super::shared::Shared;
 use super::timing::RPC_TIMEOUT;
-use crate::mutex::lock;
 
 /// The highest index that each follower has acknowledged to this leader in its latest term.
 #[derive(Default)]
@@ -31,12 +30,12 @@ pub(super) struct Acknowledged(Mutex<(u64, BTreeMap<SeatId, u64>)>);
 
 impl Acknowledged {
     pub(super) fn by(&self, follower: SeatId, leader: Ballot) -> Option<u64> {
-        let (term, indexes) = &*lock(&self.0);
+        let (term, indexes) = &*self.0.lock();
         if *term == leader.term { indexes.get(&follower).copied() } else { None }
     }
 
     pub(super) fn record(&self, follower: SeatId, leader: Ballot, index: u64) {
-        let (term, indexes) = &mut *lock(&self.0);
+        let (term, indexes) = &mut *self.0.lock();
         if leader.term > *term {
             *term = leader.term;
             indexes.clear();

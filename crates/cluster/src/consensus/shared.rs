@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::skew::Moment;
 use plimsoll_domain::split_mix::SplitMix64;
@@ -29,7 +30,6 @@ use super::status::LedgerState;
 use super::timing::{QUEUED_MAX, STALL_MAX, Timing, WRITE_TIMEOUT};
 use crate::clock::NodeClock;
 use crate::counters::Count;
-use crate::mutex::lock;
 
 pub(super) struct Shared {
     pub(super) node: NodeId,
@@ -307,13 +307,13 @@ impl LeaderContact {
     }
 
     pub(super) fn reset_election_timer(&self) {
-        *lock(&self.last_heard) = Some(Instant::now());
+        *self.last_heard.lock() = Some(Instant::now());
     }
 
     /// The time since the leader was last heard, if it ever was. It is zero while an RPC waits for the local disk, up to [`WRITE_TIMEOUT`]:
     /// a slow disk is no reason for an election.
     pub(super) fn silence(&self) -> Option<Duration> {
-        let silence = lock(&self.last_heard).map(|heard| heard.elapsed())?;
+        let silence = self.last_heard.lock().map(|heard| heard.elapsed())?;
         let is_writing = self.rpc_permits.available_permits() < Self::RPC_PERMITS && silence < WRITE_TIMEOUT;
         Some(if is_writing { Duration::ZERO } else { silence })
     }
@@ -334,20 +334,20 @@ impl LeaderContact {
     }
 
     pub(super) fn record_poll(&self) {
-        *lock(&self.polled) = Some(Instant::now());
+        *self.polled.lock() = Some(Instant::now());
     }
 
     fn polled_within(&self, time: Duration) -> bool {
-        lock(&self.polled).is_some_and(|polled| polled.elapsed() <= time)
+        self.polled.lock().is_some_and(|polled| polled.elapsed() <= time)
     }
 
     /// Records since when this leader has waited for a commit, if it does.
     pub(super) fn await_commit(&self, since: Option<Instant>) {
-        *lock(&self.awaits_commit_since) = since;
+        *self.awaits_commit_since.lock() = since;
     }
 
     pub(super) fn is_stalled(&self) -> bool {
-        lock(&self.awaits_commit_since).is_some_and(|since| since.elapsed() >= STALL_MAX)
+        self.awaits_commit_since.lock().is_some_and(|since| since.elapsed() >= STALL_MAX)
     }
 
     fn led_for(&self) -> Option<Duration> {
@@ -371,12 +371,12 @@ impl Formation {
 
     /// Whether this node has promised to agree to a new ledger, and that promise has not expired.
     pub(super) fn is_bound(&self) -> bool {
-        lock(&self.promise).is_some_and(|(_, until)| Instant::now() < until)
+        self.promise.lock().is_some_and(|(_, until)| Instant::now() < until)
     }
 
     /// Promises to agree to no other ledger for `duration`. Fails if this node has a seat, is stopping, or is bound to another ledger.
     pub(super) fn try_promise(&self, ledger: LedgerId, duration: Duration, seat: &CurrentSeat) -> bool {
-        let mut promise = lock(&self.promise);
+        let mut promise = self.promise.lock();
         // A stopping node keeps its seat on disk. The order matters: `close` sets the flag before it vacates the seat.
         let may_have_seat = seat.get().is_some() || seat.is_closed();
         let is_free = !may_have_seat && promise.is_none_or(|(other, until)| other == ledger || until <= Instant::now());
@@ -401,16 +401,16 @@ pub(super) struct ReportedSeats(Mutex<BTreeMap<NodeId, Option<SeatId>>>);
 
 impl ReportedSeats {
     pub(super) fn get(&self) -> BTreeMap<NodeId, Option<SeatId>> {
-        lock(&self.0).clone()
+        self.0.lock().clone()
     }
 
     pub(super) fn record_join(&self, node: NodeId, seat: SeatId) {
-        lock(&self.0).insert(node, Some(seat));
+        self.0.lock().insert(node, Some(seat));
     }
 
     /// Records the answer to a poll, unless the entry has changed since `before` the poll: a join in between may be newer.
     pub(super) fn record_poll(&self, node: NodeId, seat: Option<SeatId>, before: &BTreeMap<NodeId, Option<SeatId>>) {
-        let mut seats = lock(&self.0);
+        let mut seats = self.0.lock();
         if seats.get(&node) == before.get(&node) {
             seats.insert(node, seat);
         }
@@ -446,11 +446,11 @@ impl Divergence {
 
     /// A second ledger in this cluster: a split brain.
     pub(super) fn other_ledger(&self) -> Option<LedgerId> {
-        *lock(&self.other_ledger)
+        *self.other_ledger.lock()
     }
 
     pub(super) fn swap_other_ledger(&self, ledger: Option<LedgerId>) -> Option<LedgerId> {
-        std::mem::replace(&mut lock(&self.other_ledger), ledger)
+        std::mem::replace(&mut self.other_ledger.lock(), ledger)
     }
 }
 
@@ -465,28 +465,28 @@ pub(super) struct Freshness {
 
 impl Freshness {
     pub(super) fn as_of(&self) -> Option<Instant> {
-        lock(&self.as_of).map(|(instant, _)| instant)
+        self.as_of.lock().map(|(instant, _)| instant)
     }
 
     pub(super) fn age(&self, now: Moment) -> Option<Duration> {
-        lock(&self.as_of).map(|(_, moment)| now.since(moment))
+        self.as_of.lock().map(|(_, moment)| now.since(moment))
     }
 
     /// Both name the same point in time.
     pub(super) fn advance_to(&self, instant: Instant, moment: Moment) {
-        let mut as_of = lock(&self.as_of);
+        let mut as_of = self.as_of.lock();
         if as_of.is_none_or(|(before, _)| instant >= before) {
             *as_of = Some((instant, moment));
         }
     }
 
     pub(super) fn require_now(&self) {
-        *lock(&self.required) = Some(Instant::now());
+        *self.required.lock() = Some(Instant::now());
     }
 
     /// Whether this replica may lack a write that this node has acknowledged.
     pub(super) fn is_overdue(&self) -> bool {
-        let required = *lock(&self.required);
+        let required = *self.required.lock();
         required.is_some() && self.as_of() <= required
     }
 }

@@ -1,7 +1,6 @@
 //! The signals between the posts, `members::clock_readings` and `members::clock_fence`, which compares the clocks.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use plimsoll_domain::checked_clock::Step;
 use plimsoll_domain::skew::{Skew, SteadyNanos};
 use tokio::sync::{Notify, watch};

@@ -1,9 +1,9 @@
 //! Which members answer probes. The rules are here, and `members::probing` sends the probes.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::NodeId;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;

@@ -3,9 +3,9 @@
 //! Nodes are known by their addresses here, because a refusal does not say who has sent it. `members::removals` has the rules.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::management::Frame as _;
@@ -14,7 +14,6 @@ use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry};
 use tokio::time::Instant;
 
 use crate::error::ClusterError;
-use crate::mutex::lock;
 
 /// The name under which the removers are stored.
 pub(crate) const NOTE: &str = "removers";
@@ -53,18 +52,18 @@ impl Refusals {
     }
 
     pub(crate) fn stored_form(&self) -> Removers {
-        let removers = lock(&self.removers).clone().into_iter();
+        let removers = self.removers.lock().clone().into_iter();
         let remover = |(address, removal)| Remover { address, is_outvoted: removal == Removal::Outvoted };
         Removers(removers.map(remover).collect())
     }
 
     pub(crate) fn has_standing_removal(&self) -> bool {
-        lock(&self.removers).values().any(|removal| *removal == Removal::Standing)
+        self.removers.lock().values().any(|removal| *removal == Removal::Standing)
     }
 
     /// Whether some nodes have removed this one, and it goes on all the same.
     pub(crate) fn has_outvoted_all(&self) -> bool {
-        let removers = lock(&self.removers);
+        let removers = self.removers.lock();
         !removers.is_empty() && removers.values().all(|removal| *removal == Removal::Outvoted)
     }
 
@@ -79,9 +78,9 @@ impl Refusals {
 
     /// Records a handshake that has succeeded.
     pub(crate) fn clear(&self, address: &str) {
-        lock(&self.removers).remove(address);
+        self.removers.lock().remove(address);
         for calls in [&self.calling_removers, &self.outvoters, &self.newer_nodes] {
-            lock(&calls.0).remove(address);
+            calls.0.lock().remove(address);
         }
     }
 }
@@ -92,7 +91,7 @@ pub(crate) struct RecentCalls(Mutex<BTreeMap<String, Instant>>);
 
 impl RecentCalls {
     pub(crate) fn record(&self, address: &str) {
-        let mut calls = lock(&self.0);
+        let mut calls = self.0.lock();
         calls.retain(|_, called_at| called_at.elapsed() < RECENT);
         if calls.len() < ROSTER_MAX || calls.contains_key(address) {
             calls.insert(address.to_owned(), Instant::now());
@@ -100,7 +99,7 @@ impl RecentCalls {
     }
 
     pub(crate) fn addresses(&self) -> Vec<String> {
-        let calls = lock(&self.0);
+        let calls = self.0.lock();
         let recent = calls.iter().filter(|(_, called_at)| called_at.elapsed() < RECENT);
         recent.map(|(address, _)| address.clone()).collect()
     }

@@ -1,15 +1,14 @@
 //! The addresses that a node calls to find its cluster, and what they have answered.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::v1::Member;
 use tokio::time::Instant;
 
 use crate::members::rivals::SeedSurvey;
-use crate::mutex::lock;
 
 /// A refused member calls again after 10 s, so it is remembered for longer than three of its calls.
 const STRANGER_KEPT_FOR: Duration = Duration::from_secs(35);
@@ -50,43 +49,43 @@ impl Seeds {
 
     /// Why this node must not join a cluster now, if it must not.
     pub(crate) fn conflict(&self) -> Option<String> {
-        lock(&self.conflict).clone()
+        self.conflict.lock().clone()
     }
 
     pub(crate) fn set_conflict(&self, advice: Option<String>) {
-        *lock(&self.conflict) = advice;
+        *self.conflict.lock() = advice;
     }
 
     /// Whether each seed has answered at least once, if only with a refusal.
     pub(crate) fn have_all_answered(&self) -> bool {
-        lock(&self.unanswered).is_empty()
+        self.unanswered.lock().is_empty()
     }
 
     /// A seed with another cluster key has not.
     pub(crate) fn has_answered(&self, seed: &str) -> bool {
-        !lock(&self.unanswered).contains(seed)
+        !self.unanswered.lock().contains(seed)
     }
 
     pub(crate) fn set_answered(&self, seed: &str) {
-        lock(&self.unanswered).remove(seed);
+        self.unanswered.lock().remove(seed);
     }
 
     pub(crate) fn unmet(&self) -> Vec<(String, String)> {
-        lock(&self.unmet).clone().into_iter().collect()
+        self.unmet.lock().clone().into_iter().collect()
     }
 
     pub(crate) fn set_met(&self, seed: &str) {
-        lock(&self.unmet).remove(seed);
+        self.unmet.lock().remove(seed);
     }
 
     pub(crate) fn set_failure(&self, seed: &str, reason: String) {
-        if let Some(latest) = lock(&self.unmet).get_mut(seed) {
+        if let Some(latest) = self.unmet.lock().get_mut(seed) {
             *latest = reason;
         }
     }
 
     pub(crate) fn record_stranger(&self, caller: &Member) {
-        let mut strangers = lock(&self.strangers);
+        let mut strangers = self.strangers.lock();
         strangers.retain(|_, (_, called_at)| called_at.elapsed() < STRANGER_KEPT_FOR);
         if strangers.len() < STRANGERS_MAX || strangers.contains_key(&caller.peer) {
             strangers.insert(caller.peer.clone(), (caller.clone(), Instant::now()));
@@ -97,7 +96,7 @@ impl Seeds {
     ///
     /// The node does not join them by itself: an address may have moved from one cluster to another.
     pub(crate) fn strangers(&self) -> Vec<(String, String)> {
-        let strangers = lock(&self.strangers);
+        let strangers = self.strangers.lock();
         let recent = strangers.values().filter(|(_, called_at)| called_at.elapsed() < STRANGER_KEPT_FOR);
         let advice = |caller: &Member| {
             format!(
@@ -111,13 +110,13 @@ impl Seeds {
 
     /// A seed that refuses this node, and its reason.
     pub(crate) fn refusal(&self) -> Option<(String, String)> {
-        lock(&self.refusals).first_key_value().map(|(seed, reason)| (seed.clone(), reason.clone()))
+        self.refusals.lock().first_key_value().map(|(seed, reason)| (seed.clone(), reason.clone()))
     }
 
     pub(crate) fn set_refusal(&self, seed: &str, reason: Option<String>) {
         match reason {
-            Some(reason) => lock(&self.refusals).insert(seed.to_owned(), reason),
-            None => lock(&self.refusals).remove(seed),
+            Some(reason) => self.refusals.lock().insert(seed.to_owned(), reason),
+            None => self.refusals.lock().remove(seed),
         };
     }
 }

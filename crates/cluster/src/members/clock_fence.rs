@@ -16,7 +16,6 @@ use crate::clock::{Now, POLL_INTERVAL};
 use crate::context::Context;
 use crate::members::clock_readings::{compare, may_have_slept, reading_of};
 use crate::members::roster::Liveness;
-use crate::mutex::lock;
 
 /// How often the clocks are compared after a start or a step. Nodes that follow a common step do so within this time of each other.
 const CHECKING_INTERVAL: Duration = Duration::from_millis(50);
@@ -137,7 +136,7 @@ fn next_fence(context: &Context, before: Option<Fence>, now: Now, followed: Opti
 }
 
 fn note_verdict(context: &Context, verdict: Verdict, now: Now) {
-    let mut right_since = lock(&context.clock_check.right_since);
+    let mut right_since = context.clock_check.right_since.lock();
     *right_since = match verdict {
         Verdict::Right => right_since.or(Some(now.moment.steady)),
         Verdict::Wrong(_) => None,
@@ -161,7 +160,7 @@ fn stamps_ahead(context: &Context, comparison: &Comparison, now: Now) -> Duratio
 /// Whether most members have had this node's time since it started, and its wall clock has not been stepped.
 fn has_kept_confirmed_time(context: &Context, now: Now) -> bool {
     let has_stepped = now.step.is_some() || context.clock.followed() != Skew(0);
-    lock(&context.clock_check.right_since).is_some() && !has_stepped
+    context.clock_check.right_since.lock().is_some() && !has_stepped
 }
 
 fn awaits_first_answers(context: &Context, comparison: &Comparison) -> bool {

@@ -16,7 +16,6 @@ use tokio::time::timeout;
 use crate::clock::Now;
 use crate::context::Context;
 use crate::members::roster::{Peer, Sample};
-use crate::mutex::lock;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::Link;
 
@@ -31,7 +30,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) fn answer(context: &Context) -> Vec<u8> {
     let Now { moment, time, step, .. } = context.clock.read();
     let step = step.map(|step| (step.size, moment.steady.since(step.seen_at)));
-    let right_for = lock(&context.clock_check.right_since).map(|since| moment.steady.since(since));
+    let right_for = context.clock_check.right_since.lock().map(|since| moment.steady.since(since));
     encode_time(Time { now: time, step, right_for })
 }
 

@@ -13,9 +13,9 @@
 
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Mutex;
 
 use http::HeaderMap;
+use parking_lot::Mutex;
 use plimsoll_domain::id::ClusterId;
 use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::Projections;
@@ -24,7 +24,6 @@ use plimsoll_wire::peer::v1::{decode_cluster_id, encode_cluster_id};
 use tokio::sync::watch;
 
 use crate::error::ClusterError;
-use crate::mutex::lock;
 
 /// The name under which the id is stored.
 pub(crate) const NOTE: &str = "cluster-id";
@@ -151,7 +150,7 @@ impl ClusterIdentity {
     }
 
     pub(crate) fn id(&self) -> ClusterId {
-        lock(&self.current).id
+        self.current.lock().id
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<()> {
@@ -159,12 +158,12 @@ impl ClusterIdentity {
     }
 
     pub(crate) fn claim(&self) -> Claim {
-        *lock(&self.current)
+        *self.current.lock()
     }
 
     /// Decides about a caller, and adopts the result atomically.
     pub(crate) fn decide(&self, decide: impl FnOnce(Claim) -> Option<(ClusterId, bool)>) -> Option<ClusterId> {
-        let mut current = lock(&self.current);
+        let mut current = self.current.lock();
         let (id, is_settled) = decide(*current)?;
         self.set(&mut current, id, is_settled);
         Some(id)
@@ -172,7 +171,7 @@ impl ClusterIdentity {
 
     /// Adopts the called node's decision, unless this node has changed its id since it sent `claimed`.
     pub(crate) fn accept(&self, claimed: Claim, decided: Claim) -> bool {
-        let mut current = lock(&self.current);
+        let mut current = self.current.lock();
         let is_right = current.id == claimed.id || current.id == decided.id;
         if is_right {
             self.set(&mut current, decided.id, decided.is_settled);
@@ -183,7 +182,7 @@ impl ClusterIdentity {
 
     /// Merges the claim of a known member.
     pub(crate) fn merge(&self, theirs: Claim) {
-        let mut current = lock(&self.current);
+        let mut current = self.current.lock();
         let id = current.join(theirs);
         self.set(&mut current, id, theirs.is_settled);
         self.learn_origin(&mut current, theirs);
@@ -199,7 +198,7 @@ impl ClusterIdentity {
 
     /// Commits this node to its present id.
     pub(crate) fn settle(&self) {
-        let mut current = lock(&self.current);
+        let mut current = self.current.lock();
         let id = current.id;
         self.set(&mut current, id, true);
     }

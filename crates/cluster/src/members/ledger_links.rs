@@ -6,10 +6,11 @@
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
+use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::error::Fence;
@@ -23,7 +24,6 @@ use crate::context::Context;
 use crate::members::link_pool::{LinkPool, Slot, Turn};
 use crate::members::roster::{Liveness, Peer};
 use crate::members::standing::Standing;
-use crate::mutex::lock;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
@@ -157,7 +157,7 @@ impl LedgerLinks {
     fn connect(&self, node: NodeId, address: String) {
         let context = Arc::clone(&self.context);
         let pool = Arc::clone(&self.pool);
-        let mut connecting = lock(&self.connecting);
+        let mut connecting = self.connecting.lock();
         while connecting.try_join_next().is_some() {}
         connecting.spawn(async move {
             if let Err(error) = pool.connect(&context.dialer, node, &address, || context.greeting(false)).await {
@@ -200,8 +200,8 @@ impl LedgerLinks {
             }
         });
         match &answer {
-            Ok(_) => drop(lock(&self.without_ledger).remove(&node)),
-            Err(LinkError::Status(NO_LEDGER)) => drop(lock(&self.without_ledger).insert(node)),
+            Ok(_) => drop(self.without_ledger.lock().remove(&node)),
+            Err(LinkError::Status(NO_LEDGER)) => drop(self.without_ledger.lock().insert(node)),
             Err(_) => {}
         }
         answer.map_err(|error| {
@@ -277,7 +277,7 @@ impl Peers for LedgerLinks {
     }
 
     fn runs_ledger(&self, node: NodeId) -> bool {
-        !lock(&self.without_ledger).contains(&node)
+        !self.without_ledger.lock().contains(&node)
     }
 
     fn common_version(&self) -> u16 {

@@ -4,13 +4,13 @@
 //! fall back on the roster's connection, which is the only one to a member behind a NAT.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::NodeId;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::mutex::lock;
 use crate::net::link::{Call, Greeting, Link, LinkError};
 use crate::net::security::Dialer;
 
@@ -62,7 +62,7 @@ impl Slot {
 
 impl LinkPool {
     pub(crate) fn with_slot<T>(&self, node: NodeId, access: impl FnOnce(&mut Slot) -> T) -> T {
-        access(lock(&self.0).entry(node).or_default())
+        access(self.0.lock().entry(node).or_default())
     }
 
     /// Connects to a member, and puts the connection into its slot.

@@ -4,13 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::timeout;
-
-use crate::mutex::lock;
 
 /// Files on a disk that hangs must not hold up a report.
 const RELOAD_TIME_MAX: Duration = Duration::from_millis(500);
@@ -29,7 +27,7 @@ impl OwnSettings {
     pub fn set(&self, name: &'static str, value: &[u8]) {
         let hash = blake3::Hasher::new().update(name.as_bytes()).update(value).finalize();
         let hash = u64::from_le_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"));
-        lock(&self.hashes).insert(name, hash);
+        self.hashes.lock().insert(name, hash);
     }
 
     /// Has the node read its files now, so that a comparison shows what an operator has just written.
@@ -47,7 +45,7 @@ impl OwnSettings {
 
     /// Records the outcome of a reload. Logs an error unless it repeats the previous one.
     pub fn record_reload(&self, setting: &'static str, outcome: Result<(), impl Display>) {
-        let mut failed = lock(&self.failed_reloads);
+        let mut failed = self.failed_reloads.lock();
         let previous = failed.remove(setting);
         let Err(error) = outcome else { return };
         let error = error.to_string();
@@ -59,21 +57,21 @@ impl OwnSettings {
 
     /// The names of the settings whose last reload has failed.
     pub fn failed_reloads(&self) -> Vec<String> {
-        lock(&self.failed_reloads).keys().map(|name| (*name).to_owned()).collect()
+        self.failed_reloads.lock().keys().map(|name| (*name).to_owned()).collect()
     }
 
     /// One hash of all settings.
     pub(crate) fn total(&self) -> u64 {
-        lock(&self.hashes).values().fold(0, |total, hash| total ^ hash)
+        self.hashes.lock().values().fold(0, |total, hash| total ^ hash)
     }
 
     pub(crate) fn hashes(&self) -> Vec<(String, u64)> {
-        lock(&self.hashes).iter().map(|(name, hash)| ((*name).to_owned(), *hash)).collect()
+        self.hashes.lock().iter().map(|(name, hash)| ((*name).to_owned(), *hash)).collect()
     }
 
     /// Compares only the settings that both nodes have: a peer may run another release, or only projections.
     pub(crate) fn differences(&self, theirs: &[(String, u64)]) -> BTreeSet<&'static str> {
-        let own = lock(&self.hashes);
+        let own = self.hashes.lock();
         let differing =
             own.iter().filter(|(name, hash)| theirs.iter().any(|other| other.0 == **name && other.1 != **hash));
         differing.map(|(name, _)| *name).collect()

@@ -16,7 +16,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use crate::context::Context;
 use crate::context::contact::{Contact, ContactTracker, Contacts, PROBE_INTERVAL, SILENT_AFTER};
 use crate::members::roster::Peer;
-use crate::mutex::lock;
 use crate::net::link::{Link, LinkError};
 use crate::projection::anti_entropy::{RunError, fingerprint_of};
 
@@ -27,7 +26,7 @@ const VERDICT_TIME_MAX: Duration = SILENT_AFTER.saturating_add(Duration::from_se
 
 /// Starts the probes, unless they run. They go on for some seconds, and for as long as the receiver lives.
 pub(crate) fn start(context: &Context) -> watch::Receiver<Contacts> {
-    *lock(&context.probes.asked_at) = Some(Instant::now());
+    *context.probes.asked_at.lock() = Some(Instant::now());
     context.probes.asked.notify_one();
     context.probes.contacts.subscribe()
 }
@@ -124,7 +123,7 @@ async fn probe_while_wanted(context: &Context) {
 }
 
 fn is_wanted(context: &Context) -> bool {
-    let was_asked_lately = lock(&context.probes.asked_at).is_some_and(|asked_at| asked_at.elapsed() < LINGER);
+    let was_asked_lately = context.probes.asked_at.lock().is_some_and(|asked_at| asked_at.elapsed() < LINGER);
     was_asked_lately || context.probes.contacts.receiver_count() > 0
 }
 

@@ -17,7 +17,6 @@ use plimsoll_wire::peer::v1::{Hello, PostsRefused, ROSTER_MAX};
 use crate::context::Context;
 use crate::context::refusals::Removal;
 use crate::members::roster::Peer;
-use crate::mutex::lock;
 
 /// How often a node that refuses posts looks for a majority.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,7 +53,7 @@ pub(crate) fn record_removal(context: &Context, address: &str) {
         return;
     }
     context.refusals.calling_removers.record(address);
-    let mut removers = lock(&context.refusals.removers);
+    let mut removers = context.refusals.removers.lock();
     if removers.contains_key(address) || removers.len() >= ROSTER_MAX {
         return;
     }
@@ -70,7 +69,7 @@ pub(crate) fn judge(context: &Context) {
     if !context.refusals.has_standing_removal() || context.lifecycle.has_left() {
         return;
     }
-    let mut removers = lock(&context.refusals.removers);
+    let mut removers = context.refusals.removers.lock();
     let votes = Votes::count(context, &removers);
     if 2 * votes.against > votes.all {
         drop(removers);
@@ -104,7 +103,7 @@ fn forget_departed_removers(context: &Context) {
         members.peek().is_some() && members.all(|entry| entry.gone)
     };
     let departed =
-        Vec::from_iter(lock(&context.refusals.removers).keys().filter(|address| has_departed(address)).cloned());
+        Vec::from_iter(context.refusals.removers.lock().keys().filter(|address| has_departed(address)).cloned());
     for address in departed {
         context.refusals.clear(&address);
         context.roster.notify();
@@ -150,7 +149,7 @@ pub(crate) fn advice(context: &Context) -> Option<String> {
     }
     let removers = context.refusals.calling_removers.addresses().join(", ");
     if context.refusals.has_standing_removal() {
-        let removers = Vec::from_iter(lock(&context.refusals.removers).keys().cloned()).join(", ");
+        let removers = Vec::from_iter(context.refusals.removers.lock().keys().cloned()).join(", ");
         return Some(format!(
             "it was removed from the cluster at {removers}, and refuses posts unless it reaches most members. If the removal was a \
              mistake, stop the nodes that refuse this one, and then start each of them once with `--reunite`"

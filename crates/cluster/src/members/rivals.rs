@@ -4,15 +4,14 @@
 //! *rivals*. They refuse each other like any two clusters, but the usual advice, to empty the refused node, could undo the restore.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::{ClusterId, ClusterName};
 use plimsoll_wire::peer::v1::HelloRefusal;
 use tokio::time::Instant;
 
 use super::cluster_id::{Claim, replaces_in, replaces_word};
-use crate::mutex::lock;
 use crate::net::link::LinkError;
 
 /// A refused node calls again after 10 s, so a rival is remembered for two of its calls.
@@ -106,7 +105,7 @@ impl Rivals {
     /// Call it for each refusal between two clusters, in either direction.
     pub(super) fn note(&self, own: Lineage, address: &str, theirs: Lineage) {
         let Some(rival) = own.rivalry(theirs) else { return };
-        let mut rivals = lock(&self.0);
+        let mut rivals = self.0.lock();
         rivals.retain(|_, (_, met_at)| met_at.elapsed() < KEPT_FOR);
         if !rivals.contains_key(address) {
             if rivals.len() == RIVALS_MAX {
@@ -119,11 +118,11 @@ impl Rivals {
 
     /// A member has that address now.
     pub(super) fn forget(&self, address: &str) {
-        lock(&self.0).remove(address);
+        self.0.lock().remove(address);
     }
 
     pub(crate) fn advice(&self) -> Option<String> {
-        let mut rivals = lock(&self.0);
+        let mut rivals = self.0.lock();
         rivals.retain(|_, (_, met_at)| met_at.elapsed() < KEPT_FOR);
         let (first, _) = rivals.values().next()?;
         let alike = rivals.iter().filter(|(_, (rival, _))| rival == first);

@@ -10,9 +10,10 @@ mod eviction;
 mod former;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::checked_clock::Reading;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
@@ -27,7 +28,6 @@ use tokio::time::Instant;
 pub(crate) use self::departures::Departures;
 use self::departures::Membership;
 pub(crate) use self::former::FormerMembers;
-use crate::mutex::lock;
 use crate::net::link::Link;
 use crate::net::transport::Tunnel;
 use crate::projection::feed_choice::filter_for;
@@ -258,7 +258,7 @@ impl Roster {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 
     /// Reads all peers, including those that are gone.

@@ -14,7 +14,6 @@ use tokio::time::sleep;
 use crate::context::Context;
 use crate::members::outage::{Outage, REFUSED_BACKOFF};
 use crate::members::{admission, seed_survey};
-use crate::mutex::lock;
 use crate::net::link::{Call, Link, LinkError, RefusedByPeer};
 
 /// How many addresses of a name are called at once. The first answer brings the roster, which spares most other calls.
@@ -119,13 +118,13 @@ async fn meet_unless_known<'a>(context: &Context, call: Call<'a>) -> (&'a str, R
         let connected = peers.iter().filter(|(_, peer)| peer.link.is_some());
         connected.filter(|(_, peer)| peer.entry.member.peer == address).map(|(node, _)| *node).next()
     });
-    let met_before = lock(&context.seeds.nodes_by_address).get(address).copied();
+    let met_before = context.seeds.nodes_by_address.lock().get(address).copied();
     if let Some(node) = advertised.or(met_before) {
         return (address, Ok(node));
     }
     let met = meet(context, call).await;
     if let Ok(node) = met {
-        lock(&context.seeds.nodes_by_address).insert(address.to_owned(), node);
+        context.seeds.nodes_by_address.lock().insert(address.to_owned(), node);
     }
     (address, met)
 }

@@ -33,8 +33,9 @@ mod tests;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_store::options::WallClock;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -51,7 +52,6 @@ pub use files::{CA_FILE, CA_KEY_FILE, FILE_BYTES_MAX, NODE_FILE, NODE_KEY_FILE};
 use files::Files;
 use keyed_stream::KeyedStream;
 
-use crate::mutex::lock;
 use crate::net::cluster_key::ClusterKeys;
 use crate::net::transport::Stream;
 
@@ -137,7 +137,7 @@ impl Tls {
     /// Replaces the cluster keys, and closes all connections if one is removed. Credentials from a directory stay as they are.
     pub(crate) fn use_keys(&self, new_keys: &ClusterKeys) -> Result<(), TlsError> {
         let Source::Keys { keys, removals } = &self.shared.source else { return Ok(()) };
-        let mut keys = lock(keys);
+        let mut keys = keys.lock();
         if *keys == *new_keys {
             return Ok(());
         }
@@ -225,9 +225,8 @@ impl Tls {
         Ok(stream)
     }
 
-    /// Poisoning is harmless: no update under this lock can fail half-way.
     fn lock(&self) -> MutexGuard<'_, Arc<Credentials>> {
-        self.shared.current.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.current.lock()
     }
 }
 

@@ -4,11 +4,11 @@
 //! and the follower has acknowledged enough of the earlier ones. So a slow follower gets larger pages, and costs no memory.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
@@ -25,7 +25,6 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::context::Context;
 use crate::members::roster::{Peer, Watermark};
-use crate::mutex::lock;
 use crate::net::link::{FrameReader, LinkError};
 use crate::projection::earlier_releases::FactForm;
 use crate::projection::feed_choice::{EarlierForms, is_wanted};
@@ -100,7 +99,7 @@ async fn read_acks(
     while let Some(frame) = reader.next().await? {
         let upstream = decode_upstream(&frame)?;
         let received = context.clock.time();
-        *lock(echo) = Some(Echo { sent: upstream.clock, received: received.get() });
+        *echo.lock() = Some(Echo { sent: upstream.clock, received: received.get() });
         context.roster.set_last_seen(follower, received);
         // A peer cannot acknowledge more than exists.
         let sequence = upstream.sequence.min(context.projections.position().sequence);
@@ -303,7 +302,7 @@ impl<'a> FeedSender<'a> {
             told: at.sequence,
             durable: durable.max(at.sequence),
             clock: clock.get(),
-            echo: lock(self.echo).take(),
+            echo: self.echo.lock().take(),
             facts: changed.map(|fingerprint| (fingerprint.count, fingerprint.sum)),
             ready: self.context.lifecycle.is_ready(),
             relayed: self.relayed(at),

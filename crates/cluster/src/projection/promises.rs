@@ -17,7 +17,6 @@ use plimsoll_wire::peer::{ABBREVIATES_DEPARTED, HAS_PROMISES, TELLS_MEMBERSHIP};
 use super::earlier_releases;
 use crate::context::{Abbreviation, Context};
 use crate::members::roster::{Peer, Roster};
-use crate::mutex::lock;
 
 /// How often the closed time is stored, if it has changed. After a restart it is at most this much older.
 const STORE_INTERVAL: Duration = Duration::from_secs(2);
@@ -27,7 +26,7 @@ const EARLIER_DIGEST_MEMBERS_MIN: usize = 5;
 
 /// This node's closed time. It holds for the facts that are durable when this returns.
 pub(crate) fn closed_time(context: &Context) -> ClosedTime {
-    let stored = lock(&context.closed_time);
+    let stored = context.closed_time.lock();
     promised_by_all(context).filter(|closed| closed.time >= stored.time).unwrap_or_else(|| stored.clone())
 }
 
@@ -58,7 +57,7 @@ pub(crate) fn abbreviated(context: &Context, closed: ClosedTime) -> ClosedTime {
     if earlier_releases::has_any_before(context, needed) {
         return closed;
     }
-    let mut latest = lock(&context.abbreviation);
+    let mut latest = context.abbreviation.lock();
     latest.take_if(|latest| latest.collected != collected || !latest.long.has_members_of(&closed));
     let time = closed.time;
     let abbreviation = latest.get_or_insert_with(|| {
@@ -90,8 +89,8 @@ pub(crate) async fn run(context: Arc<Context>) {
     loop {
         context.clock.ticker().tick(STORE_INTERVAL).await;
         let closed = closed_time(&context);
-        if closed != *lock(&context.closed_time) {
-            lock(&context.closed_time).clone_from(&closed);
+        if closed != *context.closed_time.lock() {
+            context.closed_time.lock().clone_from(&closed);
             // A failed write is harmless: the stored time is older, but still valid.
             if let Err(error) = context.projections.store_closed_time(&abbreviated(&context, closed)).await {
                 tracing::debug!(%error, "cannot store the closed time");

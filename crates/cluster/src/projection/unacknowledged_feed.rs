@@ -12,7 +12,6 @@ use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::members::roster::Peer;
-use crate::mutex::lock;
 
 /// The alarm is raised after this many heartbeat intervals.
 const HEARTBEATS_MISSED_MAX: u32 = 3;
@@ -36,12 +35,12 @@ pub(crate) async fn run(context: Arc<Context>) {
         acknowledged = now;
         let is_alone = context.roster.size() == 1;
         let has_handed_over = context.lifecycle.has_left() && context.lifecycle.is_leaving();
-        let before = *lock(&context.acks.missing_since);
+        let before = *context.acks.missing_since.lock();
         if is_alone || is_replicated || has_handed_over {
             (sequence, since) = (context.projections.position().sequence, Instant::now());
             if before.is_some() {
                 tracing::info!("other members receive this node's writes again");
-                *lock(&context.acks.missing_since) = None;
+                *context.acks.missing_since.lock() = None;
             }
         } else if before.is_none() && since.elapsed() > time_max {
             tracing::error!(
@@ -49,7 +48,7 @@ pub(crate) async fn run(context: Arc<Context>) {
                 "no other member receives this node's writes: they are stored on this node only. `plimsoll status` \
                  shows what is wrong with each member"
             );
-            *lock(&context.acks.missing_since) = Some(since);
+            *context.acks.missing_since.lock() = Some(since);
         }
     }
 }

@@ -1,9 +1,10 @@
 //! The loop of one connection: wait until a request is due, send it, take the answer's time.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::batch_answer;
@@ -77,7 +78,7 @@ impl<E: Exchange> Driver<E> {
     /// Counts the request that is due, and all that would have been due after it, as waiting until now.
     fn abandon(&mut self, operation: Operation, due: Instant) {
         let now = Instant::now();
-        let mut statistics = lock(&self.statistics);
+        let mut statistics = self.statistics.lock();
         let lane = statistics.lane_mut(operation);
         let mut due = due;
         while due < self.window.end {
@@ -88,10 +89,6 @@ impl<E: Exchange> Driver<E> {
             due = self.schedule.next_due(now);
         }
     }
-}
-
-fn lock(statistics: &Mutex<Statistics>) -> MutexGuard<'_, Statistics> {
-    statistics.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Counts what became of a request, where it is to be recorded, and tells what the next ones may build on.
@@ -107,7 +104,7 @@ fn count_response(
             _ => RequestOutcome::Unclear,
         };
     };
-    let mut statistics = lock(statistics);
+    let mut statistics = statistics.lock();
     let lane = statistics.lane_mut(sent.operation);
     match answer {
         Ok(answer) => {
@@ -213,7 +210,7 @@ mod tests {
         .run()
         .await
         .unwrap();
-        Arc::into_inner(statistics).unwrap().into_inner().unwrap()
+        Arc::into_inner(statistics).unwrap().into_inner()
     }
 
     fn open(rate: u64) -> Load {
@@ -270,7 +267,7 @@ mod tests {
         let body = b"{\"status\":201,\"body\":{}}\n{\"status\":409,\"body\":{}}\nnonsense\n";
         let answer = Ok(Answer { status: 200, body, received: 200 });
         assert_eq!(count_response(sent, &answer, Some(&statistics)), RequestOutcome::Unclear);
-        let statistics = statistics.into_inner().unwrap();
+        let statistics = statistics.into_inner();
         let lane = statistics.lane(Operation::Batch);
         assert_eq!((lane.answered, lane.items, lane.refused[&409].count), (1, 1, 1));
         assert_eq!(lane.failed.values().sum::<u64>(), 2);

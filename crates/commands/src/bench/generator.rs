@@ -5,11 +5,12 @@
 //! request, so that on two cores the server beside it is the bottleneck; a second thread costs a third more a request
 //! and the server answers a tenth less.
 
-use std::sync::{Arc, Barrier, Mutex, OnceLock};
+use std::sync::{Arc, Barrier, OnceLock};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
+use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
@@ -111,7 +112,7 @@ impl Run {
         })?;
         drop(runtime);
         let statistics = Arc::into_inner(statistics).context("a connection's task outlived its runtime")?;
-        statistics.into_inner().map_err(|_| anyhow!("a connection's task panicked"))
+        Ok(statistics.into_inner())
     }
 
     fn connect(&self, thread: u32) -> Result<(Runtime, Vec<Connected>)> {

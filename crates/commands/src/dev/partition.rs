@@ -1,11 +1,11 @@
 //! Cuts a region of the demo off, and reconnects it: for `plimsoll dev cut` and `heal`, and for the panel in the console.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::{BoxFuture, try_join_all};
 use futures_util::{FutureExt as _, TryFutureExt as _};
+use parking_lot::Mutex;
 use plimsoll_client::wire::http::v1::{ClusterStatus, HistoryEntry, MemberState, NewTransition};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, PostOptions, RetryPolicy};
@@ -120,13 +120,13 @@ impl Regions {
         let posted = self.find(region)?.client.post(&transition, &PostOptions::default()).await;
         posted.map_err(Failure::request(format!("change the sample spec in {region}")))?;
         // While a cut lasts, the next look at the sides notes it again.
-        *self.last_cut.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.last_cut.lock() = None;
         self.settle(are_equal).await.map(drop)
     }
 
     async fn read_sides(&self) -> Result<Vec<Side>, Failure> {
         let mut sides = try_join_all(self.all.iter().map(Region::side)).await?;
-        let mut last_cut = self.last_cut.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_cut = self.last_cut.lock();
         // The first look counts: a later one may overlap the merge, and find the writes of the cut on all sides.
         if let Some(cut) = sides.iter().find(|side| side.is_cut)
             && last_cut.as_ref().is_none_or(|last| last.region != cut.region)
@@ -229,7 +229,7 @@ impl Trial for Regions {
     }
 
     fn before_cut(&self) -> Option<String> {
-        self.last_cut.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.shared.clone()
+        self.last_cut.lock().as_ref()?.shared.clone()
     }
 }
 

@@ -3,8 +3,9 @@
 use std::num::NonZero;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 use std::{iter, thread};
+
+use parking_lot::Mutex;
 
 use crate::failure::Failure;
 
@@ -15,7 +16,7 @@ pub(super) fn on_all_cores<File: Send, Made: Send>(
 ) -> Result<Vec<Made>, Failure> {
     let left = Mutex::new(files.into_iter().enumerate().fuse());
     let has_failed = AtomicBool::new(false);
-    let take = || left.lock().unwrap_or_else(PoisonError::into_inner).next().filter(|_| !has_failed.load(Relaxed));
+    let take = || left.lock().next().filter(|_| !has_failed.load(Relaxed));
     let one_by_one = || {
         let work = |(place, file)| {
             let made = work(file);

@@ -8,9 +8,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_cluster::net::tls::{Certificate, Severity, warning_of};
 use plimsoll_cluster::net::{Connecting, Listener, Stream};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -92,7 +93,7 @@ impl Https {
     }
 
     fn lock(&self) -> MutexGuard<'_, Current> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+        self.current.lock()
     }
 }
 

@@ -4,9 +4,10 @@
 //! accepted, which serve only probes until a regular slot is free.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time;
@@ -66,8 +67,8 @@ impl Slot {
         self.0.others.as_ref().is_none_or(|(_, probing)| probing.available_permits() >= PROBING_MAX / 2)
     }
 
-    fn permit(&self) -> std::sync::MutexGuard<'_, OwnedSemaphorePermit> {
-        self.0.permit.lock().unwrap_or_else(PoisonError::into_inner)
+    fn permit(&self) -> parking_lot::MutexGuard<'_, OwnedSemaphorePermit> {
+        self.0.permit.lock()
     }
 }
 

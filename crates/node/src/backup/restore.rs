@@ -8,10 +8,11 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_domain::id::{ClusterId, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::Digest;
@@ -183,12 +184,12 @@ impl Restore {
         join(writing)?;
         let engine = directory.kind();
         drop((directory, lock));
-        let times = times.into_inner().unwrap_or_else(PoisonError::into_inner).into_second_pass();
+        let times = times.into_inner().into_second_pass();
         Ok(Self { is_drill, replaces, times: Mutex::new(times), ..Self::begin(&path, Some(engine))? })
     }
 
     fn times(&self) -> MutexGuard<'_, Times> {
-        self.times.lock().unwrap_or_else(PoisonError::into_inner)
+        self.times.lock()
     }
 
     /// Adds an object with facts.

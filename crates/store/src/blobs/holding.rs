@@ -8,8 +8,8 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{Digest, Sequence};
@@ -242,10 +242,10 @@ impl Blobs {
         work: impl FnOnce(&mut Option<Sequence>) -> io::Result<Done>,
     ) -> io::Result<Done> {
         let removed = {
-            let mut tenants = self.folder.removed.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut tenants = self.folder.removed.lock();
             Arc::clone(tenants.entry(tenant.clone()).or_default())
         };
-        work(&mut removed.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut removed.lock())
     }
 
     /// Whether a file names bytes, as far as this node has heard. All are named where there is no ledger to tell.

@@ -5,11 +5,13 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::holds_file::{End, Mark};
 use crate::engine::{Engine, EngineError};
@@ -54,7 +56,7 @@ impl DurableMark {
 
     /// Writes the file, if more was synced since the last time.
     pub(super) fn renew(&self) {
-        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut written = self.written.lock();
         let sequence = self.synced.load(Ordering::Relaxed);
         if sequence <= written.sequence {
             return;

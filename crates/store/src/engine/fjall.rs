@@ -62,10 +62,12 @@ use std::fs;
 use std::hash::BuildHasher as _;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::thread;
 use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
 
 use ::fjall::compaction::Leveled;
 use ::fjall::config::PartitioningPolicy;
@@ -222,13 +224,13 @@ impl Files {
     }
 
     fn latest(&self) -> Arc<Snapshot> {
-        Arc::clone(&self.latest.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.latest.read())
     }
 
     /// Gives readers a new snapshot. Must not run while a batch is applied.
     fn show(&self) {
         let snapshot = Arc::new(self.database.snapshot());
-        let before = std::mem::replace(&mut *self.latest.write().unwrap_or_else(PoisonError::into_inner), snapshot);
+        let before = std::mem::replace(&mut *self.latest.write(), snapshot);
         drop(before);
     }
 
@@ -238,7 +240,7 @@ impl Files {
     }
 
     fn commit(&self, writes: OwnedWriteBatch) -> Result<(), EngineError> {
-        let _committing = self.committing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _committing = self.committing.lock();
         self.check_syncs()?;
         self.make_room()?;
         self.memtables.note(active_memtables(&self.keyspaces));
@@ -252,7 +254,7 @@ impl Files {
         let write_out = || self.database.persist(PersistMode::Buffer).map_err(translate);
         write_out()?;
         // A full compaction syncs too, and only one thread gets an error. So the lock is held until the failure is noted.
-        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut journal = self.journal.lock();
         let synced = journal.sync(&self.reclaimer);
         // The worker or another thread may have met a failure meanwhile.
         synced.and_then(|()| write_out()).inspect_err(|_| self.failed.store(true, Ordering::Release))?;
@@ -278,7 +280,7 @@ impl Files {
 
     /// Checks that the worker is alive and makes progress.
     fn check_worker(&self) -> Result<(), EngineError> {
-        let mut worker = self.worker.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut worker = self.worker.lock();
         if worker.is_looked_at() { Ok(()) } else { self.look_at(&mut worker) }
     }
 
@@ -301,7 +303,7 @@ impl Files {
 
     /// Deletes compacted files. Commits do so too, but on a full disk there are none.
     fn tidy(&self) {
-        let Ok(_committing) = self.committing.try_lock() else { return };
+        let Some(_committing) = self.committing.try_lock() else { return };
         self.show();
         let snapshot = self.latest();
         // Another reader has an older snapshot, which needs its files.
@@ -367,7 +369,7 @@ impl Engine for Fjall {
 
     fn reopen(&self) -> Result<(), EngineError> {
         if let Ok(files) = self.files.files() {
-            let mut worker = files.worker.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut worker = files.worker.lock();
             // A disk that hangs would hold up the closing, and with it all readers.
             if let Err(EngineError::Stuck) = catch_panic(|| files.look_at(&mut worker)) {
                 return Err(EngineError::Stuck);

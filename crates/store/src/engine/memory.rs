@@ -10,9 +10,11 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
 use super::{Batch, Direction, Engine, EngineError, KeyRange, Row, Rows, Table};
+
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// Ordered maps that behave like a disk. Clones are handles to the same maps, so a test can keep one and crash it.
 #[derive(Debug, Clone, Default)]
@@ -114,14 +116,12 @@ impl Memory {
         self.write().disk = Disk::HasRoom;
     }
 
-    // A poisoned lock is a panic between two writes of one batch, which only a bug here can cause; the test that panicked has failed
-    // already, and a second panic would hide its message.
     fn read(&self) -> RwLockReadGuard<'_, State> {
-        self.shared.read().unwrap_or_else(PoisonError::into_inner)
+        self.shared.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, State> {
-        self.shared.write().unwrap_or_else(PoisonError::into_inner)
+        self.shared.write()
     }
 }
 

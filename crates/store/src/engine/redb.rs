@@ -29,14 +29,16 @@ use std::fs::{self, File};
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 
 pub use ::redb::StorageBackend;
 use ::redb::{
     AccessGuard, Builder, Database, DatabaseError, Durability, Error, Range, ReadOnlyTable, ReadableDatabase,
     StorageError, TableDefinition,
 };
+
+use parking_lot::RwLock;
 
 use self::checked_file::CheckedFile;
 use super::reopening::Reopenable;
@@ -140,7 +142,7 @@ impl Files {
     }
 
     fn view(&self) -> Arc<View> {
-        Arc::clone(&self.view.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.view.read())
     }
 
     fn noting_failure(&self, write: impl FnOnce() -> Result<(), EngineError>) -> Result<(), EngineError> {
@@ -162,7 +164,7 @@ impl Files {
         }
         transaction.commit().map_err(translate)?;
         let view = Arc::new(View::latest(&self.database, self.plane)?);
-        *self.view.write().unwrap_or_else(PoisonError::into_inner) = view;
+        *self.view.write() = view;
         Ok(())
     }
 }

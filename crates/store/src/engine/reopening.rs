@@ -1,8 +1,10 @@
 //! An engine's open files, which can be reopened while other threads read.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use parking_lot::{RwLock, RwLockWriteGuard};
 
 use super::{Direction, EngineError, KeyRange, Row, Rows, catch_panic};
 
@@ -20,7 +22,7 @@ impl<Files: Send + Sync + 'static> Reopenable<Files> {
 
     /// The files, for one read or write. Holding them blocks reopening.
     pub(super) fn files(&self) -> Result<Arc<Files>, EngineError> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone().ok_or(EngineError::Reopening)
+        self.0.read().clone().ok_or(EngineError::Reopening)
     }
 
     /// Scans a range with the iterator that `begin` makes. The files stay open until the rows are dropped.
@@ -58,7 +60,7 @@ impl<Files: Send + Sync + 'static> Reopenable<Files> {
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Option<Arc<Files>>> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.write()
     }
 }
 

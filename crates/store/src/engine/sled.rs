@@ -44,9 +44,10 @@ use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use self::watchdog::Watchdog;
 use super::reopening::Reopenable;
@@ -128,7 +129,7 @@ impl Files {
 
     fn sync_new_blobs(&self) -> Result<(), EngineError> {
         let blobs = self.directory.join("blobs");
-        let mut synced = self.synced_blobs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut synced = self.synced_blobs.lock();
         let mut present = BTreeSet::new();
         let mut any_new = false;
         for entry in fs::read_dir(&blobs)? {
@@ -160,7 +161,7 @@ impl Files {
 
     /// As [`Files::fenced`], for a write of sled's own.
     fn write<T>(&self, write: impl FnOnce(&::sled::Db) -> ::sled::Result<T>) -> Result<(), EngineError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         self.fenced(|| write(&self.database).map(drop).map_err(translate))
     }
 }

@@ -1,6 +1,5 @@
 //! Whether the store accepts writes: the health of its disk, and the fence that keeps clients out.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
@@ -84,12 +83,12 @@ impl Projections {
 
     /// Refuses clients' writes from now on, or accepts them again.
     pub fn set_fence(&self, fence: Option<Fence>) {
-        *self.shared.fence.write().unwrap_or_else(PoisonError::into_inner) = fence;
+        *self.shared.fence.write() = fence;
     }
 
     /// As [`Projections::set_fence`], if the fence is still `before`.
     pub fn replace_fence(&self, before: Option<Fence>, after: Option<Fence>) {
-        let mut fence = self.shared.fence.write().unwrap_or_else(PoisonError::into_inner);
+        let mut fence = self.shared.fence.write();
         if *fence == before {
             *fence = after;
         }

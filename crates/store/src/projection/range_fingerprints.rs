@@ -12,8 +12,8 @@
 //! to look for differences: see `docs/decisions/0008-reconciliation.md`.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::projection::reconcile::{Leaves, Range};
 use plimsoll_domain::projection::{FactHash, FactKey, Fingerprint};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredRemoval};
@@ -198,7 +198,7 @@ impl RangeFingerprints {
 
     // Nothing panics between two changes that belong together.
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

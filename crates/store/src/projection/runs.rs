@@ -4,8 +4,7 @@
 //! random id, as a timeline does in PostgreSQL. A reader's position names the run in which its change was made. The copy knows no later run,
 //! and its last run ends earlier than it did in the original.
 
-use std::sync::{PoisonError, RwLock};
-
+use parking_lot::RwLock;
 use plimsoll_wire::record::v1::{StoredRun, decode_runs, encode_runs};
 
 use crate::engine::{Engine, Table};
@@ -35,20 +34,20 @@ impl Projections {
     /// # Errors
     /// The run could not be stored, as on a full disk. The last one then goes on.
     pub async fn begin_run(&self, id: u64) -> Result<(), WriteError> {
-        let mut runs = self.runs.0.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut runs = self.runs.0.read().clone();
         let after = self.position().sequence;
         // A run without changes is in no position.
         runs.retain(|run| run.after < after);
         runs.push(StoredRun { id, after });
         runs.drain(..runs.len().saturating_sub(RUNS_MAX));
         self.set_notes(vec![(NOTE, encode_runs(&runs))]).await?;
-        *self.runs.0.write().unwrap_or_else(PoisonError::into_inner) = runs;
+        *self.runs.0.write() = runs;
         Ok(())
     }
 
     /// What a reader's position at a sequence has in place of the incarnation. It includes the incarnation, so a restore voids it too.
     pub fn run_at(&self, sequence: u64) -> u64 {
-        let runs = self.runs.0.read().unwrap_or_else(PoisonError::into_inner);
+        let runs = self.runs.0.read();
         let run = runs.iter().rfind(|run| run.after < sequence);
         self.identity().incarnation ^ run.map_or(0, |run| run.id)
     }

@@ -1,9 +1,10 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError, RwLock};
 
+use parking_lot::{Mutex, RwLock};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::StoredIdentity;
@@ -164,7 +165,7 @@ impl Shared {
     }
 
     fn note_tenants(&self, durable: u64, changed: &Changed) {
-        let mut last_changes = self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_changes = self.last_changes.lock();
         for tenant in changed.iter().map(|(key, _)| layout::head_tenant(key)) {
             if let Some(sequence) = last_changes.get_mut(tenant) {
                 *sequence = durable;
@@ -175,13 +176,13 @@ impl Shared {
     }
 
     pub(crate) fn last_change_of(&self, tenant: &TenantId) -> u64 {
-        let last_changes = self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+        let last_changes = self.last_changes.lock();
         last_changes.get(tenant.as_str().as_bytes()).copied().unwrap_or_default()
     }
 
     /// Ends all waiting. A store that has failed stays so when it is closed.
     pub(crate) fn fail(&self, failure: StoreFailure) {
-        let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.failure.lock();
         if known.is_none() || failure != StoreFailure::Closed {
             *known = Some(failure);
         }
@@ -190,14 +191,14 @@ impl Shared {
 
     /// The store takes writes again.
     pub(crate) fn recover(&self) {
-        let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.failure.lock();
         *known = None;
         self.publish_failure(*known);
     }
 
     /// Ends all waiting as a failure does, or takes that back. Returns whether the state has changed.
     pub(crate) fn set_hanging(&self, hangs: bool) -> bool {
-        let known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.failure.lock();
         let is_news = self.hangs.send_if_modified(|before| std::mem::replace(before, hangs) != hangs);
         if is_news {
             self.publish_failure(*known);
@@ -214,11 +215,11 @@ impl Shared {
 
     /// The failure of the engine. That in [`Progress`] is also set while the disk hangs.
     pub(crate) fn failure(&self) -> Option<StoreFailure> {
-        *self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.failure.lock()
     }
 
     pub(crate) fn fence(&self) -> Option<Fence> {
-        *self.fence.read().unwrap_or_else(PoisonError::into_inner)
+        *self.fence.read()
     }
 
     /// Whether all members can read facts with amendments.

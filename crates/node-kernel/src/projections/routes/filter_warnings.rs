@@ -3,8 +3,7 @@
 //! Every text is a valid name or value, so none can be refused. Instead, a filter is suspect until some artifact in the prefix is seen to
 //! have its name and its value. That is usually one of the first artifacts.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions};
 use plimsoll_store::projection::{ListFilter, ScanObserver, Summary};
@@ -114,7 +113,7 @@ impl<'a> FilterCheck<'a> {
     }
 
     fn suspects(&self) -> MutexGuard<'_, Suspects<'a>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

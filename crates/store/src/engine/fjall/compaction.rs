@@ -5,15 +5,16 @@
 //! merges are done here, by fjall's own rules, earlier than the worker would do them, which then finds none to do.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TrySendError};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use ::fjall::compaction::Leveled;
 use ::fjall::{AbstractTree as _, Database, Keyspace};
 use lsm_tree::compaction::{CompactionStrategy, PullDown};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::errors::translate_lsm;
 use super::reclaimer::Reclaimer;
@@ -56,7 +57,7 @@ struct Modes(BTreeMap<u64, Mutex<Mode>>);
 
 impl Modes {
     fn of(&self, keyspace: &Keyspace) -> MutexGuard<'_, Mode> {
-        self.0[&keyspace.id()].lock().unwrap_or_else(PoisonError::into_inner)
+        self.0[&keyspace.id()].lock()
     }
 }
 
@@ -91,7 +92,7 @@ impl Compactor {
         let merger = Merger { database, keyspaces, modes: Arc::clone(&modes), reclaimer, sync_failed, woken };
         let work = move || {
             if let Err(error) = catch_panic(|| merger.run()) {
-                *failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
+                *failed.lock() = Some(error);
             }
         };
         let thread = thread::Builder::new().name("plimsoll-merger".to_owned()).spawn(work)?;
@@ -116,7 +117,7 @@ impl Compactor {
 
     /// The error that stopped the compactor. It is returned once.
     pub(super) fn failure(&self) -> Option<EngineError> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.failure.lock().take()
     }
 }
 

@@ -8,10 +8,12 @@
 use std::any::Any;
 use std::io;
 use std::ptr::addr_eq;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// How often to check whether the engine has released a memtable. It does so some time after the flush, and may not while there are no
 /// writes.
@@ -45,7 +47,7 @@ impl Memtables {
     /// Takes note of the tables that take the writes now, in the same order, and sees the others off. Call it before each
     /// commit: the engine replaces a table some time after a commit has filled it.
     pub(super) fn note(&self, active: impl Iterator<Item = Memtable>) {
-        let mut held = self.active.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.active.lock();
         for (held, now) in held.iter_mut().zip(active) {
             if !addr_eq(Arc::as_ptr(held), Arc::as_ptr(&now)) {
                 let retired = std::mem::replace(held, now);

@@ -14,9 +14,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, SyncSender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// How often to check whether fjall has deleted a file, while any is held.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -47,7 +49,7 @@ impl Reclaimer {
 
     /// Keeps a table open until it is deleted, unless too many files are held already.
     pub(super) fn hold_table(&self, path: &Path) {
-        if lock(&self.held).len() < self.files_max
+        if self.held.lock().len() < self.files_max
             && let Ok(file) = File::options().write(true).open(path)
         {
             self.hold(path.to_path_buf(), file);
@@ -56,7 +58,7 @@ impl Reclaimer {
 
     /// Keeps `file`, which is open for writing, until `path` is deleted. There is no limit: journals are few, and the slowest to free.
     pub(super) fn hold(&self, path: PathBuf, file: File) {
-        lock(&self.held).push(Obsolete { path, file });
+        self.held.lock().push(Obsolete { path, file });
         // If the channel is full, the thread is going to wake anyway.
         let _ = self.wake.try_send(());
     }
@@ -77,18 +79,14 @@ fn run(held: &Weak<Held>, woken: &Receiver<()>, sync_failed: &AtomicBool) {
 }
 
 fn holds_any(held: &Weak<Held>) -> bool {
-    held.upgrade().is_some_and(|held| !lock(&held).is_empty())
+    held.upgrade().is_some_and(|held| !held.lock().is_empty())
 }
 
 fn take_deleted(held: &Weak<Held>) -> Option<Obsolete> {
     let held = held.upgrade()?;
-    let mut held = lock(&held);
+    let mut held = held.lock();
     let deleted = held.iter().position(|obsolete| !obsolete.path.exists())?;
     Some(held.remove(deleted))
-}
-
-fn lock(held: &Held) -> MutexGuard<'_, Vec<Obsolete>> {
-    held.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A file that fjall is going to delete.
@@ -132,7 +130,7 @@ mod tests {
     use crate::engine::{Engine as _, Table};
 
     fn held(reclaimer: &Reclaimer) -> Vec<PathBuf> {
-        lock(&reclaimer.held).iter().map(|obsolete| obsolete.path.clone()).collect()
+        reclaimer.held.lock().iter().map(|obsolete| obsolete.path.clone()).collect()
     }
 
     #[test]

@@ -220,7 +220,7 @@ fn a_background_sync_that_fails_during_a_sync_fails_the_engine_until_it_is_reope
     commit().unwrap();
     thread::scope(|scope| {
         let files = engine.files.files().unwrap();
-        let journal = files.journal.lock().unwrap();
+        let journal = files.journal.lock();
         let sync = scope.spawn(|| engine.sync());
         // The sync writes the record out after its first check, and then waits for the lock.
         wait_until(|| is_in_journal(&engine, b"not synced yet"));

@@ -7,10 +7,10 @@ use std::fs::File;
 use std::io;
 use std::num::NonZeroU32;
 use std::ops::{Bound, Range};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ::redb::backends::FileBackend;
 use ::redb::{BackendError, DatabaseError, StorageBackend};
+use parking_lot::{Mutex, MutexGuard};
 use xxhash_rust::xxh3::xxh3_64;
 
 const PAGE_BYTES: usize = 4_096;
@@ -31,7 +31,7 @@ impl CheckedFile {
 
     /// The checksums of at least this many pages.
     fn checksums(&self, pages: usize) -> MutexGuard<'_, Vec<Checksum>> {
-        let mut checksums = self.checksums.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checksums = self.checksums.lock();
         if checksums.len() < pages {
             checksums.resize(pages, None);
         }

@@ -7,8 +7,9 @@
 //! The decisions of [`crate::projection::commit::committer`] rest on those batches, so it goes on where it was.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use plimsoll_wire::record::v1;
 
 use crate::engine::{BadRow, Batch, Engine, EngineError, Plane, Table};
@@ -44,10 +45,6 @@ pub(crate) fn sequence_of(batch: &Batch) -> Option<u64> {
     v1::decode_number(batch.get(Table::Meta, layout::SEQUENCE)??).ok()
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Disk {
     pub(crate) fn new(engine: Arc<dyn Engine>, synced: u64) -> Self {
         Self { engine, write_lock: Mutex::default(), unsynced: Mutex::new(Unsynced { synced, ..Unsynced::default() }) }
@@ -59,22 +56,22 @@ impl Disk {
 
     /// Excludes other decisions, commits and recovery while it is held.
     pub(crate) fn write_lock(&self) -> MutexGuard<'_, ()> {
-        lock(&self.write_lock)
+        self.write_lock.lock()
     }
 
     /// Commits a batch. After an error it is kept, to be committed by [`Disk::recover`].
     pub(crate) fn commit(&self, batch: Batch) -> Result<(), EngineError> {
-        lock(&self.unsynced).batches.push_back(batch.clone());
+        self.unsynced.lock().batches.push_back(batch.clone());
         self.engine.commit(batch)?;
-        lock(&self.unsynced).committed += 1;
+        self.unsynced.lock().committed += 1;
         Ok(())
     }
 
     /// Makes all committed batches durable, and returns them: freeing them takes time.
     pub(crate) fn sync(&self) -> Result<Vec<Batch>, EngineError> {
-        let committed = lock(&self.unsynced).committed;
+        let committed = self.unsynced.lock().committed;
         self.engine.sync()?;
-        let mut unsynced = lock(&self.unsynced);
+        let mut unsynced = self.unsynced.lock();
         unsynced.committed -= committed;
         unsynced.synced = unsynced.sequence_after(committed);
         Ok(unsynced.batches.drain(..committed).collect())
@@ -82,7 +79,7 @@ impl Disk {
 
     /// Asserts that committed >= synced >= `published`, and returns the first. A batch that is kept for recovery counts as committed.
     pub(crate) fn check(&self, published: u64) -> u64 {
-        let unsynced = lock(&self.unsynced);
+        let unsynced = self.unsynced.lock();
         let committed = unsynced.sequence_after(unsynced.batches.len());
         let synced = unsynced.synced;
         assert!(unsynced.committed <= unsynced.batches.len(), "every unsynced batch is kept");
@@ -101,7 +98,7 @@ impl Disk {
             self.engine.note_damage(&BadRow { plane: Plane::Projection, detail: detail.clone() });
         }
         reopened?;
-        let mut unsynced = lock(&self.unsynced);
+        let mut unsynced = self.unsynced.lock();
         // As one batch: an early one on top of a later one that survived would be a state that never existed.
         let mut all = Batch::default();
         unsynced.batches.iter().for_each(|batch| all.append(batch));

@@ -1,10 +1,11 @@
 //! Holds back the transitions of a stream that may depend on a refused one.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::Refusal;
 
@@ -45,7 +46,7 @@ impl Series {
         let outcome = match &self.refused {
             None => submit().map_err(|error| self.unless_postponed(artifact, error)),
             Some(refused) => {
-                let mut refused = refused.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut refused = refused.lock();
                 if refused.contains(artifact) {
                     return Err(WriteError::HeldBack);
                 }
@@ -67,7 +68,7 @@ impl Series {
 
     /// Keeps a ref from being refused for good while the transition that opens it may only have to wait.
     fn unless_postponed(&self, artifact: &ArtifactId, error: WriteError) -> WriteError {
-        let mut postponed = self.postponed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut postponed = self.postponed.lock();
         match error {
             WriteError::Refused(Refusal::UnknownPendingRef { .. }) if postponed.contains(artifact) => {
                 return WriteError::AfterPostponed;

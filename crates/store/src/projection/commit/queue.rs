@@ -5,8 +5,9 @@
 //! of one owner never overtake each other.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use crate::projection::commit::request::{Owner, Request, Work};
@@ -57,7 +58,7 @@ impl Admission {
     }
 
     fn of_owner(&self, work: &Work) -> Arc<Semaphore> {
-        let mut of_owners = self.of_owners.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut of_owners = self.of_owners.lock();
         Arc::clone(of_owners.entry(work.owner()).or_insert_with(|| Arc::new(Semaphore::new(OWNER_BYTES_MAX as usize))))
     }
 }
