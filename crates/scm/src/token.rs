@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use data_encoding::BASE64;
 use tokio::fs::File;
 use tokio::io::AsyncReadExt as _;
 
@@ -39,7 +38,7 @@ impl Token {
         is_valid.then(|| Self {
             user: user.to_owned(),
             secret: secret.to_owned(),
-            encoded: STANDARD.encode(format!("{user}:{secret}")),
+            encoded: BASE64.encode(format!("{user}:{secret}").as_bytes()),
         })
     }
 

@@ -4,8 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use data_encoding::BASE64URL_NOPAD;
 use encoding_rs_io::DecodeReaderBytes;
 use serde_json::Value;
 
@@ -95,7 +94,7 @@ fn content(path: &Path) -> Result<String, Defect> {
 /// `None` if the token is no JWT. The node checks the signature.
 fn lasting_claims(secret: &str) -> Option<String> {
     let [_header, payload, _signature] = secret.split('.').collect::<Vec<_>>()[..] else { return None };
-    let mut claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload).ok()?).ok()?;
+    let mut claims: Value = serde_json::from_slice(&BASE64URL_NOPAD.decode(payload.as_bytes()).ok()?).ok()?;
     claims.get("iss")?;
     for (parent, name) in PASSING_CLAIMS.into_iter().flatten().filter_map(|pointer| pointer.rsplit_once('/')) {
         if let Some(Value::Object(parent)) = claims.pointer_mut(parent) {

@@ -5,9 +5,8 @@ use std::io::Read as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use data_encoding::BASE64;
 use futures_util::future::try_join;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
@@ -68,7 +67,7 @@ impl Wanted {
         let mut bytes = Vec::new();
         let read = self.content.read_from(0).and_then(|opened| opened.take(self.size).read_to_end(&mut bytes));
         read.map_err(|error| cannot_read(self.content.place(), &error))?;
-        Ok(SmallPackageFile::new(self.file.clone(), STANDARD.encode(bytes)))
+        Ok(SmallPackageFile::new(self.file.clone(), BASE64.encode(&bytes)))
     }
 
     /// About the length of its line in a batch of small files.

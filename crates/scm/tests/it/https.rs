@@ -5,8 +5,7 @@ use std::io::{Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use data_encoding::BASE64;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::server::conn::http1;
@@ -26,7 +25,7 @@ use crate::source::{MAIN, Source, assert_fails};
 const TOKEN: &str = "secret-token";
 
 fn encoded_token() -> String {
-    STANDARD.encode(format!("x-access-token:{TOKEN}"))
+    BASE64.encode(format!("x-access-token:{TOKEN}").as_bytes())
 }
 
 /// Starts the server, makes git trust it, and returns its URL.

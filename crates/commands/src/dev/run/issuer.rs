@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow};
 use axum::Router;
 use axum::routing::get;
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use data_encoding::BASE64URL_NOPAD;
 use plimsoll_node::platform::system_time;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Map, Value, json};
@@ -37,7 +36,7 @@ impl Issuer {
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).ok().context("the system has no random numbers")?;
         let key = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(|error| anyhow!("cannot make a key: {error}"))?;
-        let public = URL_SAFE_NO_PAD.encode(key.public_key());
+        let public = BASE64URL_NOPAD.encode(key.public_key().as_ref());
         let keys =
             json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "alg": "EdDSA", "kid": MARK, "x": public}]}).to_string();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.context("cannot listen on 127.0.0.1")?;
@@ -66,8 +65,8 @@ impl Issuer {
         let mut payload = own.as_object().cloned().unwrap_or_default();
         payload.extend(gathered(claims));
         let header = json!({"alg": "EdDSA", "typ": "JWT", "kid": MARK});
-        let signed = [header, payload.into()].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(self.key.sign(signed.as_bytes())))
+        let signed = [header, payload.into()].map(|part| BASE64URL_NOPAD.encode(part.to_string().as_bytes())).join(".");
+        format!("{signed}.{}", BASE64URL_NOPAD.encode(self.key.sign(signed.as_bytes()).as_ref()))
     }
 }
 

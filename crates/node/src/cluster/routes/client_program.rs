@@ -6,9 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use http::StatusCode;
 use http::request::Parts;
 use plimsoll_node_kernel::http::app::App;
@@ -91,7 +89,7 @@ pub(super) async fn get_client(
         ("content-length", program.size.to_string()),
         ("content-disposition", "attachment; filename=plimsoll".to_owned()),
         ("cache-control", "private, no-cache".to_owned()),
-        ("repr-digest", format!("sha-256=:{}:", STANDARD.encode(digest))),
+        ("repr-digest", format!("sha-256=:{}:", BASE64.encode(digest.as_ref()))),
     ];
     Ok((identity, content, Body::from_stream(program.pieces())).into_response())
 }

@@ -9,9 +9,8 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use data_encoding::BASE64;
 use futures_util::{Stream, stream};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
@@ -134,7 +133,7 @@ async fn sent(
     let tag = format!("\"{}\"", blob.digest);
     let identity = [
         (header::ETAG, tag.clone()),
-        (REPR_DIGEST.clone(), format!("sha-256=:{}:", STANDARD.encode(blob.sha256.bytes()))),
+        (REPR_DIGEST.clone(), format!("sha-256=:{}:", BASE64.encode(blob.sha256.bytes()))),
         (header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", encoded(name))),
     ];
     let fixed = [

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use data_encoding::BASE64;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_domain::ledger::packages::{
     self, Blob, Command, File, MediaType as FileType, NewFile, PackageId, RelativePath,
@@ -109,8 +108,9 @@ impl SmallFile {
         let v1::SmallPackageFile { file, mut content, .. } = from_json(line)?;
         // The program `base64` wraps its output.
         content.retain(|character| !character.is_ascii_whitespace());
-        let content =
-            STANDARD.decode(content).map_err(|_| invalid("content", "must be Base64 with `+`, `/` and padding"))?;
+        let content = BASE64
+            .decode(content.as_bytes())
+            .map_err(|_| invalid("content", "must be Base64 with `+`, `/` and padding"))?;
         if content.len() as u64 > SMALL_FILE_BYTES_MAX {
             let rule = format!("must have at most {SMALL_FILE_BYTES_MAX} bytes: send a larger file by itself");
             return Err(invalid("content", rule));

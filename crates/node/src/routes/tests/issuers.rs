@@ -15,8 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use data_encoding::BASE64URL_NOPAD;
 use http::{Request, Response};
 use http_body_util::BodyExt as _;
 use parking_lot::Mutex;
@@ -47,7 +46,7 @@ const NOW: u64 = 1_776_000_000;
 const CI_RULE: &str = "[[rules]]\nclaims = { sub = 'ci' }\ntenant = 'acme'\nscopes = ['read', 'write']\n";
 
 fn encoded(bytes: impl AsRef<[u8]>) -> String {
-    URL_SAFE_NO_PAD.encode(bytes)
+    BASE64URL_NOPAD.encode(bytes.as_ref())
 }
 
 /// Valid for ten minutes, with `changes` applied. `null` removes a claim.

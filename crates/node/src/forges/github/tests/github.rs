@@ -1,12 +1,11 @@
 //! A GitHub in memory that behaves as the documentation of the real one says: lists in pages, entity tags, limits, renamed repositories.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode, Uri};
-use parking_lot::MutexGuard;
 use plimsoll_cluster::net::{Connector, Stream};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;

@@ -75,8 +75,8 @@ async fn tokens_pass_in_the_forms_that_real_issuers_give_them() {
 #[tokio::test(start_paused = true)]
 async fn rsa_signatures_of_openssl_pass_also_if_the_modulus_has_a_sign_byte_and_padding() {
     let signed: Value = serde_json::from_str(include_str!("signed_by_openssl.json")).unwrap();
-    let modulus = URL_SAFE_NO_PAD.decode(signed["n"].as_str().unwrap()).unwrap();
-    let sloppy = base64::engine::general_purpose::URL_SAFE.encode([&[0], modulus.as_slice()].concat());
+    let modulus = BASE64URL_NOPAD.decode(signed["n"].as_str().unwrap().as_bytes()).unwrap();
+    let sloppy = data_encoding::BASE64URL.encode(&[&[0], modulus.as_slice()].concat());
     for n in [encoded(&modulus), sloppy] {
         let node = Node::start(&Server::with(&[json!({"kty": "RSA", "n": n, "e": "AQAB"})]));
         for (algorithm, token) in signed["tokens"].as_object().unwrap() {

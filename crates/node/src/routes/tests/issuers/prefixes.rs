@@ -104,7 +104,8 @@ impl Teams {
                 page["items"].as_array().unwrap().iter().map(|item| item["artifact_id"].as_str().unwrap().to_owned()),
             );
             address = page["next"].as_str().map(|next| format!("{path}&page={next}"));
-            let decoded = page["next"].as_str().and_then(|next| URL_SAFE_NO_PAD.decode(next).ok()).unwrap_or_default();
+            let decoded =
+                page["next"].as_str().and_then(|next| BASE64URL_NOPAD.decode(next.as_bytes()).ok()).unwrap_or_default();
             assert!(!String::from_utf8_lossy(&decoded).contains(MARKER), "{next}");
         }
         ids
