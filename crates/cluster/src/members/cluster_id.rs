@@ -10,7 +10,9 @@
 //! - An unsettled node does the same with its seeds.
 //! - Two settled strangers refuse each other.
 //! - An empty, unsettled node joins a settled caller that has it as a seed, unless its own seeds point elsewhere.
+//! - An empty node never takes the id of a cluster that one of its seeds has replaced by a restore: see [`super::seed_survey`].
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -127,6 +129,8 @@ fn initial_id(projections: &Projections) -> ClusterId {
 #[derive(Debug)]
 pub(crate) struct ClusterIdentity {
     current: Mutex<Claim>,
+    /// The clusters that this node's seeds have replaced.
+    replaced: Mutex<BTreeSet<ClusterId>>,
     changed: watch::Sender<()>,
 }
 
@@ -146,7 +150,7 @@ impl ClusterIdentity {
     }
 
     pub(crate) fn new(current: Claim) -> Self {
-        Self { current: Mutex::new(current), changed: watch::Sender::default() }
+        Self { current: Mutex::new(current), replaced: Mutex::default(), changed: watch::Sender::default() }
     }
 
     pub(crate) fn id(&self) -> ClusterId {
@@ -161,18 +165,28 @@ impl ClusterIdentity {
         *self.current.lock()
     }
 
+    /// From now on, no handshake makes this node join one of these clusters.
+    pub(super) fn set_replaced(&self, clusters: BTreeSet<ClusterId>) {
+        *self.replaced.lock() = clusters;
+    }
+
+    fn may_take(&self, current: &Claim, id: ClusterId) -> bool {
+        id == current.id || !self.replaced.lock().contains(&id)
+    }
+
     /// Decides about a caller, and adopts the result atomically.
     pub(crate) fn decide(&self, decide: impl FnOnce(Claim) -> Option<(ClusterId, bool)>) -> Option<ClusterId> {
         let mut current = self.current.lock();
-        let (id, is_settled) = decide(*current)?;
+        let (id, is_settled) = decide(*current).filter(|(id, _)| self.may_take(&current, *id))?;
         self.set(&mut current, id, is_settled);
         Some(id)
     }
 
-    /// Adopts the called node's decision, unless this node has changed its id since it sent `claimed`.
+    /// Adopts the called node's decision, unless this node has changed its id since it sent `claimed`, or must not join that cluster.
     pub(crate) fn accept(&self, claimed: Claim, decided: Claim) -> bool {
         let mut current = self.current.lock();
-        let is_right = current.id == claimed.id || current.id == decided.id;
+        let is_unchanged = current.id == claimed.id || current.id == decided.id;
+        let is_right = is_unchanged && self.may_take(&current, decided.id);
         if is_right {
             self.set(&mut current, decided.id, decided.is_settled);
             self.learn_origin(&mut current, decided);

@@ -34,6 +34,8 @@ pub(crate) async fn objection(context: &Context) -> Option<String> {
         // A restored node that is silent is remembered. It may only be restarting, and must not leave the former cluster as the only choice.
         survey.restored.extend(answers.clone());
         survey.restored.retain(|_, lineage| lineage.replaces.is_some());
+        // A node of the former cluster may have missed this round, and still be in a handshake with this one.
+        context.identity.set_replaced(survey.restored.values().filter_map(|lineage| lineage.replaces).collect());
         survey.ended_at = Some(Instant::now());
         context.seeds.set_conflict(conflict(&survey.restored, &answers).map(|advice| {
             format!(

@@ -66,6 +66,24 @@ async fn an_empty_node_joins_neither_cluster_until_the_former_one_has_stopped() 
     }
 }
 
+/// The same happens if the former member is stopped just after it has sent its hello.
+#[tokio::test(start_paused = true)]
+async fn an_empty_node_does_not_join_a_former_member_that_calls_but_does_not_answer() {
+    let net = Net::default();
+    let old = former(&net, &[3]).await;
+    let disk = Memory::new();
+    let new = restored(&net, Spec { engine: disk.clone(), ..spec(2, &[3]) }, old.cluster.id()).await;
+    let empty = net.start(Spec { bootstrap: Bootstrap::Never, ..spec(3, &[1, 2]) }).await;
+    until_advised(&empty, "joins neither").await;
+    new.stop().await;
+    net.leave(1);
+    sleep(Duration::from_mins(1)).await;
+    assert_ne!(empty.cluster.id(), old.cluster.id());
+
+    let new = net.start(Spec { engine: disk, seed: 22, ..spec(2, &[3]) }).await;
+    until("it has joined", || empty.cluster.is_ready() && empty.cluster.id() == new.cluster.id()).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn later_members_of_a_restored_cluster_recognise_the_former_one_too() {
     let net = Net::default();
