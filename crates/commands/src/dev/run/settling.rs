@@ -46,7 +46,10 @@ pub(super) async fn wait(urls: impl Iterator<Item = &str>) -> Result<Vec<Cluster
         if found.is_none() {
             found = untold_readers(&clients, &nodes).await;
         }
-        let Some(obstacle) = found else { return Ok(nodes) };
+        let Some(obstacle) = found else {
+            // A node's one thread may still be writing to the open feeds. It answers another request only after that.
+            return read(&clients, begun).await;
+        };
         if waited.in_all > TIME_MAX {
             return Err(Failure::Passing { detail: format!("after {} s, {obstacle}", TIME_MAX.as_secs()) });
         }
@@ -65,7 +68,7 @@ async fn read(clients: &[Client], begun: Instant) -> Result<Vec<ClusterStatus>, 
     }
 }
 
-/// Names a node whose readers have not been told which regions are missing. It opens a feed to find out: a node tells all its open feeds of
+/// Names a node whose readers have not been told which regions are missing. It opens a feed to find out: a node wakes all its open feeds for
 /// a new state before it tells a new one.
 async fn untold_readers(clients: &[Client], running: &[ClusterStatus]) -> Option<String> {
     for (client, node) in clients.iter().zip(running) {
