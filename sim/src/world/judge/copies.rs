@@ -38,7 +38,13 @@ impl Judge {
     /// Only the ledger knows which files exist. If most of its voters have died at once, new nodes never receive it.
     async fn has_lost_ledger(&self) -> bool {
         let Ok(statuses) = self.of_each(async |node| self.got(node, "/cluster").await).await else { return false };
-        self.lost_votes() >= 2 && statuses.iter().all(|status| status["ledger"]["leader"].is_null())
+        if statuses.iter().any(|status| !status["ledger"]["leader"].is_null()) {
+            return false;
+        }
+        let running = BTreeSet::from_iter(statuses.iter().filter_map(|status| status["node_id"].as_str()));
+        let known_voters = statuses.iter().filter_map(|status| status["ledger"]["voters"].as_array()).flatten();
+        let voters = BTreeSet::from_iter(known_voters.filter_map(|voter| voter.as_str()));
+        voters.is_disjoint(&running) || voters.difference(&running).count() >= 2
     }
 
     /// A file without any copy is a matter of *whole*.
