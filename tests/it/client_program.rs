@@ -23,5 +23,7 @@ fn any_token_can_download_the_program_and_another_platform_gets_a_hint() {
     assert_eq!(node.send("GET", "/client", &[("authorization", "Bearer unknown")], &[]).status, 401);
     let other = node.get("/client?system=Darwin-arm64");
     assert_eq!(other.status, 404);
-    assert!(other.text.contains("not for macos-aarch64") && other.text.contains("cargo install"), "{}", other.text);
+    for words in ["not for macos-aarch64", "archives of release", "cargo install"] {
+        assert!(other.text.contains(words), "{}", other.text);
+    }
 }

@@ -62,8 +62,8 @@ pub(super) async fn get_client(
     let system = format!("{OS}-{ARCH}");
     if let Some(wanted) = wanted.system.as_deref().map(normalized).filter(|wanted| *wanted != system) {
         let detail = format!(
-            "this node has the program for {system}, and not for {wanted:.64}. Ask a node of that system, or build version {} there: \
-             cargo install --locked --git URL plimsoll-cli. Every command is also a route of the HTTP API: see /docs",
+            "this node has the program for {system}, and not for {wanted:.64}. Take it from the archives of release {}, or build \
+             that version there: cargo install --locked --git URL plimsoll-cli. Every command is also a route of the HTTP API: see /docs",
             env!("CARGO_PKG_VERSION")
         );
         return Err(ApiError::new(Kind::NotFound, detail).in_field("system"));
