@@ -47,11 +47,15 @@ read_token() {
     fi
 }
 
+# Runs curl with these further arguments, and prints the status of the response.
+transfer() {
+    curl --silent --show-error --globoff --connect-timeout 10 --speed-limit 1024 --speed-time 60 --write-out '%{http_code}' "$@"
+}
+
 # The token goes through a pipe, as other users of the machine can read command lines.
 request() {
     printf 'Authorization: Bearer %s\n' "$token" |
-        curl --silent --show-error --globoff --header @- --connect-timeout 10 --speed-limit 1024 --speed-time 60 \
-            --dump-header "$download/headers" --output "$download/plimsoll" --write-out '%{http_code}' \
+        transfer --header @- --dump-header "$download/headers" --output "$download/plimsoll" \
             --url "$1/client?system=$(uname -s)-$(uname -m)"
 }
 
@@ -100,8 +104,7 @@ platform() {
 
 # Saves a URL as a file in the folder of the download, or says why not and returns an exit code. It never sends the token.
 save() {
-    status=$(curl --silent --show-error --globoff --location --connect-timeout 10 --speed-limit 1024 --speed-time 60 \
-        --output "$download/$2" --write-out '%{http_code}' --url "$1") || case $? in
+    status=$(transfer --location --output "$download/$2" --url "$1") || case $? in
         1 | 3) say "$1 is not a URL" && return 2 ;;
         60 | 77) say "$1 has a certificate that is not trusted. For a private CA, set SSL_CERT_FILE" && return 1 ;;
         *) say "the download of $1 failed" && return 3 ;;

@@ -84,3 +84,11 @@ class Node:
         """Runs the command line against this node, and returns its output."""
         variables = {"PATH": os.environ["PATH"], "PLIMSOLL_URL": self.url, "PLIMSOLL_TOKEN": TOKEN}
         return subprocess.check_output([BINARY, *arguments], env=variables, text=True, **options)
+
+
+def write_program(path, script):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.unlink(missing_ok=True)
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+    return path

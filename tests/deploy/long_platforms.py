@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import BINARY, PATIENCE_S, ROOT, TOKEN, git, is_ok, own_host, until
+from harness import BINARY, PATIENCE_S, ROOT, TOKEN, git, is_ok, own_host, until, write_program
 
 X86_64 = Path(os.environ["PLIMSOLL_TEST_STATIC_X86_64"])
 AARCH64 = Path(os.environ["PLIMSOLL_TEST_STATIC_AARCH64"])
@@ -36,16 +36,8 @@ wait $!
 ENTER = 'mount --rbind /dev "$0/dev" && mount -t proc proc "$0/proc" && exec chroot "$0" /bin/sh -c "$@"'
 
 
-def write_script(file, text):
-    file.parent.mkdir(parents=True, exist_ok=True)
-    file.unlink(missing_ok=True)
-    file.write_text(f"#!/bin/sh\n{text}\n")
-    file.chmod(0o755)
-    return file
-
-
 def emulated(folder, page_bytes=4096):
-    return write_script(folder / "arm/plimsoll", f'exec qemu-aarch64-static -p {page_bytes} "{AARCH64}" "$@"')
+    return write_program(folder / "arm/plimsoll", f'exec qemu-aarch64-static -p {page_bytes} "{AARCH64}" "$@"')
 
 
 def add_with_private_libraries(root, name):
@@ -56,7 +48,7 @@ def add_with_private_libraries(root, name):
     for file in [program, *re.findall(r"/\S+", subprocess.check_output(["ldd", program], text=True))]:
         shutil.copy(file, private)
     start = f"exec /opt/{name}/ld-linux-x86-64.so.2 --library-path /opt/{name} /opt/{name}/{name}"
-    write_script(root / "bin" / name, f'{start} "$@"')
+    write_program(root / "bin" / name, f'{start} "$@"')
 
 
 @pytest.fixture(scope="module")
@@ -71,7 +63,7 @@ def root(tmp_path_factory):
     for name in ["git", "zsh"]:
         add_with_private_libraries(root, name)
     for name in ["upload-pack", "receive-pack"]:
-        write_script(root / f"bin/git-{name}", f'exec git {name} "$@"')
+        write_program(root / f"bin/git-{name}", f'exec git {name} "$@"')
     shutil.copytree(ROOT / "docs/decisions", root / "clone/docs/decisions")
     git(root / "clone", "init", "-q")
     git(root / "clone", "add", "docs")
@@ -165,7 +157,7 @@ def test_arm_and_x86_64_form_a_cluster_and_open_each_others_data(tmp_path, engin
     members = [Member(tmp_path, region) for region in ["eu", "us", "ap"]]
     for member in members:
         member.seeds = ",".join(f"{other.host}:17172" for other in members)
-    write_script(tmp_path / "site/start", "echo hello")
+    write_program(tmp_path / "site/start", "echo hello")
 
     with running(members, [arm, X86_64, BINARY], engine):
         members[0].run("cluster", "init")

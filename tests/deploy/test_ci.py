@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from harness import BINARY, PATIENCE_S, ROOT, TOKEN, Node, cannot_run, commit, git, own_host
+from harness import BINARY, PATIENCE_S, ROOT, TOKEN, Node, cannot_run, commit, git, own_host, write_program
 
 ACTION = ROOT / "deploy/github-action"
 PAGE = (ROOT / "docs/guides/ci.md").read_text()
@@ -42,12 +42,6 @@ MAKEFILE = """site:
 def snippet(heading):
     """The first block of code below a heading of the page."""
     return re.search(r"```\w+\n(.*?)```", PAGE.split(f"## {heading}\n")[1], re.DOTALL)[1]
-
-
-def write_program(path, text):
-    path.unlink(missing_ok=True)
-    path.write_text(f"#!/bin/sh\n{text}\n")
-    path.chmod(0o755)
 
 
 @dataclass

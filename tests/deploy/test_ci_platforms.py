@@ -10,8 +10,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from harness import BINARY, TOKEN, own_host
-from test_ci import WITHOUT_LOADER, Job, down, project, succeeds, write_program
+from harness import BINARY, TOKEN, own_host, write_program
+from test_ci import WITHOUT_LOADER, Job, down, project, succeeds
 from test_release import WORKSPACE
 
 __all__ = ["project"]

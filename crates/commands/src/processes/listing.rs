@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 
 use rustix::process::getpid;
 
@@ -17,6 +18,11 @@ pub(super) struct Process {
 
 /// Whether this process can adopt orphans, and find them in `/proc`. macOS has neither, and emulators such as qemu refuse the first.
 pub(crate) fn can_be_subreaper() -> bool {
+    static ANSWER: LazyLock<bool> = LazyLock::new(ask_kernel_for_subreapers);
+    *ANSWER
+}
+
+fn ask_kernel_for_subreapers() -> bool {
     #[cfg(target_os = "linux")]
     return std::path::Path::new("/proc/self/stat").exists() && rustix::process::child_subreaper().is_ok();
     #[cfg(not(target_os = "linux"))]
