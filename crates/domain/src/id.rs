@@ -49,7 +49,15 @@ pub(crate) fn check_plain(text: &str, max: usize) -> Result<(), TextRule> {
     check_no_control(text)
 }
 
+/// A quick test, which nearly all texts pass. It does not stop early, so that the compiler can test many bytes at once.
+fn is_printable_ascii(text: &str) -> bool {
+    text.bytes().fold(true, |is_printable, byte| is_printable & (b' '..=b'~').contains(&byte))
+}
+
 pub(crate) fn check_no_control(text: &str) -> Result<(), TextRule> {
+    if is_printable_ascii(text) {
+        return Ok(());
+    }
     match text.char_indices().find(|(_, character)| character.is_control()) {
         Some((at, character)) => Err(TextRule::Control { code: character.into(), at }),
         None => Ok(()),
@@ -58,6 +66,9 @@ pub(crate) fn check_no_control(text: &str) -> Result<(), TextRule> {
 
 pub(crate) fn check_printable_ascii(text: &str, max: usize) -> Result<(), TextRule> {
     check_length(text, max)?;
+    if is_printable_ascii(text) {
+        return Ok(());
+    }
     match text.char_indices().find(|(_, character)| !(' '..='~').contains(character)) {
         Some((at, character)) => Err(TextRule::NotPrintableAscii { code: character.into(), at }),
         None => Ok(()),

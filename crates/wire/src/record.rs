@@ -19,7 +19,6 @@ pub mod v6;
 use bincode::config::{Configuration, Limit};
 use plimsoll_domain::id::TextRule;
 use plimsoll_domain::projection::Invalid;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -98,7 +97,7 @@ pub(crate) fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
 }
 
 /// Reads the first field of a body, or the first few as a tuple, and leaves the rest.
-fn decode_first<Field: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Field, RecordError> {
+fn decode_first<'a, Field: Deserialize<'a>>(schema: u8, value: &'a [u8]) -> Result<Field, RecordError> {
     Ok(decode_start(schema, value)?.0)
 }
 
@@ -124,9 +123,9 @@ fn body_of(expected: u8, schema: u8, value: &[u8]) -> Result<&[u8], RecordError>
 }
 
 /// Reads the start of a body, and returns the rest for [`decode_tail`].
-fn decode_start<Start: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<(Start, &[u8]), RecordError> {
+fn decode_start<'a, Start: Deserialize<'a>>(schema: u8, value: &'a [u8]) -> Result<(Start, &'a [u8]), RecordError> {
     let body = body_of(FORMAT_BINCODE_2, schema, value)?;
-    let (start, used) = bincode::serde::decode_from_slice(body, configuration())?;
+    let (start, used) = bincode::serde::borrow_decode_from_slice(body, configuration())?;
     Ok((start, &body[used..]))
 }
 
@@ -139,7 +138,7 @@ fn decode_tail<'a, Tail: Deserialize<'a>>(rest: &'a [u8]) -> Result<Tail, Record
     Ok(tail)
 }
 
-pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Body, RecordError> {
+pub(crate) fn decode<'a, Body: Deserialize<'a>>(schema: u8, value: &'a [u8]) -> Result<Body, RecordError> {
     let (record, rest) = decode_start(schema, value)?;
     if !rest.is_empty() {
         return Err(RecordError::Trailing(rest.len()));

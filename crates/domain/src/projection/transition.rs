@@ -98,10 +98,25 @@ impl Transition {
     ///
     /// # Errors
     /// The first field that breaks its rule.
+    #[expect(clippy::needless_pass_by_value, reason = "released programs pass these types")]
     pub fn parse_with_metadata(
         artifact_id: String,
         transition_id: String,
         status: Option<String>,
+        produced_refs: Vec<RefDraft>,
+        metadata: Metadata,
+    ) -> Result<Self, Invalid> {
+        Self::parse_borrowed(&artifact_id, &transition_id, status.as_deref(), produced_refs, metadata)
+    }
+
+    /// The same for names that are borrowed, such as those of a stored record.
+    ///
+    /// # Errors
+    /// The first field that breaks its rule.
+    pub fn parse_borrowed(
+        artifact_id: &str,
+        transition_id: &str,
+        status: Option<&str>,
         produced_refs: Vec<RefDraft>,
         metadata: Metadata,
     ) -> Result<Self, Invalid> {
@@ -256,6 +271,10 @@ impl Transition {
 }
 
 fn in_canonical_order(refs: Vec<ProducedRef>) -> Result<Vec<ProducedRef>, Invalid> {
+    // Stored transitions are in order already, and so are most posts.
+    if refs.is_sorted_by(|one, next| one.key < next.key) {
+        return Ok(refs);
+    }
     let mut order: Vec<usize> = (0..refs.len()).collect();
     let form = |index: usize| (&refs[index].key, refs[index].resolution.is_some());
     order.sort_by(|left, right| form(*left).cmp(&form(*right)));

@@ -5,15 +5,12 @@
 
 mod horizon;
 
-use std::borrow::Cow;
-
 use plimsoll_domain::id::{ArtifactId, NodeId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{
     Body, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey, RefState,
     RefsDigest, Registers, Resolution, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::stamp::StampV1;
@@ -79,12 +76,9 @@ pub struct StoredRemoval {
     pub hash: FactHash,
 }
 
-/// Borrowed when it is written, owned when it was read.
-type Text<'a> = Cow<'a, str>;
-
 #[derive(Serialize, Deserialize)]
 struct FactV1<'a> {
-    tenant: Text<'a>,
+    tenant: &'a str,
     first: StampV1,
     last: StampV1,
     body: BodyV1<'a>,
@@ -92,22 +86,22 @@ struct FactV1<'a> {
 
 #[derive(Serialize, Deserialize)]
 enum BodyV1<'a> {
-    Transition { artifact: Text<'a>, id: Text<'a>, status: Text<'a>, refs: Vec<RefV1<'a>> },
-    Tombstone { artifact: Text<'a> },
+    Transition { artifact: &'a str, id: &'a str, status: &'a str, refs: Vec<RefV1<'a>> },
+    Tombstone { artifact: &'a str },
 }
 
 #[derive(Serialize, Deserialize)]
 struct RefV1<'a> {
-    target_repo: Text<'a>,
-    idempotency_key: Text<'a>,
+    target_repo: &'a str,
+    idempotency_key: &'a str,
     resolution: Option<ResolutionV1<'a>>,
 }
 
 #[derive(Serialize, Deserialize)]
 struct ResolutionV1<'a> {
     number: u64,
-    url: Text<'a>,
-    created_at: Text<'a>,
+    url: &'a str,
+    created_at: &'a str,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -115,6 +109,7 @@ pub(super) struct HeadV1<'a> {
     sequence: u64,
     seen: Option<StampV1>,
     tombstone: Option<StampV1>,
+    #[serde(borrow)]
     winner: Option<WinnerV1<'a>>,
     refs_sum: u128,
     refs_count: u64,
@@ -123,14 +118,14 @@ pub(super) struct HeadV1<'a> {
 #[derive(Serialize, Deserialize)]
 struct WinnerV1<'a> {
     stamp: StampV1,
-    transition: Text<'a>,
-    status: Text<'a>,
+    transition: &'a str,
+    status: &'a str,
 }
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct RefRowV1<'a> {
-    target_repo: Text<'a>,
-    idempotency_key: Text<'a>,
+    target_repo: &'a str,
+    idempotency_key: &'a str,
     resolution: Option<(ResolutionV1<'a>, StampV1)>,
 }
 
@@ -144,8 +139,8 @@ impl<'a> From<&'a Winner> for WinnerV1<'a> {
     fn from(winner: &'a Winner) -> Self {
         Self {
             stamp: winner.place.stamp().into(),
-            transition: Cow::Borrowed(winner.transition.as_str()),
-            status: Cow::Borrowed(winner.status.as_str()),
+            transition: winner.transition.as_str(),
+            status: winner.status.as_str(),
         }
     }
 }
@@ -156,8 +151,8 @@ impl TryFrom<WinnerV1<'_>> for Winner {
     fn try_from(winner: WinnerV1<'_>) -> Result<Self, RecordError> {
         Ok(Self {
             place: Timestamp::from(winner.stamp).into(),
-            transition: TransitionId::parse(winner.transition.into_owned())?,
-            status: Status::parse(winner.status.into_owned())?,
+            transition: TransitionId::parse(winner.transition)?,
+            status: Status::parse(winner.status)?,
             posted_since: None,
         })
     }
@@ -198,11 +193,7 @@ impl<'a> RefRowV1<'a> {
             RefState::Pending => None,
             RefState::Resolved { resolution, stamp } => Some((resolution.into(), (*stamp).into())),
         };
-        Self {
-            target_repo: Cow::Borrowed(&key.target_repo),
-            idempotency_key: Cow::Borrowed(&key.idempotency_key),
-            resolution,
-        }
+        Self { target_repo: &key.target_repo, idempotency_key: &key.idempotency_key, resolution }
     }
 }
 
@@ -223,19 +214,15 @@ impl TryFrom<RefRowV1<'_>> for (RefKey, RefState) {
 
 impl<'a> From<&'a Resolution> for ResolutionV1<'a> {
     fn from(resolution: &'a Resolution) -> Self {
-        Self {
-            number: resolution.number,
-            url: Cow::Borrowed(&resolution.url),
-            created_at: Cow::Borrowed(&resolution.created_at),
-        }
+        Self { number: resolution.number, url: &resolution.url, created_at: &resolution.created_at }
     }
 }
 
 impl<'a> From<&'a ProducedRef> for RefV1<'a> {
     fn from(produced: &'a ProducedRef) -> Self {
         Self {
-            target_repo: Cow::Borrowed(&produced.key.target_repo),
-            idempotency_key: Cow::Borrowed(&produced.key.idempotency_key),
+            target_repo: &produced.key.target_repo,
+            idempotency_key: &produced.key.idempotency_key,
             resolution: produced.resolution.as_ref().map(ResolutionV1::from),
         }
     }
@@ -245,10 +232,10 @@ impl From<RefV1<'_>> for RefDraft {
     fn from(stored: RefV1<'_>) -> Self {
         let resolution = stored
             .resolution
-            .map(|resolution| (resolution.number, resolution.url.into_owned(), resolution.created_at.into_owned()));
+            .map(|resolution| (resolution.number, resolution.url.to_owned(), resolution.created_at.to_owned()));
         Self {
-            target_repo: stored.target_repo.into_owned(),
-            idempotency_key: stored.idempotency_key.into_owned(),
+            target_repo: stored.target_repo.to_owned(),
+            idempotency_key: stored.idempotency_key.to_owned(),
             resolution,
         }
     }
@@ -257,15 +244,14 @@ impl From<RefV1<'_>> for RefDraft {
 pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     let body = match &fact.body {
         Body::Transition(transition) => BodyV1::Transition {
-            artifact: Cow::Borrowed(transition.artifact.as_str()),
-            id: Cow::Borrowed(transition.id.as_str()),
-            status: Cow::Borrowed(transition.status.as_ref().map_or("", Status::as_str)),
+            artifact: transition.artifact.as_str(),
+            id: transition.id.as_str(),
+            status: transition.status.as_ref().map_or("", Status::as_str),
             refs: transition.refs().iter().map(RefV1::from).collect(),
         },
-        Body::Tombstone(artifact) => BodyV1::Tombstone { artifact: Cow::Borrowed(artifact.as_str()) },
+        Body::Tombstone(artifact) => BodyV1::Tombstone { artifact: artifact.as_str() },
     };
-    let base =
-        FactV1 { tenant: Cow::Borrowed(tenant.as_str()), first: fact.first.into(), last: fact.last.into(), body };
+    let base = FactV1 { tenant: tenant.as_str(), first: fact.first.into(), last: fact.last.into(), body };
     if let Some(amended) = FactV6::of(fact) {
         let (texts, named) = (FactV4::of(fact).unwrap_or_default(), FactV5::of(fact).unwrap_or_default());
         return encode(v6::SCHEMA, &(base, FactV3::of(fact), texts, amended, named));
@@ -312,14 +298,13 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
         }
         BodyV1::Transition { artifact, id, status, refs } => {
             let refs = refs.into_iter().map(RefDraft::from).collect();
-            let status = (added.is_none() || !status.is_empty()).then(|| status.into_owned());
-            let (artifact, id) = (artifact.into_owned(), id.into_owned());
-            Body::Transition(Transition::parse_with_metadata(artifact, id, status, refs, metadata)?.with_since(since)?)
+            let status = (added.is_none() || !status.is_empty()).then_some(status);
+            Body::Transition(Transition::parse_borrowed(artifact, id, status, refs, metadata)?.with_since(since)?)
         }
         BodyV1::Tombstone { .. } if !metadata.is_empty() || since.is_some() => {
             return Err(RecordError::Name("tombstone"));
         }
-        BodyV1::Tombstone { artifact } => Body::Tombstone(ArtifactId::parse(artifact.into_owned())?),
+        BodyV1::Tombstone { artifact } => Body::Tombstone(ArtifactId::parse(artifact)?),
     };
     let mut fact = Fact { last: last.into(), ..Fact::new(body, first.into()) };
     if fact.first > fact.last {
@@ -331,11 +316,11 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     if let Some(amended) = amended {
         amended.add_to(&mut fact)?;
     }
-    Ok(StoredFact { tenant: TenantId::parse(tenant.into_owned())?, fact })
+    Ok(StoredFact { tenant: TenantId::parse(tenant)?, fact })
 }
 
 /// Reads the first fields of a fact, which are the same in all versions.
-fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields, RecordError> {
+fn decode_start_of_fact<'a, Fields: Deserialize<'a>>(value: &'a [u8]) -> Result<Fields, RecordError> {
     match schema_of(value) {
         Some(schema @ (v3::SCHEMA | v4::SCHEMA | v5::SCHEMA | v6::SCHEMA)) => decode_first(schema, value),
         _ => decode_first(SCHEMA, value),
@@ -344,12 +329,12 @@ fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields
 
 /// Reads only a fact's tenant, so that a reader can skip the facts of others.
 pub fn decode_fact_tenant(value: &[u8]) -> Result<TenantId, RecordError> {
-    Ok(TenantId::parse(decode_start_of_fact::<String>(value)?)?)
+    Ok(TenantId::parse(decode_start_of_fact::<&str>(value)?)?)
 }
 
 /// Reads a fact's first and last stamp, and leaves the rest: they name the nodes that stamped it.
 pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), RecordError> {
-    let (_tenant, first, last) = decode_start_of_fact::<(String, StampV1, StampV1)>(value)?;
+    let (_tenant, first, last) = decode_start_of_fact::<(&str, StampV1, StampV1)>(value)?;
     Ok((first.into(), last.into()))
 }
 
@@ -357,11 +342,11 @@ pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), Record
 pub fn decode_fact_names(value: &[u8]) -> Result<(TenantId, ArtifactId), RecordError> {
     /// The variants of [`BodyV1`], with their first field.
     #[derive(Deserialize)]
-    enum Artifact {
-        OfTransition(String),
-        OfTombstone(String),
+    enum Artifact<'a> {
+        OfTransition(&'a str),
+        OfTombstone(&'a str),
     }
-    let (tenant, _first, _last, artifact) = decode_start_of_fact::<(String, StampV1, StampV1, Artifact)>(value)?;
+    let (tenant, _first, _last, artifact) = decode_start_of_fact::<(&str, StampV1, StampV1, Artifact<'_>)>(value)?;
     let (Artifact::OfTransition(artifact) | Artifact::OfTombstone(artifact)) = artifact;
     Ok((TenantId::parse(tenant)?, ArtifactId::parse(artifact)?))
 }
@@ -374,7 +359,7 @@ pub fn decode_is_tombstone(value: &[u8]) -> Result<bool, RecordError> {
         Transition,
         Tombstone,
     }
-    let (.., kind) = decode_start_of_fact::<(String, StampV1, StampV1, Kind)>(value)?;
+    let (.., kind) = decode_start_of_fact::<(&str, StampV1, StampV1, Kind)>(value)?;
     Ok(matches!(kind, Kind::Tombstone))
 }
 

@@ -93,6 +93,7 @@ struct FactLocationV2(u64, u16);
 /// Begins as a head of version 1 does: bincode writes the fields of a field as its own.
 #[derive(Serialize, Deserialize)]
 struct HeadV2<'a> {
+    #[serde(borrow)]
     head: HeadV1<'a>,
     history_apart: Option<StampV1>,
     recent: Vec<(StampV1, FactLocationV2)>,

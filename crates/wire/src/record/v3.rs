@@ -3,8 +3,6 @@
 //! Each is the record of the version before, followed by the fields below. It is written only if it has something that the earlier version
 //! cannot hold. So a node writes no record of version 3 while a member has an earlier release.
 
-use std::borrow::Cow;
-
 use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::{Fact, Place, Provenance};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -27,14 +25,16 @@ pub fn is_needed_for(fact: &Fact) -> bool {
 pub(super) struct FactV3<'a> {
     occurred_at: Option<u64>,
     /// The author, and the previous tombstone.
-    provenance: Option<(Cow<'a, str>, Option<StampV1>)>,
+    #[serde(borrow)]
+    provenance: Option<(&'a str, Option<StampV1>)>,
 }
 
 impl<'a> FactV3<'a> {
     pub(super) fn of(fact: &'a Fact) -> Self {
-        let provenance = fact.provenance.as_ref().map(|Provenance { author, previous_tombstone }| {
-            (Cow::Borrowed(author.as_str()), previous_tombstone.map(StampV1::from))
-        });
+        let provenance = fact
+            .provenance
+            .as_ref()
+            .map(|Provenance { author, previous_tombstone }| (author.as_str(), previous_tombstone.map(StampV1::from)));
         Self { occurred_at: fact.occurred_at.map(UnixNanos::get), provenance }
     }
 
@@ -45,7 +45,7 @@ impl<'a> FactV3<'a> {
         fact.occurred_at = place(self.occurred_at, fact.first)?.occurred_at();
         if let Some((author, previous_tombstone)) = self.provenance {
             let previous_tombstone = previous_tombstone.map(Timestamp::from);
-            fact.provenance = Some(Provenance { author: Author::parse(author.into_owned())?, previous_tombstone });
+            fact.provenance = Some(Provenance { author: Author::parse(author)?, previous_tombstone });
         }
         Ok(())
     }

@@ -3,8 +3,6 @@
 //! Each is the record of version 3, followed by the fields below. It is written only if it has a title or a URL. So a node writes no record
 //! of version 4 while a member has an earlier release.
 
-use std::borrow::Cow;
-
 use plimsoll_domain::id::{DocumentUrl, Title};
 use plimsoll_domain::projection::{Fact, Metadata, Place, Placed, Projection};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -23,27 +21,28 @@ pub fn is_needed_for(fact: &Fact) -> bool {
 /// Follows a fact of version 3.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct FactV4<'a> {
-    title: Option<Cow<'a, str>>,
-    url: Option<Cow<'a, str>>,
+    title: Option<&'a str>,
+    url: Option<&'a str>,
 }
 
 impl<'a> FactV4<'a> {
     /// `None` if the fact has neither.
     pub(super) fn of(fact: &'a Fact) -> Option<Self> {
         let Metadata { title, url, .. } = &fact.transition()?.metadata;
-        let title = title.as_ref().map(|title| Cow::Borrowed(title.as_str()));
-        let url = url.as_ref().map(|url| Cow::Borrowed(url.as_str()));
+        let title = title.as_ref().map(Title::as_str);
+        let url = url.as_ref().map(DocumentUrl::as_str);
         is_needed_for(fact).then_some(Self { title, url })
     }
 
     pub(super) fn into_metadata(self) -> Result<Metadata, RecordError> {
-        Ok(Metadata::parse(self.title.map(Cow::into_owned), self.url.map(Cow::into_owned))?)
+        Ok(Metadata::parse(self.title.map(str::to_owned), self.url.map(str::to_owned))?)
     }
 }
 
 /// Follows a head of version 3.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct HeadV4<'a> {
+    #[serde(borrow)]
     title: Option<PlacedV4<'a>>,
     url: Option<PlacedV4<'a>>,
 }
@@ -52,7 +51,7 @@ pub(super) struct HeadV4<'a> {
 struct PlacedV4<'a> {
     stamp: StampV1,
     occurred_at: Option<u64>,
-    text: Cow<'a, str>,
+    text: &'a str,
 }
 
 impl<'a> HeadV4<'a> {
@@ -78,6 +77,6 @@ impl<'a> HeadV4<'a> {
 
 impl<'a> PlacedV4<'a> {
     fn new(place: Place, text: &'a str) -> Self {
-        Self { stamp: place.stamp().into(), occurred_at: place.occurred_at().map(UnixNanos::get), text: text.into() }
+        Self { stamp: place.stamp().into(), occurred_at: place.occurred_at().map(UnixNanos::get), text }
     }
 }

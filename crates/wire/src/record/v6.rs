@@ -3,8 +3,6 @@
 //! A fact has the fields below between those of version 4 and those of version 5, which have to come last. A head has the layout of
 //! version 5, and its version says that a transition of the artifact has an undo mark. All other records keep their bytes.
 
-use std::borrow::Cow;
-
 use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::{Amendments, Fact, Field, IdScope, Repeats, Signature, UndoMark};
 use plimsoll_domain::timestamp::Timestamp;
@@ -24,6 +22,7 @@ pub fn is_needed_for(fact: &Fact) -> bool {
 #[derive(Serialize, Deserialize)]
 pub(super) struct FactV6<'a> {
     is_id_of_artifact: bool,
+    #[serde(borrow)]
     undo_mark: Option<UndoMarkV6<'a>>,
     /// The text of each field.
     erased: Vec<(String, SignatureV6<'a>)>,
@@ -31,6 +30,7 @@ pub(super) struct FactV6<'a> {
 
 #[derive(Serialize, Deserialize)]
 struct UndoMarkV6<'a> {
+    #[serde(borrow)]
     signature: SignatureV6<'a>,
     is_undone: bool,
     earlier_tombstone: Option<StampV1>,
@@ -39,7 +39,7 @@ struct UndoMarkV6<'a> {
 #[derive(Serialize, Deserialize)]
 struct SignatureV6<'a> {
     stamp: StampV1,
-    author: Cow<'a, str>,
+    author: &'a str,
 }
 
 impl<'a> FactV6<'a> {
@@ -103,11 +103,11 @@ impl<'a> UndoMarkV6<'a> {
 
 impl<'a> SignatureV6<'a> {
     fn of(signature: &'a Signature) -> Self {
-        Self { stamp: signature.stamp.into(), author: Cow::Borrowed(signature.author.as_str()) }
+        Self { stamp: signature.stamp.into(), author: signature.author.as_str() }
     }
 
     fn read(self) -> Result<Signature, RecordError> {
-        Ok(Signature { stamp: self.stamp.into(), author: Author::parse(self.author.into_owned())? })
+        Ok(Signature { stamp: self.stamp.into(), author: Author::parse(self.author)? })
     }
 }
 
