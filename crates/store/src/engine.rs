@@ -7,18 +7,19 @@
 //! An engine knows nothing of transitions, tenants or versions: keys and values are bytes, grouped in [`Table`]s whose
 //! meaning is the layout module's. Every engine passes the same conformance suite, in `engine/conformance.rs`.
 
+mod batch;
 pub mod compact;
 pub mod fjall;
 pub mod memory;
 pub mod redb;
 mod reopening;
 pub mod sled;
+pub(crate) mod write_behind;
 
 #[cfg(test)]
 mod conformance;
 
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::ops::Bound;
@@ -29,6 +30,8 @@ use std::path::{Path, PathBuf};
 use rustix::io::Errno;
 use thiserror::Error;
 
+pub use self::batch::Batch;
+pub(crate) use self::batch::overlay;
 use self::compact::Compact;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,72 +145,6 @@ pub type Row = (Vec<u8>, Vec<u8>);
 
 /// Rows in order, read as they are taken.
 pub type Rows<'a> = Box<dyn Iterator<Item = Result<Row, EngineError>> + Send + 'a>;
-
-/// An atomic group of writes. A later write to a key replaces an earlier one of the same batch.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Batch {
-    tables: [BTreeMap<Vec<u8>, Option<Vec<u8>>>; Table::EVERY.len()],
-}
-
-impl Batch {
-    /// Sets a key of at least one byte: not every engine can hold the empty one, so to pass it is a bug and a panic.
-    pub fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
-        assert!(!key.is_empty(), "an empty key is put into {table:?}");
-        self.tables[table.index()].insert(key, Some(value));
-    }
-
-    /// Removes a key, present or not. The empty one is a bug, as in [`Batch::put`].
-    pub fn remove(&mut self, table: Table, key: Vec<u8>) {
-        assert!(!key.is_empty(), "an empty key is removed from {table:?}");
-        self.tables[table.index()].insert(key, None);
-    }
-
-    /// What the batch does to a key: nothing (`None`), remove it (`Some(None)`), or set it.
-    pub fn get(&self, table: Table, key: &[u8]) -> Option<Option<&[u8]>> {
-        self.tables[table.index()].get(key).map(Option::as_deref)
-    }
-
-    /// What the batch does to the keys of a range, in order.
-    pub fn range(&self, table: Table, range: KeyRange) -> impl DoubleEndedIterator<Item = (&[u8], Option<&[u8]>)> {
-        let rows = if range.is_void() {
-            None
-        } else {
-            Some(self.tables[table.index()].range::<Vec<u8>, _>((range.start, range.end)))
-        };
-        rows.into_iter().flatten().map(|(key, value)| (key.as_slice(), value.as_deref()))
-    }
-
-    pub fn len(&self) -> usize {
-        self.tables.iter().map(BTreeMap::len).sum()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    /// Adds the writes of a later batch: where both touch a key, the later one counts.
-    pub(crate) fn append(&mut self, later: &Self) {
-        for (table, later) in self.tables.iter_mut().zip(&later.tables) {
-            table.extend(later.iter().map(|(key, value)| (key.clone(), value.clone())));
-        }
-    }
-
-    /// Takes out the writes to a table and those after it.
-    #[must_use]
-    pub(crate) fn split_off(&mut self, first: Table) -> Self {
-        let mut rest = Self::default();
-        rest.tables[first.index()..].swap_with_slice(&mut self.tables[first.index()..]);
-        rest
-    }
-
-    /// The writes, in the order of tables and keys; `None` removes. Ordered writes are what engines take fastest.
-    pub fn into_writes(self) -> impl Iterator<Item = (Table, Vec<u8>, Option<Vec<u8>>)> {
-        Table::EVERY
-            .into_iter()
-            .zip(self.tables)
-            .flat_map(|(table, rows)| rows.into_iter().map(move |(key, value)| (table, key, value)))
-    }
-}
 
 /// The keys of a scan within one table.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,8 +5,10 @@ mod disk;
 mod filling;
 mod model;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
@@ -21,6 +23,7 @@ use super::fjall::Fjall;
 use super::memory::Memory;
 use super::redb::Redb;
 use super::sled::Sled;
+use super::write_behind::WriteBehind;
 use super::*;
 
 const OPTIONS: EngineOptions = EngineOptions { cache_bytes: 8 * 1024 * 1024 };
@@ -35,6 +38,7 @@ struct Kind {
 }
 
 const MEMORY: Kind = Kind { name: "memory", open: |_| Ok(Box::new(Memory::new())) };
+const WRITE_BEHIND: Kind = Kind { open: |_| Ok(Box::new(WriteBehind::over(Arc::new(Memory::new())))), ..MEMORY };
 const SLED: Kind = Kind { name: "sled", open: |path| Ok(Box::new(Sled::open(path, OPTIONS)?)) };
 const REDB: Kind = Kind { name: "redb", open: |path| Ok(Box::new(Redb::open(path, OPTIONS)?)) };
 const FJALL: Kind = Kind { name: "fjall", open: |path| Ok(Box::new(Fjall::open(path, OPTIONS)?)) };
@@ -80,6 +84,7 @@ macro_rules! conformance {
 macro_rules! every_engine {
     ($($behaviour:ident),* $(,)?) => {
         conformance!(memory, super::MEMORY, [$($behaviour),*]);
+        conformance!(write_behind, super::WRITE_BEHIND, [$($behaviour),*]);
         conformance!(sled, super::SLED, [$($behaviour),*]);
         conformance!(redb, super::REDB, [$($behaviour),*]);
         conformance!(fjall, super::FJALL, [$($behaviour),*]);

@@ -346,13 +346,13 @@ impl Engine for Fjall {
         let files = self.files.files()?;
         // With the journal left to us (`manual_journal_persist`) a batch has no durability of its own.
         let mut writes = files.database.batch().durability(self.handed_over());
-        for (table, key, value) in batch.into_writes() {
+        for (table, key, value) in batch.writes() {
             if key.len() > Self::KEY_BYTES_MAX {
-                return Err(too_long(&key));
+                return Err(too_long(key));
             }
             match value {
-                Some(value) => writes.insert(files.keyspace(table), key, value),
-                None => writes.remove(files.keyspace(table), key),
+                Some(value) => writes.insert(files.keyspace(table), key.clone(), value.clone()),
+                None => writes.remove(files.keyspace(table), key.clone()),
             }
         }
         catch_panic(|| files.commit(writes))

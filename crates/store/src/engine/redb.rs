@@ -149,16 +149,16 @@ impl Files {
         catch_panic(write).inspect_err(|_| self.failed.store(true, Ordering::Release))
     }
 
-    fn write(&self, batch: Batch) -> Result<(), EngineError> {
+    fn write(&self, batch: &Batch) -> Result<(), EngineError> {
         let mut transaction = self.database.begin_write().map_err(translate)?;
         transaction.set_durability(Durability::None).map_err(|error| EngineError::Io(io::Error::other(error)))?;
-        let mut writes = batch.into_writes().peekable();
+        let mut writes = batch.writes().peekable();
         while let Some(table) = writes.peek().map(|(table, _, _)| *table) {
             let mut rows = transaction.open_table(definition(table)).map_err(translate)?;
             while let Some((_, key, value)) = writes.next_if(|(next, _, _)| *next == table) {
                 match value {
-                    Some(value) => rows.insert(key.as_slice(), value.as_slice()).map_err(translate)?,
-                    None => rows.remove(key.as_slice()).map_err(translate)?,
+                    Some(value) => rows.insert(key.as_ref(), value.as_ref()).map_err(translate)?,
+                    None => rows.remove(key.as_ref()).map_err(translate)?,
                 };
             }
         }
@@ -192,7 +192,7 @@ impl Engine for Redb {
 
     fn commit(&self, batch: Batch) -> Result<(), EngineError> {
         let files = self.files.files()?;
-        files.noting_failure(|| files.write(batch))
+        files.noting_failure(|| files.write(&batch))
     }
 
     fn sync(&self) -> Result<(), EngineError> {

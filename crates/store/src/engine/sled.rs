@@ -206,10 +206,10 @@ impl Engine for Sled {
 
     fn commit(&self, batch: Batch) -> Result<(), EngineError> {
         let mut writes = ::sled::Batch::default();
-        for (table, key, value) in batch.into_writes() {
-            let key = prefixed(table, &key);
+        for (table, key, value) in batch.writes() {
+            let key = prefixed(table, key);
             match value {
-                Some(value) => writes.insert(key, value),
+                Some(value) => writes.insert(key, value.as_ref()),
                 None => writes.remove(key),
             }
         }

@@ -32,6 +32,7 @@
 
 use std::ops::Bound;
 
+use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId, TransitionId};
 use plimsoll_domain::projection::{FactKey, IdScope, Place, RefKey};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -165,6 +166,11 @@ pub(crate) fn log_sequence(key: &[u8]) -> Option<u64> {
 /// Head: the projection of an artifact.
 pub(crate) fn head(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     head_of_text(tenant, artifact.as_str())
+}
+
+/// The same, for the writer, whose cache, batch and engine share one key.
+pub(crate) fn shared_head(tenant: &TenantId, artifact: &ArtifactId) -> ByteView {
+    head(tenant, artifact).into()
 }
 
 /// The same for an unchecked text: an invalid id gives a key that no head has.

@@ -6,11 +6,12 @@
 //!
 //! A write that fails while it is decided has staged nothing: all that can fail is read before the first row is put.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use byteview::ByteView;
 use plimsoll_domain::clock::{Clock, DriftExceeded};
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
@@ -70,8 +71,8 @@ pub(crate) struct State {
     /// The facts of the tenants that are not in `usages`. It wraps, as a stored usage may be too high.
     other_facts: u64,
     heads: Heads,
-    /// Of the artifacts whose past has changed lately. A merge takes the entry out, and puts it back if it succeeds.
-    mentions: BTreeMap<(TenantId, ArtifactId), Mentions>,
+    /// Of the artifacts whose past has changed lately, by key of [`layout::head`]. A merge takes the entry out, and puts it back if it succeeds.
+    mentions: BTreeMap<ByteView, Mentions>,
     /// When `mentions` was last empty.
     mentions_since: UnixNanos,
     pub(crate) fingerprint: Fingerprint,
@@ -138,7 +139,16 @@ impl Committer {
         }
         let staging = Staging::with_filter(self.disk.engine(), &mut self.filter, self.state.has_amendments_format());
         let fence = self.state.shared.fence();
-        Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, fence, now }
+        Group {
+            staging,
+            state: &mut self.state,
+            changed: BTreeMap::new(),
+            changed_usages: BTreeSet::new(),
+            fact_changes: Vec::new(),
+            room,
+            fence,
+            now,
+        }
     }
 
     /// Commits a decided group; it is durable only after the next sync. If the disk fails, recovery writes it.
@@ -183,8 +193,9 @@ pub(crate) enum Room {
 pub(crate) struct Group<'a> {
     pub(crate) staging: Staging<'a>,
     pub(crate) state: &'a mut State,
-    /// By key of [`layout::head`].
-    changed: BTreeMap<Vec<u8>, Change>,
+    /// By key of [`layout::head`]. A head is large, and the map would move it at each insertion if it were not boxed.
+    changed: BTreeMap<ByteView, Box<Change>>,
+    changed_usages: BTreeSet<TenantId>,
     fact_changes: Vec<FactChange>,
     room: Room,
     pub(super) fence: Option<Fence>,
@@ -215,14 +226,14 @@ impl Group<'_> {
         mut rows: RefRows,
     ) -> Result<Accepted, WriteError> {
         let artifact = fact.artifact();
-        let names = (tenant.clone(), artifact.clone());
-        let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
+        let head_key = layout::shared_head(tenant, artifact);
+        let mut mentions = self.state.mentions.remove(&head_key).unwrap_or_default();
         let history = self.staging.history_of(tenant, artifact, &head.history, &self.state.shared.writing);
         let stored = known.as_ref().map(|known| &known.fact);
         let merged = head.projection.merge((&mut rows, &mut mentions), stored, fact, &history)?;
         let unchanged = Accepted::unchanged(&head.projection, &merged.fact);
         if merged.merge == Merge::Duplicate {
-            self.keep_mentions(names, mentions, &head);
+            self.keep_mentions(&head_key, mentions, &head);
             return Ok(unchanged);
         }
         let accepted = Accepted { repeated: false, is_changed: true, ..unchanged };
@@ -232,7 +243,7 @@ impl Group<'_> {
         self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
-        self.keep_mentions(names, mentions, &head);
+        self.keep_mentions(&head_key, mentions, &head);
         self.raise_format_for(fact);
         self.keep_local_rows(local_rows.unwrap_or_default());
         if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
@@ -261,22 +272,22 @@ impl Group<'_> {
         self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
         self.set_usage(tenant, StoredUsage { facts: usage.facts + 1, bytes: usage.bytes + bytes });
         self.note_if_retired(&head);
-        self.change(tenant, artifact, accepted.token, head);
+        self.change(head_key, accepted.token, head);
         Ok(accepted)
     }
 
     /// A history that fits its head is quick to read again.
-    fn keep_mentions(&mut self, names: (TenantId, ArtifactId), mentions: Mentions, head: &StoredHead) {
+    fn keep_mentions(&mut self, head_key: &ByteView, mentions: Mentions, head: &StoredHead) {
         if mentions.is_loaded() && head.history.apart.is_some() {
-            self.state.mentions.insert(names, mentions);
+            self.state.mentions.insert(head_key.clone(), mentions);
         }
     }
 
     /// Takes a stored transition out of its artifact. The change is part of the commit that follows.
     pub(super) fn retract(&mut self, tenant: &TenantId, known: LocatedFact) -> Result<(), ReadError> {
         let artifact = known.fact.artifact().clone();
-        let names = (tenant.clone(), artifact.clone());
-        let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
+        let head_key = layout::shared_head(tenant, &artifact);
+        let mut mentions = self.state.mentions.remove(&head_key).unwrap_or_default();
         let mut head = self.head(tenant, &artifact)?;
         let mut rows = self.rows(tenant, &head, known.fact.transition())?;
         let history = self.staging.history_of(tenant, &artifact, &head.history, &self.state.shared.writing);
@@ -285,13 +296,13 @@ impl Group<'_> {
         let removal = self.staging.removal(known)?;
         self.staging.put_refs(tenant, &artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
-        self.keep_mentions(names, mentions, &head);
+        self.keep_mentions(&head_key, mentions, &head);
         head.sequence = self.next_sequence();
         let usage = self.remove(tenant, &mut head, usage, Some(removal));
         self.set_usage(tenant, usage);
         let token = token_of(&head.projection, &artifact);
         self.note_if_retired(&head);
-        self.change(tenant, &artifact, token, head);
+        self.change(head_key, token, head);
         Ok(())
     }
 
@@ -366,7 +377,7 @@ impl Group<'_> {
 
     pub(crate) fn set_usage(&mut self, tenant: &TenantId, usage: StoredUsage) {
         self.state.usages.insert(tenant.clone(), usage);
-        self.staging.put(Table::Meta, layout::usage(tenant), v1::encode_usage(usage));
+        self.changed_usages.insert(tenant.clone());
     }
 
     /// Notes an artifact that a merge has left retired: its purge may be overdue.
@@ -375,8 +386,8 @@ impl Group<'_> {
     }
 
     /// Stages an artifact's new head.
-    pub(crate) fn change(&mut self, tenant: &TenantId, artifact: &ArtifactId, token: Token, head: StoredHead) {
-        self.changed.insert(layout::head(tenant, artifact), Change { token, head });
+    pub(crate) fn change(&mut self, head_key: ByteView, token: Token, head: StoredHead) {
+        self.changed.insert(head_key, Box::new(Change { token, head }));
     }
 
     /// The rows of the refs that some transitions of one artifact name.
@@ -442,7 +453,7 @@ impl Group<'_> {
     }
 
     pub(crate) fn head(&mut self, tenant: &TenantId, artifact: &ArtifactId) -> Result<StoredHead, ReadError> {
-        let key = layout::head(tenant, artifact);
+        let key = layout::shared_head(tenant, artifact);
         if let Some(change) = self.changed.get(&key) {
             return Ok(change.head.clone());
         }
@@ -450,13 +461,15 @@ impl Group<'_> {
             return Ok(v2::decode_head(record)?);
         }
         let Some(record) = self.staging.get(Table::Head, &key)? else { return Ok(StoredHead::default()) };
-        let head = v2::decode_head(&record)?;
-        self.state.heads.insert(key, record.into());
-        Ok(head)
+        // It enters the cache when it is written.
+        Ok(v2::decode_head(&record)?)
     }
 
     /// Ends the group: the batch to commit, and what it changes.
     pub(crate) fn finish(mut self) -> Decision {
+        for tenant in &self.changed_usages {
+            self.staging.put(Table::Meta, layout::usage(tenant), v1::encode_usage(self.state.usages[tenant]));
+        }
         if self.changed.is_empty() && self.fact_changes.is_empty() {
             return Decision {
                 batch: self.staging.into_batch(),
@@ -467,11 +480,11 @@ impl Group<'_> {
         self.keep_clock();
         self.mark_log();
         let mut changed = Changed::with_capacity(self.changed.len());
-        for (key, Change { token, head }) in self.changed {
-            let record = v2::encode_head(&head);
-            self.state.heads.insert(key.clone(), record.as_slice().into());
-            self.staging.put(Table::Head, key.clone(), record);
-            changed.push((key, CursorEntry::of(token, &head)));
+        for (key, change) in self.changed {
+            let record = ByteView::from(v2::encode_head(&change.head));
+            changed.push((key.to_vec(), CursorEntry::of(change.token, &change.head)));
+            self.state.heads.insert(key.clone(), record.clone());
+            self.staging.put_shared(Table::Head, key, record);
         }
         self.staging.put(Table::Meta, layout::SEQUENCE.to_vec(), v1::encode_number(self.state.sequence));
         self.staging.put(Table::Meta, layout::FINGERPRINT.to_vec(), v1::encode_fingerprint(self.state.fingerprint));

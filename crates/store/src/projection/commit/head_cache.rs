@@ -4,25 +4,26 @@
 //! groups that wait for a sync. They are kept as they are stored: decoded, they take twice the room, and a head that is not here costs
 //! more than decoding ten that are.
 
+use byteview::ByteView;
 use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 
 use crate::projection::shared::Hasher;
 
 /// The approximate size of an entry, without its key and record.
-const ENTRY_BYTES: usize = 120;
+const ENTRY_BYTES: usize = 136;
 
 /// The usual size of an entry, by which places are reserved.
 const ENTRY_BYTES_USUAL: u64 = 480;
 
-/// Records of heads by key of [`crate::projection::layout::head`].
-pub(crate) type Heads = Cache<Vec<u8>, Box<[u8]>, HeadBytes, Hasher>;
+/// Records of heads by key of [`crate::projection::layout::head`]. They share their bytes with the batch that has written them.
+pub(crate) type Heads = Cache<ByteView, ByteView, HeadBytes, Hasher>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct HeadBytes;
 
-impl Weighter<Vec<u8>, Box<[u8]>> for HeadBytes {
-    fn weight(&self, key: &Vec<u8>, record: &Box<[u8]>) -> u64 {
+impl Weighter<ByteView, ByteView> for HeadBytes {
+    fn weight(&self, key: &ByteView, record: &ByteView) -> u64 {
         (ENTRY_BYTES + key.len() + record.len()) as u64
     }
 }

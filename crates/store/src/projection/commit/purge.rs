@@ -58,7 +58,7 @@ impl Group<'_> {
         }
         // Before anything else can fail: the head must not name a removed fact.
         let token = token_of(&head.projection, artifact);
-        self.change(tenant, artifact, token, head);
+        self.change(layout::shared_head(tenant, artifact), token, head);
         if is_bare {
             for (key, _) in self.staging.scan(Table::Meta, &layout::reuses(tenant, artifact))? {
                 self.staging.remove(Table::Meta, key);

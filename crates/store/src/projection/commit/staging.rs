@@ -3,16 +3,16 @@
 //! A group of requests is decided one after another, each seeing what the ones before it wrote, and committed as one
 //! batch: a [`Staging`] is that batch, laid over the engine.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Fact, FactKey, History, IdScope, Place, RefKey, RefRows, RefState, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
 
-use crate::engine::{Batch, Direction, Engine, KeyRange, Table};
+use crate::engine::{Batch, Direction, Engine, KeyRange, Table, overlay};
 use crate::error::ReadError;
 use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::layout;
@@ -72,6 +72,10 @@ impl<'a> Staging<'a> {
         self.batch.put(table, key, value);
     }
 
+    pub(super) fn put_shared(&mut self, table: Table, key: ByteView, value: ByteView) {
+        self.batch.put_shared(table, key, value);
+    }
+
     pub(crate) fn remove(&mut self, table: Table, key: Vec<u8>) {
         self.batch.remove(table, key);
     }
@@ -99,31 +103,8 @@ impl<'a> Staging<'a> {
         range: KeyRange,
         direction: Direction,
     ) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), ReadError>> + use<'s, 'a> {
-        let is_forward = matches!(direction, Direction::Forward);
-        let mut stored = self.engine.scan(table, range.clone(), direction).peekable();
-        let mut staged = self.batch.range(table, range);
-        let mut staged =
-            std::iter::from_fn(move || if is_forward { staged.next() } else { staged.next_back() }).peekable();
-        let order = move |key: &[u8], other: &[u8]| if is_forward { key.cmp(other) } else { other.cmp(key) };
-        std::iter::from_fn(move || {
-            loop {
-                let Some(&(key, _)) = staged.peek() else { return stored.next().map(|row| Ok(row?)) };
-                let staged_to_stored = match stored.peek() {
-                    Some(Ok((stored_key, _))) => order(key, stored_key),
-                    Some(Err(_)) => Ordering::Greater,
-                    None => Ordering::Less,
-                };
-                match staged_to_stored {
-                    Ordering::Greater => return stored.next().map(|row| Ok(row?)),
-                    // The staged row replaces the stored row.
-                    Ordering::Equal => drop(stored.next()),
-                    Ordering::Less => {}
-                }
-                if let Some((_, Some(value))) = staged.next() {
-                    return Some(Ok((key.to_vec(), value.to_vec())));
-                }
-            }
-        })
+        let stored = self.engine.scan(table, range.clone(), direction);
+        overlay(self.batch.range(table, range), stored, direction).map(|row| Ok(row?))
     }
 
     /// The fact at a location of the log that something points to.
@@ -200,7 +181,7 @@ impl<'a> Staging<'a> {
         let record = v1::encode_fact(tenant, fact);
         let bytes = record.len() as u64;
         let location = self.packing.push(&mut self.batch, sequence, record);
-        self.put(Table::Identity, key.bytes().to_vec(), v2::encode_location(location));
+        self.put_shared(Table::Identity, key.bytes().into(), v2::encode_location(location).into());
         if let Some(filter) = &mut self.filter {
             filter.insert(key);
         }

@@ -3,7 +3,8 @@
 //! Two stages, each a thread of its own. The *writer* takes the waiting requests, decides them and commits them as one group; the
 //! *syncer* makes committed groups durable, shows them to readers and answers. While the disk syncs one group, the writer decides the
 //! next: so a lone client waits for one sync, and sixty-four share one without waiting for each other. The idea of sharing is DeWitt et
-//! al., "Implementation Techniques for Main Memory Database Systems" (SIGMOD 1984).
+//! al., "Implementation Techniques for Main Memory Database Systems" (SIGMOD 1984). With fjall, the syncer also does the engine's part
+//! of each commit: see [`crate::engine::write_behind`].
 //!
 //! Nothing is answered, and nothing shown to readers, before the sync that covers it: not even a repetition, as the original may not be
 //! durable yet. So every group passes the syncer, in order.
