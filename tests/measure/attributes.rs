@@ -1,4 +1,4 @@
-//! What attributes cost. The baseline is the program in `PLIMSOLL_TEST_OLD_BINARY`, or else this one without attributes.
+//! What attributes cost. The baseline is the same work without attributes.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -7,10 +7,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli;
-use plimsoll_tests::node::{Node, Start, TOKEN, binary, old_binary};
+use plimsoll_tests::node::{Node, Start, TOKEN};
 
-use crate::median;
 use crate::table::{Table, digits};
+use crate::{median, rotating_rounds};
 
 const ROUNDS: usize = 15;
 const CONNECTIONS: u32 = 64;
@@ -19,7 +19,7 @@ const POSTED_ARTIFACTS: u32 = 1_000;
 const SCANNED_ARTIFACTS: u32 = 100_000;
 
 #[derive(Clone, Copy)]
-pub(crate) enum Attributes {
+enum Attributes {
     None,
     Five,
 }
@@ -44,33 +44,23 @@ impl Attributes {
 }
 
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
-    let old = old_binary().unwrap_or_else(|| binary().to_owned());
-    posts(table, &old)?;
-    filters(table, &old)
+    posts(table)?;
+    filters(table)
 }
 
-fn posts(table: &mut Table, old: &Path) -> Result<(), String> {
-    let runs =
-        [(old, Attributes::None), (old, Attributes::None), (binary(), Attributes::None), (binary(), Attributes::Five)];
-    let mut rounds = [[0.0; 4]; ROUNDS];
-    for (round, rates) in rounds.iter_mut().enumerate() {
-        // Each round begins with another run, so that none always follows the same one.
-        for column in (round..round + runs.len()).map(|turn| turn % runs.len()) {
-            let (program, attributes) = runs[column];
-            rates[column] = posts_per_second(program, attributes)?;
-        }
-    }
+fn posts(table: &mut Table) -> Result<(), String> {
+    let runs = [Attributes::None, Attributes::None, Attributes::Five];
+    let rounds = rotating_rounds(ROUNDS, &runs, |attributes| posts_per_second(*attributes))?;
     let ratio = |column: usize| median(rounds.iter().map(|rates| rates[column] / rates[0]).collect());
     table.row("posts a second of the baseline", digits(median(rounds.iter().map(|rates| rates[0]).collect())));
     table.row("control: the same again, against that", digits(ratio(1)));
-    table.at_least("without attributes, against that", 0.97, ratio(2), "");
-    table.at_least("with five attributes, against that", 0.8, ratio(3), "");
+    table.rate("with five attributes, against that", ratio(2), "");
     Ok(())
 }
 
-pub(crate) fn posts_per_second(program: &Path, attributes: Attributes) -> Result<f64, String> {
+fn posts_per_second(attributes: Attributes) -> Result<f64, String> {
     let data = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let node = Start::of_program(program, data.path()).start()?;
+    let node = Start::on(data.path()).start()?;
     let address = node.url.trim_start_matches("http://");
     let began = Instant::now();
     let count: u32 = thread::scope(|scope| {
@@ -106,10 +96,10 @@ fn post_until(address: &str, client: u32, attributes: Attributes, end: Instant) 
     count
 }
 
-fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
+fn filters(table: &mut Table) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let plain = filled(old, &folder.path().join("plain"), Attributes::None)?;
-    let rich = filled(binary(), &folder.path().join("rich"), Attributes::Five)?;
+    let plain = filled(&folder.path().join("plain"), Attributes::None)?;
+    let rich = filled(&folder.path().join("rich"), Attributes::Five)?;
     let reads = [
         (&plain, "/status-groups"),
         (&plain, "/status-groups"),
@@ -161,8 +151,8 @@ fn filters(table: &mut Table, old: &Path) -> Result<(), String> {
     Ok(())
 }
 
-fn filled(program: &Path, data: &Path, attributes: Attributes) -> Result<Node, String> {
-    let node = Start::of_program(program, data).start()?;
+fn filled(data: &Path, attributes: Attributes) -> Result<Node, String> {
+    let node = Start::on(data).start()?;
     let lines = Vec::from_iter((0..SCANNED_ARTIFACTS).map(|number| attributes.transition(number, number)));
     let run = cli::run_with(&node.url, &["import", "-"], &lines.join("\n"));
     if run.code == 0 { Ok(node) } else { Err(run.remarks) }

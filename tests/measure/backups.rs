@@ -24,7 +24,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let begun = Instant::now();
     let node = Start::on(&data).start()?;
     until_every(Duration::from_millis(10), "the node is ready", || node.get("/readyz").status == 200);
-    table.at_most("ready after `kill -9`", 3.0, begun.elapsed().as_secs_f64(), "s");
+    table.cost("ready after `kill -9`", begun.elapsed().as_secs_f64(), "s");
 
     let url = node.url.clone();
     let seconds = |arguments: &[&str]| {

@@ -8,7 +8,7 @@ use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::cluster::BOUND;
 use plimsoll_tests::distant_nodes::DistantNodes;
-use plimsoll_tests::node::{Client, binary, old_binary};
+use plimsoll_tests::node::{Client, binary};
 use plimsoll_tests::slow_network::SlowNetwork;
 use plimsoll_tests::trace::{noise, transition};
 
@@ -30,11 +30,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     ledger(&nodes, table)?;
     let [_, follower, _] = nodes.leader_first();
     table.at_most("push of 300 files of 4 KiB", 30.0, push(&nodes, follower, 300, 4 << 10), "");
-    table.at_most("push of one file of 64 MiB", 45.0, push(&nodes, follower, 1, LARGE_FILE_BYTES), "");
-    slow_link(nodes, "this version", table);
-    if let Some(program) = old_binary() {
-        slow_link(DistantNodes::in_three_regions(&program, ROUND_TRIP / 2), "the earlier version", table);
-    }
+    table.cost("push of one file of 64 MiB", push(&nodes, follower, 1, LARGE_FILE_BYTES), "");
+    slow_link(&nodes, table);
     Ok(())
 }
 
@@ -66,27 +63,26 @@ fn ledger(nodes: &DistantNodes, table: &mut Table) -> Result<(), String> {
 }
 
 /// Pushes a large file at the leader, over links whose queues have no limit. Heartbeats and statuses wait in the same queues.
-fn slow_link(nodes: DistantNodes, version: &str, table: &mut Table) {
+fn slow_link(nodes: &DistantNodes, table: &mut Table) {
     let [leader, follower, _] = nodes.leader_first();
     let [here, there] = [leader, follower].map(|number| nodes.client(number));
     let term_before = term(&there);
     nodes.network().limit_bandwidth(SLOW_LINK_MBIT);
     let mut delays = Vec::new();
     let pushed = thread::scope(|scope| {
-        let pushing = scope.spawn(|| push(&nodes, leader, 1, LARGE_FILE_BYTES));
+        let pushing = scope.spawn(|| push(nodes, leader, 1, LARGE_FILE_BYTES));
         while !pushing.is_finished() {
             delays.push(round_trips(|| post_and_see(&here, &there)));
         }
         pushing.join().expect("the push succeeds")
     });
-    table.row(&format!("push of 64 MiB at {SLOW_LINK_MBIT} Mbit/s, {version}"), digits(pushed));
+    table.cost(&format!("push of 64 MiB at {SLOW_LINK_MBIT} Mbit/s"), pushed, "");
     let longest = delays.iter().copied().fold(0.0, f64::max);
     table.row(
         "until another region shows a post meanwhile: median, longest",
         [median(delays), longest].map(digits).join(", "),
     );
     table.at_most("elections meanwhile", 0.0, term(&there) - term_before, "");
-    drop(nodes);
 }
 
 fn term(node: &Client) -> f64 {

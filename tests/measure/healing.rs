@@ -24,7 +24,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         same(&cluster);
         slowest = slowest.max(begun.elapsed().as_secs_f64());
     }
-    table.at_most("20,000 facts of a cut of 30 s: one digest after its end, the slower of two", 1.0, slowest, "s");
+    table.cost("20,000 facts of a cut of 30 s: one digest after its end, the slower of two", slowest, "s");
     stopped(&cluster, table);
     Ok(())
 }

@@ -39,7 +39,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
 fn alone(cluster: &Cluster, table: &mut Table) {
     let taken = join(cluster);
     let rate = f64::from(FACTS) / taken;
-    table.at_least("a new node fetches a million facts until it is ready", 50_000.0, rate, "facts/s");
+    table.rate("a new node fetches a million facts until it is ready", rate, "facts/s");
     table.row("most memory of it, MiB", digits(process::resident_max_mib(cluster.process_id(3))));
 }
 
@@ -81,7 +81,7 @@ fn beside_posts(cluster: &Cluster, table: &mut Table) -> Result<(), String> {
         table.row("it is ready after, s", digits(taken));
         ratios.push(meanwhile.p99_ms / before.p99_ms);
     }
-    table.at_most("p99 while a node joins, against before: the median", 2.0, median(ratios), "");
+    table.cost("p99 while a node joins, against before: the median", median(ratios), "");
     Ok(())
 }
 
@@ -96,8 +96,8 @@ fn idle(cluster: &Cluster, table: &mut Table) {
     let (processor, traffic) = (process::processor(cluster.process_id(3)), host.traffic());
     sleep(TIME);
     let (processor_then, traffic_then) = (process::processor(cluster.process_id(3)), host.traffic());
-    table.at_most("idle, a million facts: sent by a node", 200.0, (traffic_then.0 - traffic.0) as f64 / seconds, "B/s");
+    table.cost("idle, a million facts: sent by a node", (traffic_then.0 - traffic.0) as f64 / seconds, "B/s");
     table.row("received by it, B/s", digits((traffic_then.1 - traffic.1) as f64 / seconds));
     let share = (processor_then - processor).as_secs_f64() / seconds * 100.0;
-    table.at_most("its processor", 0.2, share, "% of a core");
+    table.cost("its processor", share, "% of a core");
 }

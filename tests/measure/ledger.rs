@@ -15,9 +15,8 @@ use plimsoll_tests::trace::transition;
 use crate::table::{Table, digits};
 use crate::{median, process};
 use etcd::{Etcd, PUTS};
-use load::{Kind, run};
+use load::run;
 use nodes::{CURSOR_READS, DIRECTIVE_READS, DIRECTIVES, Nodes};
-use plimsoll_tests::node::old_binary;
 
 /// What is written at once.
 const PAYLOAD_BYTES: usize = 300;
@@ -61,41 +60,19 @@ pub(crate) fn commands(table: &mut Table) -> Result<(), String> {
             times = [times[0] + ours.p50_ms, times[1] + theirs.p50_ms];
         }
         if clients == 1 {
-            table.at_most("p50 of one client, over all nodes, against etcd", 1.0, times[0] / times[1], "");
+            table.cost("p50 of one client, over all nodes, against etcd", times[0] / times[1], "");
         } else {
-            table.at_least("writes of 64 clients, against etcd", 2.0, median(rates), "");
+            table.rate("writes of 64 clients, against etcd", median(rates), "");
         }
-    }
-    if let Some(program) = old_binary() {
-        let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-        let old = Nodes::of_program(&program, folder.path(), 3);
-        // Its ledger gets about as many events as the other one has.
-        run(&DIRECTIVES, &old.urls(), 64, ROUNDS as u32 * TIME);
-        beside_release(table, [(&DIRECTIVES, &urls), (&DIRECTIVES, &old.urls()), (&PUTS, &etcd.urls)]);
     }
     drop(etcd);
     reads(&nodes, table);
-    table.at_most(
+    table.cost(
         "writes go on after the leader was killed",
-        2.0,
         median((0..ROUNDS).map(|_| fail_over(&mut nodes)).collect()),
         "s",
     );
     Ok(())
-}
-
-/// The time of one write in this version, in an earlier one and in etcd. Many short turns even out the drift of the machine.
-fn beside_release(table: &mut Table, systems: [(&Kind, &[String]); 3]) {
-    let p50_ms = |(kind, urls): (&Kind, &[String])| {
-        urls.chunks(1).map(|url| run(kind, url, 1, Duration::from_millis(300)).p50_ms).sum::<f64>() / urls.len() as f64
-    };
-    let rounds: Vec<[f64; 3]> = (0..11).map(|_| systems.map(p50_ms)).collect();
-    let ratio = |one: usize, other: usize| median(rounds.iter().map(|round| round[one] / round[other]).collect());
-    table.row(
-        "one write against etcd: this version, the earlier one",
-        [ratio(0, 2), ratio(1, 2)].map(digits).join(", "),
-    );
-    table.row("one write against the earlier version", digits(ratio(0, 1)));
 }
 
 /// Reads at one node.
@@ -140,18 +117,18 @@ pub(crate) fn events(table: &mut Table) -> Result<(), String> {
     let begun = Instant::now();
     let run = cli::run(&nodes.get(1).url, &["--timeout", "600", "ledger", "verify"]);
     assert_eq!(run.code, 0, "{run:?}");
-    table.at_most("they are verified", 30.0, begun.elapsed().as_secs_f64(), "s");
+    table.cost("they are verified", begun.elapsed().as_secs_f64(), "s");
 
     nodes.kill(1);
     let begun = Instant::now();
     nodes.start_one(1);
     until_every(LOOK, "it reads the ledger", || nodes.get(1).get("/directives/last").status == 200);
-    table.at_most("a node that was killed has started", 3.0, begun.elapsed().as_secs_f64(), "s");
+    table.cost("a node that was killed has started", begun.elapsed().as_secs_f64(), "s");
 
     let begun = Instant::now();
     nodes.start_one(2);
     until_every(LOOK, "it has all events", || applied(&nodes, 2) >= events);
-    table.at_most("a new node has them", 30.0, begun.elapsed().as_secs_f64(), "s");
+    table.cost("a new node has them", begun.elapsed().as_secs_f64(), "s");
     table.row("most memory of it, MiB", digits(process::resident_max_mib(nodes.get(2).process_id())));
     Ok(())
 }

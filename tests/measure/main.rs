@@ -1,6 +1,7 @@
 //! Measures everything in `docs/reference/benchmarks.md`, with real nodes on this machine. That page lists the programs it needs.
 //!
-//! Each measure prints a Markdown table as it goes. The program fails if a bar is missed, or if a measure could not run.
+//! Each measure prints a Markdown table as it goes. The program fails if a figure is [worse than in the previous release](regressions),
+//! if one of the few fixed limits is missed, or if a measure could not run.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
@@ -23,6 +24,7 @@ mod pages;
 mod process;
 mod projects;
 mod purging;
+mod regressions;
 mod repairs;
 mod repositories;
 mod same_job;
@@ -32,11 +34,13 @@ mod tokens;
 mod validation;
 mod visible;
 mod whereabouts;
+mod writes;
 
-use std::panic::catch_unwind;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
 use plimsoll_tests::cluster::Cluster;
+use plimsoll_tests::node::old_binary;
 
 use crate::table::Table;
 
@@ -48,7 +52,11 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 27] = [
+const HOW_TO_COMPARE: &str =
+    "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
+
+const MEASURES: [Measure; 28] = [
+    ("writes", "posts, batches and a join, beside the previous release", writes::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
@@ -60,11 +68,7 @@ const MEASURES: [Measure; 27] = [
         pages::teams::measure,
     ),
     ("attributes", "posts and filters with attributes, beside posts and counts without them", attributes::measure),
-    (
-        "repairs",
-        "the log, an undo and the past with a million transitions, and posts that use none of them",
-        repairs::measure,
-    ),
+    ("repairs", "the log, an undo and the past with a million transitions", repairs::measure),
     ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
@@ -88,31 +92,78 @@ const MEASURES: [Measure; 27] = [
 
 fn main() -> ExitCode {
     let wanted: Vec<String> = std::env::args().skip(1).collect();
-    let known = |name: &String| name == ALL || MEASURES.iter().any(|(known, ..)| known == name);
-    if wanted.is_empty() || !wanted.iter().all(known) {
+    let named = |name: &String| MEASURES.iter().find(|(known, ..)| known == name);
+    if let [flag, name] = wanted.as_slice()
+        && flag == regressions::CHILD_FLAG
+        && let Some(measure) = named(name)
+    {
+        regressions::print_for_parent(&run(measure).0.figures);
+        return ExitCode::SUCCESS;
+    }
+    if wanted.is_empty() || !wanted.iter().all(|name| name == ALL || named(name).is_some()) {
         println!("Usage: measure <MEASURE>...\n\n  {ALL:<14}everything below");
         MEASURES.iter().for_each(|(name, what, _)| println!("  {name:<14}{what}"));
+        println!("\n{HOW_TO_COMPARE}");
         return ExitCode::from(2);
     }
-    println!("{}", setting::describe());
-    let mut is_met = true;
-    for measure in MEASURES.iter().filter(|(name, ..)| wanted.iter().any(|wanted| wanted == name || wanted == ALL)) {
-        is_met &= run(measure);
+    let wants_all = wanted.iter().any(|name| name == ALL);
+    match old_binary() {
+        None if wants_all => return refuse("`all` needs the previous release."),
+        Some(program) if !program.is_file() => return refuse(&format!("{} is not a file.", program.display())),
+        None => println!("{HOW_TO_COMPARE}\n"),
+        Some(_) => {}
     }
-    if is_met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!("{}", setting::describe());
+    let chosen = MEASURES.iter().filter(|(name, ..)| wants_all || wanted.iter().any(|wanted| wanted == name));
+    let failed = Vec::from_iter(chosen.filter(|measure| !passes(measure)).map(|(name, ..)| *name));
+    if failed.is_empty() {
+        return ExitCode::SUCCESS;
+    }
+    println!("\nFailed: {}", failed.join(", "));
+    ExitCode::FAILURE
 }
 
-/// Returns whether it has met all its bars. A failure does not cost the measures after it.
-fn run((name, what, measure): &Measure) -> bool {
-    println!("\n## {name}: {what}\n");
-    let outcome = catch_unwind(|| {
-        let mut table = Table::default();
-        measure(&mut table).map(|()| table.is_met())
-    });
-    outcome.unwrap_or_else(|_| Err("it has panicked".to_owned())).unwrap_or_else(|why| {
+fn refuse(reason: &str) -> ExitCode {
+    println!("{reason} {HOW_TO_COMPARE}");
+    ExitCode::from(2)
+}
+
+/// Runs a measure, and compares its figures with those of the previous release, if that is given.
+fn passes(measure @ (name, ..): &Measure) -> bool {
+    let (table, outcome) = run(measure);
+    if let Err(why) = outcome {
         println!("\n{name} cannot be measured here: {why}");
-        false
-    })
+        return false;
+    }
+    let is_met = table.is_met();
+    match old_binary() {
+        Some(previous) if !table.figures.is_empty() => regressions::check(name, table.figures, &previous) && is_met,
+        _ => is_met,
+    }
+}
+
+/// A panic ends only this measure. The table then has the rows that came before it.
+fn run((name, what, measure): &Measure) -> (Table, Result<(), String>) {
+    println!("\n## {name}: {what}\n");
+    let mut table = Table::default();
+    let outcome = catch_unwind(AssertUnwindSafe(|| measure(&mut table)));
+    (table, outcome.unwrap_or_else(|_| Err("it has panicked".to_owned())))
+}
+
+/// Measures each variant once in each round. Each round begins with another variant, so that none always has the same place.
+fn rotating_rounds<Variant, Found>(
+    rounds: usize,
+    variants: &[Variant],
+    measure: impl Fn(&Variant) -> Result<Found, String>,
+) -> Result<Vec<Vec<Found>>, String> {
+    let one_round = |round: usize| {
+        let first = round % variants.len();
+        let in_turn = variants[first..].iter().chain(&variants[..first]);
+        let mut found = in_turn.map(&measure).collect::<Result<Vec<_>, _>>()?;
+        found.rotate_right(first);
+        Ok(found)
+    };
+    (0..rounds).map(one_round).collect()
 }
 
 /// Nodes in these regions, all started, with the settings a node has by itself.

@@ -102,8 +102,8 @@ fn pushes(folder: &Path, table: &mut Table) {
         }
         [from, to].iter().for_each(|folder| fs::remove_dir_all(folder).expect("it is there"));
     }
-    table.at_least("push of 1 GiB in 200 files, against cp and sync", 0.6, copied / pushed, "");
-    table.at_most("most memory of the node", 100.0, process::resident_max_mib(node.process_id()), "MiB");
+    table.rate("push of 1 GiB in 200 files, against cp and sync", copied / pushed, "");
+    table.cost("most memory of the node", process::resident_max_mib(node.process_id()), "MiB");
 }
 
 /// Serves a folder, as it comes from the distribution.
@@ -151,7 +151,7 @@ fn downloads(folder: &Path, table: &mut Table) -> Result<(), String> {
     until("nginx serves", || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
     let rate = |urls: &[String]| run(&DOWNLOADS, urls, FILES, Duration::from_secs(4)).per_second;
     let ratio = |_| rate(&ours) / rate(&theirs);
-    table.at_least("downloads of 1 MiB, 64 clients, against nginx", 0.8, median((0..ROUNDS).map(ratio).collect()), "");
+    table.rate("downloads of 1 MiB, 64 clients, against nginx", median((0..ROUNDS).map(ratio).collect()), "");
     Ok(())
 }
 
@@ -160,7 +160,7 @@ fn small_files(folder: &Path, table: &mut Table) {
     fill(&files, 5_000, 4 << 10, ROUNDS + 1);
     let nodes = Nodes::start(folder, 3);
     let url = &nodes.get(0).url;
-    table.at_most("push of 5,000 files of 4 KiB at three nodes", 10.0, push(url, &files).0, "s");
+    table.cost("push of 5,000 files of 4 KiB at three nodes", push(url, &files).0, "s");
     fs::write(files.join("7.bin"), "changed").expect("a file");
     table.row("push again with one file changed, s", digits(push(url, &files).0));
 }
@@ -198,6 +198,6 @@ fn many_files(folder: &Path, table: &mut Table) {
     let closed = ask("POST", &format!("{path}/finalize"), "application/json", b"{}").json();
     assert_eq!(closed["file_count"], 100_001);
     ask("GET", &format!("{path}/manifest.json"), "", b"");
-    table.at_most("longest request for a package of 100,000 files", 5.0, longest.as_secs_f64(), "s");
-    table.at_most("most memory of its node", 200.0, process::resident_max_mib(node.process_id()), "MiB");
+    table.cost("longest request for a package of 100,000 files", longest.as_secs_f64(), "s");
+    table.cost("most memory of its node", process::resident_max_mib(node.process_id()), "MiB");
 }

@@ -32,8 +32,8 @@ const SOME: u64 = 500;
 /// What a node needs to give one tenant that many feeds.
 const OPEN_FILES_MIN: u64 = 18_300;
 
-/// Posts a second, and the most that a delivery may cost against Redis.
-const RATES: [(u32, f64); 3] = [(2, 2.0), (20, 1.5), (100, 0.5)];
+/// Posts a second.
+const RATES: [u32; 3] = [2, 20, 100];
 const POSTING_SECONDS: u32 = 10;
 
 /// The size of an event with a title.
@@ -72,7 +72,7 @@ fn post(url: &str, id: &str) -> bool {
 fn deliveries(table: &mut Table, data: &Path) -> Result<(), String> {
     let node = Start::on(data).start()?;
     let mut redis = Redis::start()?;
-    for (rate, bar) in RATES {
+    for rate in RATES {
         let feeds = Readers::of_feed(&node, "", SOME);
         let posting = |number| assert!(post(&node.url, &format!("{rate}-{number}")));
         let (cost, delay) = deliver(node.process_id(), &feeds, rate, posting);
@@ -81,8 +81,8 @@ fn deliveries(table: &mut Table, data: &Path) -> Result<(), String> {
         let (cost_of_redis, _) = deliver(redis.server.id(), &subscribers, rate, |_| redis.publish());
         let what = format!("{SOME} feeds, {rate} posts a second");
         table.row(&format!("{what}: processor time for a delivery, µs"), digits(cost * 1e6));
-        table.at_most("against Redis", bar, cost / cost_of_redis, "");
-        table.at_most("the longest time from a post to its last delivery", 250.0, delay.as_secs_f64() * 1e3, "ms");
+        table.cost(&format!("{what}: that time against Redis"), cost / cost_of_redis, "");
+        table.cost("the longest time from a post to its last delivery", delay.as_secs_f64() * 1e3, "ms");
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Linux counts processor time in hundredths of a second, whatever its own clock does.
@@ -14,12 +15,25 @@ pub(crate) fn processor(process: u32) -> Duration {
 
 /// The same to the nanosecond, without the threads that have ended.
 pub(crate) fn processor_of_threads(process: u32) -> Duration {
-    let threads = fs::read_dir(format!("/proc/{process}/task")).expect("the process runs").flatten();
-    let stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("schedstat")).ok());
-    Duration::from_nanos(stats.filter_map(|stat| stat.split(' ').next()?.parse::<u64>().ok()).sum())
+    threads(process).filter_map(|thread| time_on_processor(&thread)).sum()
 }
 
-/// The same, with that of the child processes that have ended.
+/// The same for the thread with this name.
+pub(crate) fn processor_of_thread(process: u32, name: &str) -> Duration {
+    let has_name = |thread: &PathBuf| fs::read_to_string(thread.join("comm")).is_ok_and(|comm| comm.trim_end() == name);
+    threads(process).find(has_name).and_then(|thread| time_on_processor(&thread)).expect("the thread runs")
+}
+
+fn threads(process: u32) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(format!("/proc/{process}/task")).expect("the process runs").flatten().map(|thread| thread.path())
+}
+
+fn time_on_processor(thread: &Path) -> Option<Duration> {
+    let stat = fs::read_to_string(thread.join("schedstat")).ok()?;
+    stat.split(' ').next()?.parse().ok().map(Duration::from_nanos)
+}
+
+/// Like [`processor`], with that of the child processes that have ended.
 pub(crate) fn processor_with_children(process: u32) -> Duration {
     sum_of_times(process, 11..15)
 }

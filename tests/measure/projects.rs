@@ -39,16 +39,11 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     table.row("a report that lists 10,000 projects, ms", digits(report(last, PROJECTS)));
     let added = trunk.node().send("GET", &format!("/events?since={events}"), &[("accept", "application/json")], &[]);
     table.at_most("its events as JSON, with 10 changes", 10.0, added.text.len() as f64 / 1e3, "kB");
-    table.at_most("the first answer after it", 5.0, nearest(0, 0, Some(line[last])), "ms");
+    table.cost("the first answer after it", nearest(0, 0, Some(line[last])), "ms");
     let repeated =
         |project, from, green: usize| median((0..101).map(|_| nearest(project, from, Some(line[green]))).collect());
-    table.at_most("`green` of a project that was red for the whole line, median", 5.0, repeated(0, 0, last), "ms");
-    table.at_most(
-        "the same for one that was unaffected for the whole line",
-        5.0,
-        repeated(5_000, last - 1, last - 1),
-        "ms",
-    );
+    table.cost("`green` of a project that was red for the whole line, median", repeated(0, 0, last), "ms");
+    table.cost("the same for one that was unaffected for the whole line", repeated(5_000, last - 1, last - 1), "ms");
     Ok(())
 }
 

@@ -1,13 +1,12 @@
-//! What finding and undoing writes costs in a large store. The baseline for posts is the program in `PLIMSOLL_TEST_OLD_BINARY`, or else this one.
+//! What finding and undoing writes costs in a large store.
 
 use std::ops::Range;
 use std::path::Path;
 use std::time::Instant;
 
 use plimsoll_tests::cli;
-use plimsoll_tests::node::{Node, Start, binary, old_binary};
+use plimsoll_tests::node::{Node, Start};
 
-use crate::attributes::{Attributes, posts_per_second};
 use crate::median;
 use crate::table::{Table, digits};
 
@@ -27,7 +26,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     undo(table, &large);
     assert!(large.node.stop().success());
     export(table, folder.path(), listing_seconds);
-    posts(table)
+    Ok(())
 }
 
 struct Store {
@@ -147,20 +146,4 @@ fn undo(table: &mut Table, store: &Store) {
     table.row("an import of 5,000 more writes, ms", digits(1e3 * first(&rounds)));
     table.row("control: the same again, against that", digits(ratio(&rounds, 1)));
     table.at_most("undoing them, against that", 5.0, ratio(&rounds, 2), "");
-}
-
-fn posts(table: &mut Table) -> Result<(), String> {
-    let old = old_binary().unwrap_or_else(|| binary().to_owned());
-    let programs = [&old, &old, binary()];
-    let mut rounds = [[0.0; 3]; 2 * ROUNDS + 1];
-    for (round, rates) in rounds.iter_mut().enumerate() {
-        // Each round begins with another run, so that none always follows the same one.
-        for column in (round..round + programs.len()).map(|turn| turn % programs.len()) {
-            rates[column] = posts_per_second(programs[column], Attributes::None)?;
-        }
-    }
-    table.row("posts a second of the baseline", digits(first(&rounds)));
-    table.row("control: the same again, against that", digits(ratio(&rounds, 1)));
-    table.at_least("posts of this program, against that", 0.97, ratio(&rounds, 2), "");
-    Ok(())
 }

@@ -61,26 +61,26 @@ fn measure_small(table: &mut Table) {
     let history = make(&trunk, SMALL_COMMITS);
     let (ready_s, reading_s) = read(table, &mut trunk);
     table.row("from the start until it is ready", format!("{} s", digits(ready_s)));
-    table.at_most("the node's processor time until then", 1.0, reading_s, "s");
+    table.cost("the node's processor time until then", reading_s, "s");
     let (answer_ms, p99_ms) = ask_all(table, trunk.node(), history.line.len());
     table.row("p99 of an answer", format!("{} ms", digits(p99_ms)));
-    table.at_most("processor time of an answer", 1.0, answer_ms, "ms");
+    table.cost("processor time of an answer", answer_ms, "ms");
     table.row("the most memory of the node", format!("{} MiB", digits(resident_max_mib(trunk.node().process_id()))));
     compare_releases(table, trunk.node(), &history);
     let git_ms = compare(table, &trunk, &history);
-    table.at_most("processor time of an answer, against that", 0.1, answer_ms / git_ms, "");
+    table.cost("processor time of an answer, against that", answer_ms / git_ms, "");
 }
 
 fn measure_large(table: &mut Table) {
     let mut trunk = Trunk::empty();
     let history = make(&trunk, LARGE_COMMITS);
     let (ready_s, reading_s) = read(table, &mut trunk);
-    table.at_most("from the start until it is ready", 30.0, ready_s, "s");
+    table.cost("from the start until it is ready", ready_s, "s");
     table.row("the node's processor time until then", format!("{} s", digits(reading_s)));
     let (answer_ms, p99_ms) = ask_all(table, trunk.node(), history.line.len());
-    table.at_most("p99 of an answer", 10.0, p99_ms, "ms");
+    table.cost("p99 of an answer", p99_ms, "ms");
     table.row("processor time of an answer", format!("{} ms", digits(answer_ms)));
-    table.at_most("the most memory of the node", 250.0, resident_max_mib(trunk.node().process_id()), "MiB");
+    table.cost("the most memory of the node", resident_max_mib(trunk.node().process_id()), "MiB");
     compare(table, &trunk, &history);
     compare_releases(table, trunk.node(), &history);
     // Posts take memory and processor time too, so they get a new node.
@@ -195,7 +195,7 @@ fn compare_releases(table: &mut Table, node: &Node, history: &History) {
     let what =
         format!("`compare` of two releases that are {} changes apart, median", node.get(&path).json()["arrives"]);
     let taken = (0..21).map(|_| timed(|| node.get(&path)).as_secs_f64() * 1e3).collect();
-    table.at_most(&what, 20.0, median(taken), "ms");
+    table.cost(&what, median(taken), "ms");
 }
 
 fn releases(answer: &Value) -> Vec<String> {

@@ -28,8 +28,6 @@ const ARTIFACTS: u32 = 100_000;
 /// About the size of a post.
 const BODY_BYTES: usize = 300;
 
-const P999_MS_MAX: f64 = 20.0;
-
 /// All systems in turn. Ratios are taken within a round, as the machine's speed drifts.
 struct Round {
     engines: Vec<Found>,
@@ -46,7 +44,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let (redis, postgres) = (Redis::start(folder.path())?, Postgres::start()?);
     let nodes = ENGINES.iter().map(|engine| prepared_node(folder.path(), engine)).collect::<Result<Vec<_>, _>>()?;
     let memory = |node: &Node| process::resident_max_mib(node.process_id());
-    table.at_most("fjall: peak memory with 100,000 artifacts", 150.0, memory(&nodes[0]), "MiB");
+    table.cost("fjall: peak memory with 100,000 artifacts", memory(&nodes[0]), "MiB");
 
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
@@ -76,11 +74,11 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let what = format!("{name}: posts/s, against Redis, against PostgreSQL, p99.9 in ms, peak memory in MiB");
         table.row(&what, figures.map(digits).join(", "));
     }
-    table.at_least("fjall against Redis", 1.25, against(0, |round| round.redis), "");
-    table.at_least("fjall against PostgreSQL", 3.3, against(0, |round| round.postgres), "");
+    table.rate("fjall against Redis", against(0, |round| round.redis), "");
+    table.rate("fjall against PostgreSQL", against(0, |round| round.postgres), "");
     let of_disk = of(&|round| round.p999_ms_of_disk);
     table.row("p99.9 of the disk alone, ms", digits(of_disk));
-    table.at_most("fjall: p99.9", P999_MS_MAX.max(of_disk.ceil()), of(&|round| round.engines[0].p999_ms), "ms");
+    table.cost("fjall: p99.9", of(&|round| round.engines[0].p999_ms), "ms");
     table.row("fjall: p50 of one connection, against Redis", digits(of(&|round| round.latency_ratio)));
     Ok(())
 }

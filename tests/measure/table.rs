@@ -7,48 +7,86 @@ use std::fmt::Display;
 pub(crate) struct Table {
     has_header: bool,
     missed: u32,
+    /// In the order of their rows, which is the same in each run of a measure.
+    pub(crate) figures: Vec<Figure>,
+}
+
+/// A result that depends on the machine. It has no fixed limit, and is [compared](crate::regressions) with the previous release.
+#[derive(Debug, Clone)]
+pub(crate) struct Figure {
+    pub(crate) what: String,
+    pub(crate) better: Better,
+    pub(crate) value: f64,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Better {
+    Lower,
+    Higher,
 }
 
 impl Table {
-    /// A whole table of another program, which has checked its own bars.
+    /// A whole table of another program, which has checked its own limits.
     pub(crate) fn quote(&mut self, markdown: &str, is_met: bool) {
         print!("{markdown}");
         self.missed += u32::from(!is_met);
     }
 
-    /// What has no bar.
+    /// A result that is not judged.
     pub(crate) fn row(&mut self, what: &str, found: impl Display) {
         self.print(&format!("| {what} | | {found} | |"));
     }
 
-    /// What must be at most its bar.
-    pub(crate) fn at_most(&mut self, what: &str, bar: f64, found: f64, unit: &str) {
-        self.judge(what, ("≤", bar), found, found <= bar, unit);
+    /// A time or a size, which must not be higher than in the previous release.
+    pub(crate) fn cost(&mut self, what: &str, found: f64, unit: &str) {
+        self.figure(what, Better::Lower, found, unit);
     }
 
-    /// What must be at least its bar.
-    pub(crate) fn at_least(&mut self, what: &str, bar: f64, found: f64, unit: &str) {
-        self.judge(what, ("≥", bar), found, found >= bar, unit);
+    /// A rate, which must not be lower than in the previous release.
+    pub(crate) fn rate(&mut self, what: &str, found: f64, unit: &str) {
+        self.figure(what, Better::Higher, found, unit);
     }
 
-    fn judge(&mut self, what: &str, (sign, bar): (&str, f64), found: f64, is_met: bool, unit: &str) {
+    fn figure(&mut self, what: &str, better: Better, value: f64, unit: &str) {
+        self.row(what, with_unit(digits(value), unit));
+        self.figures.push(Figure { what: what.to_owned(), better, value });
+    }
+
+    /// A result with a fixed upper limit.
+    pub(crate) fn at_most(&mut self, what: &str, limit: f64, found: f64, unit: &str) {
+        self.judge(what, &format!("≤ {limit}"), found, found <= limit, unit);
+    }
+
+    /// A result with a fixed lower limit.
+    pub(crate) fn at_least(&mut self, what: &str, limit: f64, found: f64, unit: &str) {
+        self.judge(what, &format!("≥ {limit}"), found, found >= limit, unit);
+    }
+
+    fn judge(&mut self, what: &str, limit: &str, found: f64, is_met: bool, unit: &str) {
         let verdict = if is_met { "met" } else { "**missed**" };
-        let space = if unit.is_empty() { "" } else { " " };
-        self.print(&format!("| {what} | {sign} {bar}{space}{unit} | {}{space}{unit} | {verdict} |", digits(found)));
+        self.print(&format!(
+            "| {what} | {} | {} | {verdict} |",
+            with_unit(limit, unit),
+            with_unit(digits(found), unit)
+        ));
         self.missed += u32::from(!is_met);
     }
 
     fn print(&mut self, row: &str) {
         if !std::mem::replace(&mut self.has_header, true) {
-            println!("| | bar | found | |\n|---|---|---|---|");
+            println!("| | limit | found | |\n|---|---|---|---|");
         }
         println!("{row}");
     }
 
-    /// Whether no bar was missed.
+    /// Whether no fixed limit was missed.
     pub(crate) const fn is_met(&self) -> bool {
         self.missed == 0
     }
+}
+
+fn with_unit(number: impl Display, unit: &str) -> String {
+    format!("{number} {unit}").trim_end().to_owned()
 }
 
 /// A number with three digits that say something.

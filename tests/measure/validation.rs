@@ -24,12 +24,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     plimsoll_tests::machine::command("git", &["--version"])?;
     latency(table);
     rewrite(table);
-    table.at_most(
-        "1,000 idle branches of 10 repositories: the node with its git",
-        1.0,
-        idle_percent(10),
-        "% of a core",
-    );
+    table.cost("1,000 idle branches of 10 repositories: the node with its git", idle_percent(10), "% of a core");
     table.row("the same with 1,000 repositories", format!("{} % of a core", digits(idle_percent(BRANCHES))));
     Ok(())
 }
@@ -48,7 +43,7 @@ fn latency(table: &mut Table) {
         trunk.wait_for(&commit, "green");
     }
     table.row("an ingest of a new head at one of three nodes, median", format!("{} ms", digits(median(answered))));
-    table.at_most("from that call until a worker's command runs in its checkout", 100.0, median(running), "ms");
+    table.cost("from that call until a worker's command runs in its checkout", median(running), "ms");
 }
 
 /// A force push that replaces the whole line removes all its rows in one event.

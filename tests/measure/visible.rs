@@ -17,8 +17,8 @@ const PAUSE: Duration = Duration::from_millis(2);
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let cluster = started(&["eu", "us", "ap"])?;
     let (p50, p99) = visible(&cluster, "idle");
-    table.at_most("a write at one node is read at another, idle: p50", 2.0, p50, "ms");
-    table.at_most("the same: p99", 5.0, p99, "ms");
+    table.cost("a write at one node is read at another, idle: p50", p50, "ms");
+    table.cost("the same: p99", p99, "ms");
     let half = load::posts(&cluster, 1, None, SECONDS).per_second / 2.0;
     cluster.converged();
     let rate = (half / 100.0).round() as u32 * 100;
@@ -27,7 +27,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         sleep(Duration::from_secs(1));
         visible(&cluster, "busy").1
     });
-    table.at_most(&format!("the same beside {rate} posts/s, half of what the three take: p99"), 20.0, p99, "ms");
+    table.cost(&format!("the same beside {rate} posts/s, half of what the three take: p99"), p99, "ms");
     Ok(())
 }
 
@@ -68,6 +68,6 @@ pub(crate) fn posts(table: &mut Table) -> Result<(), String> {
         );
         shares.push(three.per_second / load::posts(&alone, 1, None, SECONDS).per_second);
     }
-    table.at_least("posts on 64 connections at one of three, against one alone", 0.45, median(shares), "");
+    table.rate("posts on 64 connections at one of three, against one alone", median(shares), "");
     Ok(())
 }

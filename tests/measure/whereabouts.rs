@@ -56,10 +56,10 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
             questions.map(|(turn, node)| ask(node, &name(turn * 7_919 % PULL_REQUESTS + 1))).collect();
         taken.sort_by(f64::total_cmp);
         let what = format!("by {way}, at each of three nodes: p99 (p50 is {} ms)", digits(taken[taken.len() / 2]));
-        table.at_most(&what, 10.0, taken[taken.len() * 99 / 100], "ms");
+        table.cost(&what, taken[taken.len() * 99 / 100], "ms");
     }
     let slowest = (0..DELIVERIES).map(|turn| deliver(&trunk, turn, &commits[0])).fold(0.0, f64::max);
-    table.at_most("a forge's delivery shows at all three nodes: the slowest of 20", 1_000.0, slowest, "ms");
+    table.cost("a forge's delivery shows at all three nodes: the slowest of 20", slowest, "ms");
     trunk.kill_node(0);
     trunk.start_node(0);
     let started = Instant::now();

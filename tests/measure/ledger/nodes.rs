@@ -6,14 +6,13 @@ use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::{Request, StatusCode};
 use plimsoll_tests::cluster::until;
-use plimsoll_tests::node::{Node, Start, TOKEN, binary};
+use plimsoll_tests::node::{Node, Start, TOKEN};
 use serde_json::Value;
 
 use super::load::Kind;
 use super::{PAYLOAD_BYTES, free_ports};
 
 pub(crate) struct Nodes {
-    program: PathBuf,
     folder: PathBuf,
     listen: Vec<u16>,
     peers: Vec<u16>,
@@ -55,19 +54,9 @@ fn request(method: &str, url: &str, body: String) -> Request<Full<Bytes>> {
 impl Nodes {
     /// Starts `count` of the three nodes, and forms their ledger.
     pub(crate) fn start(folder: &Path, count: usize) -> Self {
-        Self::of_program(binary(), folder, count)
-    }
-
-    pub(crate) fn of_program(program: &Path, folder: &Path, count: usize) -> Self {
         let ports = free_ports(6);
         let (listen, peers) = (ports[..3].to_vec(), ports[3..].to_vec());
-        let mut nodes = Self {
-            program: program.to_owned(),
-            folder: folder.to_owned(),
-            listen,
-            peers,
-            running: vec![None, None, None],
-        };
+        let mut nodes = Self { folder: folder.to_owned(), listen, peers, running: vec![None, None, None] };
         (0..count).for_each(|number| nodes.start_one(number));
         let formed = || nodes.get(0).send("POST", "/cluster/ledger", &[], &[]).status;
         until("the ledger is formed", || matches!(formed(), 201 | 409));
@@ -78,9 +67,7 @@ impl Nodes {
     pub(crate) fn start_one(&mut self, number: usize) {
         let address = |port: &u16| format!("127.0.0.1:{port}");
         let seeds: Vec<String> = self.peers.iter().map(address).collect();
-        let node = Start::of_program(&self.program, &self.folder.join(format!("node-{number}")))
-            // Earlier releases refuse the scopes of the other tokens.
-            .variable("PLIMSOLL_TOKENS", &format!("acme:{TOKEN}:read+write+admin"))
+        let node = Start::on(&self.folder.join(format!("node-{number}")))
             .at(&address(&self.listen[number]))
             .log_to(&self.folder.join(format!("node-{number}.log")))
             .arguments(&["--peer-listen", &seeds[number], "--seed", &seeds.join(",")])

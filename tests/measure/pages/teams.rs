@@ -36,7 +36,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let [one, control, all] = [1, 1, TEAMS].map(|teams| cost_of_a_delivery(&node, teams, rate));
         table.row(&format!("10,000 feeds of one team, {rate} posts a second: a delivery, µs"), digits(one * 1e6));
         table.row("control: the same again, against that", digits(control / one));
-        table.at_most("100 teams with that rate each, against that", 2.0, all / one, "");
+        table.cost("100 teams with that rate each, against that", all / one, "");
     }
     Ok(())
 }

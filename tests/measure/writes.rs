@@ -1,0 +1,121 @@
+//! The write path, beside that of the program in `PLIMSOLL_TEST_OLD_BINARY`, or else of this one.
+//!
+//! The two take turns in many short rounds, so this finds smaller regressions than [`crate::regressions`] does.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use plimsoll_tests::cli;
+use plimsoll_tests::cluster::until_every;
+use plimsoll_tests::node::{Node, Start, binary, old_binary};
+
+use crate::ledger::free_ports;
+use crate::load::{self, Found};
+use crate::table::{Table, digits};
+use crate::{median, process, rotating_rounds};
+
+const ROUNDS: usize = 9;
+
+/// So few that the writer's cache holds them all. With more, reads of the engine would hide the cost of the writes.
+const ARTIFACTS: u32 = 20_000;
+
+/// What a new node fetches: so many artifacts, with so many transitions each.
+const JOIN_ARTIFACTS: u32 = 100_000;
+const JOIN_TRANSITIONS: u32 = 3;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The columns of a round.
+const PREVIOUS: usize = 0;
+const CONTROL: usize = 1;
+const CURRENT: usize = 2;
+
+const RATE_RATIO_MIN: f64 = 0.9;
+const TIME_RATIO_MAX: f64 = 1.1;
+
+/// Takes one figure from a run.
+type Reading = fn(&Run) -> f64;
+
+struct Run {
+    posts: Load,
+    batches: Load,
+    joined_per_second: f64,
+}
+
+struct Load {
+    writes_per_second: f64,
+    /// The processor time of the writer's thread, for each write.
+    writer_us: f64,
+}
+
+pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
+    let previous = old_binary().unwrap_or_else(|| binary().to_owned());
+    let rounds = rotating_rounds(ROUNDS, &[&previous, &previous, binary()], |program| run(program))?;
+    let compare = |table: &mut Table, what: &str, of: Reading| {
+        let median_of = |column: usize| median(rounds.iter().map(|runs| of(&runs[column])).collect());
+        let ratio = |column: usize| median(rounds.iter().map(|runs| of(&runs[column]) / of(&runs[PREVIOUS])).collect());
+        let medians = [median_of(PREVIOUS), median_of(CURRENT)].map(digits).join(", ");
+        table.row(&format!("{what}: the previous release, this build"), medians);
+        table.row("control: the previous release against itself", digits(ratio(CONTROL)));
+        ratio(CURRENT)
+    };
+    let rates: [(_, Reading); 3] = [
+        ("posts/s", |run| run.posts.writes_per_second),
+        ("lines/s in batches", |run| run.batches.writes_per_second),
+        ("writes/s that a new node fetches", |run| run.joined_per_second),
+    ];
+    for (what, of) in rates {
+        let ratio = compare(table, what, of);
+        table.at_least("this build against the previous release", RATE_RATIO_MIN, ratio, "");
+    }
+    let times: [(_, Reading); 2] = [
+        ("µs of the writer for a post", |run| run.posts.writer_us),
+        ("µs of the writer for a line", |run| run.batches.writer_us),
+    ];
+    for (what, of) in times {
+        let ratio = compare(table, what, of);
+        table.at_most("this build against the previous release", TIME_RATIO_MAX, ratio, "");
+    }
+    Ok(())
+}
+
+fn run(program: &Path) -> Result<Run, String> {
+    Ok(Run {
+        posts: bench(program, "post", "--connections 64")?,
+        batches: bench(program, "batch", "--connections 6")?,
+        joined_per_second: join(program)?,
+    })
+}
+
+fn bench(program: &Path, operation: &str, options: &str) -> Result<Load, String> {
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let node = Start::of_program(program, folder.path()).start()?;
+    load::prepare(&node, ARTIFACTS, 2);
+    let writer_time = || process::processor_of_thread(node.process_id(), "plimsoll-writer");
+    let before = writer_time();
+    let command = format!("bench {operation} {options} --max --seconds 2 --warmup 0 --artifacts {ARTIFACTS}");
+    let found = Found::in_report(&cli::run(&node.url, &Vec::from_iter(command.split(' '))).json(), operation);
+    let writer_seconds = writer_time().saturating_sub(before).as_secs_f64();
+    Ok(Load { writes_per_second: found.per_second, writer_us: 1e6 * writer_seconds / found.items })
+}
+
+/// Returns the rate at which a new node fetches all writes, from its start until it is ready.
+fn join(program: &Path) -> Result<f64, String> {
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let peers = Vec::from_iter(free_ports(2).into_iter().map(|port| format!("127.0.0.1:{port}")));
+    let start = |name: &str, arguments: &[&str]| {
+        let start = Start::of_program(program, &folder.path().join(name));
+        start.arguments(&["--only", "projections", "--region", name]).arguments(arguments).start()
+    };
+    let until_ready = |node: &Node| until_every(POLL_INTERVAL, "it is ready", || node.get("/readyz").status == 200);
+    let first = start("eu", &["--peer-listen", &peers[0]])?;
+    until_ready(&first);
+    load::prepare(&first, JOIN_ARTIFACTS, JOIN_TRANSITIONS);
+
+    let begun = Instant::now();
+    let second = start("us", &["--peer-listen", &peers[1], "--seed", &peers[0]])?;
+    until_ready(&second);
+    let seconds = begun.elapsed().as_secs_f64();
+    assert_eq!(second.get("/cluster").json()["facts"], JOIN_ARTIFACTS * JOIN_TRANSITIONS);
+    Ok(f64::from(JOIN_ARTIFACTS * JOIN_TRANSITIONS) / seconds)
+}
