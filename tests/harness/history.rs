@@ -159,6 +159,11 @@ impl History {
         self.tombstones.fetch_add(artifacts as u64, Ordering::SeqCst);
     }
 
+    /// Records transitions that were posted without a record, and then undone: each node keeps them, but shows none.
+    pub fn undone(&self, transitions: usize) {
+        self.retired(transitions);
+    }
+
     /// How many requests have been recorded.
     ///
     /// # Panics

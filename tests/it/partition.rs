@@ -18,6 +18,7 @@ mod identities;
 mod ledger;
 mod legion;
 mod load;
+mod mistakes;
 mod only_projections;
 mod order;
 mod packages;

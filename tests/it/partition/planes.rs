@@ -16,6 +16,7 @@ use super::builds::Builds;
 use super::contention::Contention;
 use super::ledger::{Written, all_vote, disks, form, leader, lose_power};
 use super::load::{Load, PAUSE, paced, under_load};
+use super::mistakes::Mistakes;
 use super::pushes::{self, Pushes};
 use super::reports::Reports;
 use super::{backups, cluster, comes_to_rest, engine_damage};
@@ -167,15 +168,19 @@ fn both_planes_keep_working_under_rolling_faults() {
     let (written, pushes) = (Written::at_intervals(paced(PAUSE)), Pushes::default());
     let (history, contention) = (History::default(), Contention::default());
     let (mut reports, mut memory, mut backups) = (Reports::default(), Vec::new(), 0);
+    let mut mistakes = Mistakes::default();
     let strike = |load: &Load<'_>| memory = strike_in_turn(&cluster, &disks, load, &written, &pushes);
     let with_posts = || contention.meanwhile(&cluster, || under_load(&cluster, &history, "load", strike));
-    let with_ledger = || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_posts));
+    let with_repairs = || mistakes.meanwhile(&cluster, &history, with_posts);
+    let with_ledger = || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_repairs));
     let with_backups = || backups = backups::meanwhile(&cluster, with_ledger);
     let pull_requests = builds.meanwhile(&cluster, || reports.meanwhile(&cluster, &builds.trunk, with_backups));
 
     let (faults, facts, events) = (memory.len(), cluster.facts(1), &cluster.status(1)["ledger"]["applied"]);
     println!("{faults} faults, {facts} facts, {events} events, {pull_requests} pushes, {backups} backups");
     comes_to_rest(&cluster, &history);
+    let (undos, erasures) = mistakes.check(&cluster);
+    println!("{undos} undos, {erasures} erasures");
     written.check(&cluster);
     println!("{} requests to registers are linearizable", contention.check());
     pushes.check(&cluster);
