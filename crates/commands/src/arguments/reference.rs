@@ -1,5 +1,6 @@
 //! `docs/reference/commands.md`: written from the commands themselves, by `cargo tidy-up`.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::{env, fs};
 
@@ -28,13 +29,16 @@ fn reference() -> String {
     let mut root = command();
     // Gives each command its full name.
     root.build();
+    let shared = shared_options(&root);
     let mut page = INTRODUCTION.to_owned();
     for (heading, names) in GROUPS {
         write!(page, "\n## {heading}\n").unwrap();
         for name in *names {
-            describe("###", root.find_subcommand(name).unwrap(), None, &mut page);
+            describe("###", root.find_subcommand(name).unwrap(), &shared, &mut page);
         }
     }
+    write!(page, "\n## Shared options\n\nThe commands above say which of these they have.\n\n").unwrap();
+    page.push_str(&table(&Vec::from_iter(shared.into_values())));
     let global: Vec<Arg> = root.get_arguments().filter(|arg| arg.get_help_heading() == Some(GLOBAL)).cloned().collect();
     write!(page, "\n## {GLOBAL}\n\nEvery command has these options.\n\n").unwrap();
     page.push_str(&table(&global));
@@ -45,17 +49,46 @@ fn reference() -> String {
     page
 }
 
-/// A command, and each of its subcommands. A verb that also stands on top is described there.
-fn describe(level: &str, command: &Command, sibling: Option<&Command>, page: &mut String) {
+/// An option that so many commands describe in the same words is explained only once.
+const SHARED_MIN: usize = 3;
+
+/// By their long names.
+type SharedOptions = BTreeMap<String, Arg>;
+
+/// If one name has several meanings, only the most common one is shared.
+fn shared_options(root: &Command) -> SharedOptions {
+    let mut commands = Vec::from_iter(root.get_subcommands().filter(|command| is_listed(command.get_name())));
+    let mut uses: BTreeMap<String, (usize, Arg)> = BTreeMap::new();
+    while let Some(command) = commands.pop() {
+        commands.extend(subcommands(command));
+        for arg in arguments(command) {
+            uses.entry(row(&arg)).or_insert((0, arg)).0 += 1;
+        }
+    }
+    let mut common = Vec::from_iter(uses.into_values().filter(|(count, _)| *count >= SHARED_MIN));
+    common.sort_by_key(|(count, _)| *count);
+    common.into_iter().filter_map(|(_, arg)| Some((arg.get_long()?.to_owned(), arg))).collect()
+}
+
+/// A verb that is also a command at the top level is described there.
+fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+    let verbs = NOUNS.iter().find(|noun| noun.name == command.get_name()).map_or(&[][..], |noun| noun.verbs);
+    let is_elsewhere = move |name: &str| name == "help" || (verbs.contains(&name) && is_listed(name));
+    command.get_subcommands().filter(move |own| !is_elsewhere(own.get_name()))
+}
+
+fn arguments(command: &Command) -> impl Iterator<Item = Arg> {
+    command.get_arguments().filter(|arg| !is_setting(arg) && !is_built_in(arg)).cloned()
+}
+
+/// A command, and each of its subcommands.
+fn describe(level: &str, command: &Command, shared: &SharedOptions, page: &mut String) {
     title(level, command, page);
     if command.get_after_help().is_some() {
-        usage(command, sibling, page);
+        usage(command, shared, page);
     }
-    let verbs = NOUNS.iter().find(|noun| noun.name == command.get_name()).map_or(&[][..], |noun| noun.verbs);
-    let is_elsewhere = |name: &str| name == "help" || (verbs.contains(&name) && is_listed(name));
-    let own: Vec<&Command> = command.get_subcommands().filter(|own| !is_elsewhere(own.get_name())).collect();
-    for (index, subcommand) in own.iter().enumerate() {
-        describe("####", subcommand, (index > 0).then(|| own[0]), page);
+    for subcommand in subcommands(command) {
+        describe("####", subcommand, shared, page);
     }
 }
 
@@ -68,32 +101,28 @@ fn title(level: &str, command: &Command, page: &mut String) {
     }
 }
 
-/// The examples and the arguments of a command. Where it has most arguments of a `sibling`, they are not repeated.
-fn usage(command: &Command, sibling: Option<&Command>, page: &mut String) {
+/// The examples and the arguments of a command.
+fn usage(command: &Command, shared: &SharedOptions, page: &mut String) {
     write!(page, "\n```console\n{}```\n", examples(command)).unwrap();
-    // The page of the configuration has the settings.
-    let is_setting = |arg: &Arg| arg.get_help_heading().is_some();
-    let listed = |command: &Command| -> Vec<Arg> {
-        command.get_arguments().filter(|arg| !is_setting(arg) && !is_built_in(arg)).cloned().collect()
-    };
-    let known: Vec<String> = sibling.map(listed).unwrap_or_default().iter().map(row).collect();
-    let (shared, own): (Vec<Arg>, Vec<Arg>) = listed(command).into_iter().partition(|arg| known.contains(&row(arg)));
-    let is_long = shared.len() >= SHARED_MIN;
-    let rows = if is_long { own } else { listed(command) };
-    if !rows.is_empty() {
-        write!(page, "\n{}", table(&rows)).unwrap();
+    let is_shared =
+        |arg: &Arg| arg.get_long().and_then(|name| shared.get(name)).is_some_and(|known| row(known) == row(arg));
+    let (named, own): (Vec<Arg>, Vec<Arg>) = arguments(command).partition(is_shared);
+    if !own.is_empty() {
+        write!(page, "\n{}", table(&own)).unwrap();
     }
-    if let Some(sibling) = sibling.filter(|_| is_long) {
-        let names: Vec<String> = shared.iter().map(|arg| format!("`--{}`", arg.get_long().unwrap())).collect();
-        writeln!(page, "\nOptions as for `{}`: {}.", sibling.get_bin_name().unwrap(), names.join(", ")).unwrap();
+    if !named.is_empty() {
+        let names = Vec::from_iter(named.iter().map(|arg| format!("`--{}`", arg.get_long().unwrap())));
+        writeln!(page, "\n[Shared options](#shared-options): {}.", names.join(", ")).unwrap();
     }
     if command.get_arguments().any(|arg| is_setting(arg) && !arg.is_global_set()) {
         page.push_str("\nAll other options are settings: see [Settings](settings.md).\n");
     }
 }
 
-/// From this number on, shared options are a list of names.
-const SHARED_MIN: usize = 5;
+/// The page of the configuration has the settings.
+fn is_setting(arg: &Arg) -> bool {
+    arg.get_help_heading().is_some()
+}
 
 fn is_built_in(arg: &Arg) -> bool {
     matches!(arg.get_id().as_str(), "help" | "version")
