@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::StoredUsage;
-use crate::projection::commit::committer::{Committer, Decision, Room};
+use crate::projection::commit::committer::Committer;
+use crate::projection::commit::group::{Decision, Room};
 
 fn decide(committer: &mut Committer, id: &str) -> Decision {
     let mut group = committer.group(Room::Ample);

@@ -9,7 +9,7 @@ use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_PREFIXES, HAS_TITLES};
 use plimsoll_wire::record::v5;
 
 use crate::error::{Fence, WriteError};
-use crate::projection::commit::committer::Group;
+use crate::projection::commit::group::Group;
 use crate::projection::commit::request::{Accepted, Post};
 
 /// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.

@@ -7,7 +7,7 @@ use plimsoll_wire::record::{v1, v6};
 
 use crate::engine::Table;
 use crate::error::ReadError;
-use crate::projection::commit::committer::Group;
+use crate::projection::commit::group::Group;
 use crate::projection::layout;
 
 /// The most losing contents that are kept for one artifact: the first ones.

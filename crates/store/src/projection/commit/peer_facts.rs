@@ -15,7 +15,7 @@ use plimsoll_wire::record::v6;
 use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
 use crate::projection::commit::budget::{Budget, weight_of};
-use crate::projection::commit::committer::Group;
+use crate::projection::commit::group::Group;
 use crate::projection::commit::lookup::Known;
 use crate::projection::commit::request::{Accepted, Delivery, Outcome};
 use crate::projection::commit::staging::LocatedFact;

@@ -10,7 +10,7 @@ use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::Table;
 use crate::error::ReadError;
-use crate::projection::commit::committer::{Group, token_of};
+use crate::projection::commit::group::{Group, token_of};
 use crate::projection::commit::request::Outcome;
 use crate::projection::layout;
 

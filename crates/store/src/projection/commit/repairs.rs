@@ -4,7 +4,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::projection::Signature;
 
 use crate::error::WriteError;
-use crate::projection::commit::committer::Group;
+use crate::projection::commit::group::Group;
 use crate::projection::commit::repair_order::{RepairOrder, Target};
 use crate::projection::commit::request::Accepted;
 
