@@ -16,6 +16,9 @@ use crate::load;
 use crate::started;
 use crate::table::{Table, digits};
 
+/// The most, in encoded facts.
+const BAR: f64 = 1.3;
+
 const EU: [u8; 2] = [1, 2];
 const US: [u8; 2] = [3, 4];
 
@@ -50,7 +53,12 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
 
 impl Table {
     fn told(&mut self, what: &str, crossed: &Crossed, encoded: f64) {
-        self.cost(&format!("{what}: bytes to the other region a byte of encoded facts"), crossed.there / encoded, "");
+        self.at_most(
+            &format!("{what}: bytes to the other region a byte of encoded facts"),
+            BAR,
+            crossed.there / encoded,
+            "",
+        );
         self.row(&format!("{what}: both ways"), digits((crossed.there + crossed.back) / encoded));
     }
 }

@@ -37,6 +37,7 @@ pub(crate) mod position;
 pub(crate) mod projections;
 pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
+mod recoveries;
 mod remainders;
 mod repairs;
 mod restored;

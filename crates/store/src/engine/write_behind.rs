@@ -3,7 +3,8 @@
 //! Inserting a batch into fjall takes a third of the writer's time, while the syncer mostly waits for the disk. So a commit here only puts
 //! the batch into a queue, and reads look at that queue first. The next sync passes the queue on to the engine.
 //!
-//! This keeps the contract of [`Engine`]: a batch is visible at once, and a crash takes back only the latest unsynced ones.
+//! A batch is still visible at once, and a crash still takes back only the latest unsynced ones. But an error of the disk comes from the
+//! sync and not from the commit, and the first attempt to reopen the engine takes back the queued batches, even if it fails.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -73,8 +74,10 @@ impl Engine for WriteBehind {
         // With the lock, the engine cannot get a batch that is newer than the queued ones before the scan begins.
         let queued = self.queued.read();
         let stored = self.engine.scan(table, range.clone(), direction);
+        let batches = queued.clone();
+        drop(queued);
         let mut writes = BTreeMap::new();
-        for batch in queued.iter() {
+        for batch in &batches {
             writes.extend(batch.shared_range(table, range.clone()).map(|(key, value)| (key.clone(), value.clone())));
         }
         if writes.is_empty() { stored } else { Box::new(overlay(writes.into_iter(), stored, direction)) }

@@ -88,9 +88,10 @@ impl Projections {
 
     /// Which of these facts are here, on the disk.
     pub async fn held(&self, keys: &[FactKey]) -> Result<Vec<bool>, ReadError> {
+        let start = self.begin_read();
         let is_here = |key: &FactKey| Ok(self.engine.get(Table::Identity, &key.bytes())?.is_some());
         let held = keys.iter().map(is_here).collect::<Result<_, ReadError>>()?;
-        self.synced().await?;
+        self.synced_since(start).await?;
         Ok(held)
     }
 
@@ -105,12 +106,13 @@ impl Projections {
 
     /// Which of these facts a fact on the disk here [covers](plimsoll_domain::projection::Fact::covers).
     pub async fn covered(&self, facts: &[StoredFact]) -> Result<Vec<bool>, ReadError> {
+        let start = self.begin_read();
         let mut covered = Vec::with_capacity(facts.len());
         for StoredFact { tenant, fact } in facts {
             let known = retry_if_moved(|| async { Staging::over(&*self.engine).known_fact(tenant, fact) }).await?;
             covered.push(known.in_artifact.is_some_and(|here| here.fact.covers(fact)));
         }
-        self.synced().await?;
+        self.synced_since(start).await?;
         Ok(covered)
     }
 

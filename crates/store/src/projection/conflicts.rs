@@ -25,10 +25,11 @@ impl Projections {
     /// Contents that lost to another under the same transition id (rule 6 of the merge), as far as this node met both: at
     /// most [`REUSES_MAX`](crate::projection::REUSES_MAX) for an artifact.
     pub async fn reused(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Vec<Fact>, ReadError> {
+        let start = self.begin_read();
         let facts = self.losing_contents(tenant, artifact)?;
         // They were written with a fact of the artifact, or of the other one, at most as late as this.
         if !facts.is_empty() {
-            self.synced().await?;
+            self.synced_since(start).await?;
         }
         Ok(facts)
     }

@@ -119,6 +119,7 @@ impl Projections {
         let mut changes = Vec::new();
         let mut reached = after;
         let mut bytes = 0;
+        let start = self.begin_read();
         let scan = self.follow(after, up_to, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
             let (tenant, artifact) = v1::decode_fact_names(fact)?;
@@ -138,7 +139,7 @@ impl Projections {
         let mut moved_up_to = 0;
         if !scan.whole {
             coverage::hit(Mark::FeedFactMoved);
-            self.synced().await?;
+            self.synced_since(start).await?;
             moved_up_to = self.shared.durable();
         }
         Ok(Changes { changes, after, up_to: scan.ended_at.unwrap_or(reached), moved_up_to })
@@ -220,6 +221,7 @@ impl Projections {
         }
         let mut page = FactPage { facts: Vec::new(), up_to: after.sequence, has_gap: false };
         let mut bytes = 0;
+        let start = self.begin_read();
         let followed = self.follow(after.sequence, u64::MAX, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
             if wanted(Stamps { first, last, is_tombstone: v1::decode_is_tombstone(fact)? }) {
@@ -230,7 +232,7 @@ impl Projections {
             Ok(if bytes < bytes_max { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })?;
         if !followed.whole {
-            self.synced().await?;
+            self.synced_since(start).await?;
         }
         page.up_to = followed.ended_at.unwrap_or(page.up_to);
         page.has_gap = !followed.whole;

@@ -17,7 +17,7 @@ use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredRefs};
 use quick_cache::sync::GuardResult;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
-use crate::engine::{Direction, Engine, KeyRange, Table};
+use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
 use crate::error::{ReadError, StoreFailure, WriteError};
 use crate::format::{self, Format, FormatError, Readers};
 use crate::options::Options;
@@ -30,6 +30,7 @@ use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work}
 use crate::projection::commit::staging::Staging;
 use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
+use crate::projection::recoveries::ReadStart;
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
 use crate::projection::{layout, packed_facts};
@@ -378,14 +379,28 @@ impl Projections {
 
     /// The same, once everything it covers is durable: it may be acknowledged to the peer.
     pub async fn durable_watermark(&self, peer: NodeId) -> Result<Option<StoredWatermark>, ReadError> {
+        let start = self.begin_read();
         let watermark = self.watermark(peer)?;
-        self.synced().await?;
+        self.synced_since(start).await?;
         Ok(watermark)
     }
 
     /// Waits until all that is committed by now is on the disk.
     pub async fn synced(&self) -> Result<(), ReadError> {
-        self.wait_durable(layout::read_meta(&*self.engine, layout::SEQUENCE, v1::decode_number)?).await
+        self.synced_since(self.begin_read()).await
+    }
+
+    pub(crate) fn begin_read(&self) -> ReadStart {
+        self.shared.recoveries.begin_read()
+    }
+
+    /// Waits until every row that was visible at any time since `start` is on the disk.
+    pub(crate) async fn synced_since(&self, start: ReadStart) -> Result<(), ReadError> {
+        let committed = layout::read_meta(&*self.engine, layout::SEQUENCE, v1::decode_number)?;
+        if self.shared.recoveries.have_disturbed(start) {
+            return Err(EngineError::Reopening.into());
+        }
+        self.wait_durable(committed).await
     }
 
     pub(crate) fn fact_at(&self, location: FactLocation) -> Result<Option<StoredFact>, ReadError> {

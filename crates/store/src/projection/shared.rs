@@ -15,6 +15,7 @@ use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
 use crate::projection::layout;
 use crate::projection::range_fingerprints::RangeFingerprints;
+use crate::projection::recoveries::Recoveries;
 use crate::stopwatch::Stopwatch;
 
 /// Waiters for one artifact share a notifier with a thousandth of all others: a spurious wake-up costs one cache lookup.
@@ -80,6 +81,7 @@ pub(crate) struct Shared {
     last_changes: Mutex<BTreeMap<Vec<u8>, u64>>,
     pub(crate) hasher: Hasher,
     pub(crate) fence: RwLock<Option<Fence>>,
+    pub(crate) recoveries: Recoveries,
     /// Only the writer changes them, as it does the next four.
     pub(crate) fingerprints: RangeFingerprints,
     pub(crate) conflicts: ConflictCounts,
@@ -132,6 +134,7 @@ impl Shared {
             last_changes: Mutex::default(),
             hasher,
             fence: RwLock::new(None),
+            recoveries: Recoveries::default(),
             fingerprints,
             conflicts: ConflictCounts::default(),
             own_facts_up_to: AtomicU64::new(durable),

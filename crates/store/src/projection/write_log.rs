@@ -122,6 +122,7 @@ impl<'a> Collector<'a> {
         let mut reached = after;
         let mut moved_up_to = 0;
         loop {
+            let start = projections.begin_read();
             let scan = projections.follow(reached, u64::MAX, |sequence, record| {
                 self.offer_record(sequence, record)?;
                 reached = sequence;
@@ -129,7 +130,7 @@ impl<'a> Collector<'a> {
             })?;
             reached = scan.ended_at.unwrap_or(reached);
             if !scan.whole {
-                projections.synced().await?;
+                projections.synced_since(start).await?;
                 moved_up_to = projections.shared.durable();
             }
             let is_last = scan.ended_at.is_some() && reached >= moved_up_to;

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::*;
 use crate::directory::{Directory, EngineKind};
+use crate::engine::write_behind::WriteBehind;
 use crate::engine::{Batch, EngineError, Table};
 use crate::projection::commit::engine_recovery::Disk;
 use crate::projection::commit::held_back::Series;
@@ -57,6 +58,41 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     let store = Fixture::on(Arc::new(disk));
     assert_eq!(store.token("spec").await, Some(before));
     assert!(!store.accept(draft("spec", "t-2", "b")).await.repeated);
+}
+
+/// A store whose disk has refused the post `t-2` while it was in the queue of [`WriteBehind`].
+async fn with_refused_batch() -> (Fixture, Memory, Arc<AtomicBool>) {
+    let (disk, engine, can_reopen) = ailing();
+    let store = Fixture::paused(Arc::new(WriteBehind::over(engine)));
+    store.accept(draft("spec", "t-1", "a")).await;
+    disk.fill_disk();
+    let failed = store.post(draft("spec", "t-2", "b")).await;
+    assert!(matches!(failed, Err(WriteError::Failed(StoreFailure::DiskFull))), "{failed:?}");
+    (store, disk, can_reopen)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_disk_that_refuses_a_queued_batch_stays_readable_and_gets_the_batch_later() {
+    let (store, disk, can_reopen) = with_refused_batch().await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let read = store.projections.projection(&store.tenant, &artifact("spec")).await.unwrap().unwrap();
+    assert_eq!(store.token("spec").await, Some(read.token));
+
+    disk.free_disk();
+    can_reopen.store(true, Ordering::SeqCst);
+    until_recovered(&store).await;
+    store.stop().await;
+    disk.crash();
+    assert!(Fixture::paused(Arc::new(disk)).accept(draft("spec", "t-2", "b")).await.repeated);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_row_that_a_recovery_has_taken_back_does_not_count_as_synced() {
+    let (store, ..) = with_refused_batch().await;
+    let start = store.projections.begin_read();
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(store.projections.synced_since(start).await.is_err());
+    assert!(store.projections.synced().await.is_ok());
 }
 
 /// Writes decided before the failure survive it, even if none reached the disk, and later writes build on them.

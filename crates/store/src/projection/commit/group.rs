@@ -321,8 +321,9 @@ impl<'a> Group<'a> {
             return Ok(v2::decode_head(record)?);
         }
         let Some(record) = self.staging.get(Table::Head, &key)? else { return Ok(StoredHead::default()) };
-        // It enters the cache when it is written.
-        Ok(v2::decode_head(&record)?)
+        let head = v2::decode_head(&record)?;
+        self.state.heads.insert(key, record.into());
+        Ok(head)
     }
 
     /// Ends the group: the batch to commit, and what it changes.

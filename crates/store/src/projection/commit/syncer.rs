@@ -160,7 +160,7 @@ impl Syncer {
     /// Tries to recover the engine. On success it publishes the groups decided before the failure, and the store accepts writes again.
     fn recover(&mut self) {
         let _write_lock = self.disk.write_lock();
-        match self.disk.recover(self.shared.durable()) {
+        match self.shared.recoveries.attempt(|| self.disk.recover(self.shared.durable())) {
             Ok(()) => {
                 for (sequence, changed) in std::mem::take(&mut self.unpublished) {
                     self.publish(sequence, changed);
