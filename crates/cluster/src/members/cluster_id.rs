@@ -10,7 +10,7 @@
 //! - An unsettled node does the same with its seeds.
 //! - Two settled strangers refuse each other.
 //! - An empty, unsettled node joins a settled caller that has it as a seed, unless its own seeds point elsewhere.
-//! - An empty node never takes the id of a cluster that one of its seeds has replaced by a restore: see [`super::seed_survey`].
+//! - In a handshake, an empty node does not take the id of a cluster that one of its seeds has replaced by a restore: see [`super::seed_survey`].
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -165,7 +165,7 @@ impl ClusterIdentity {
         *self.current.lock()
     }
 
-    /// From now on, no handshake makes this node join one of these clusters.
+    /// Until the next call, no handshake makes this node join one of these clusters.
     pub(super) fn set_replaced(&self, clusters: BTreeSet<ClusterId>) {
         *self.replaced.lock() = clusters;
     }

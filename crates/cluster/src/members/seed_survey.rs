@@ -30,21 +30,31 @@ pub(crate) async fn objection(context: &Context) -> Option<String> {
     let arrived_at = Instant::now();
     let mut survey = context.seeds.survey.lock().await;
     if survey.ended_at < Some(arrived_at) {
-        let answers = ask_all(context).await;
+        let answers = ask_all(context, &survey.restored).await;
         // A restored node that is silent is remembered. It may only be restarting, and must not leave the former cluster as the only choice.
         survey.restored.extend(answers.clone());
         survey.restored.retain(|_, lineage| lineage.replaces.is_some());
         // A node of the former cluster may have missed this round, and still be in a handshake with this one.
         context.identity.set_replaced(survey.restored.values().filter_map(|lineage| lineage.replaces).collect());
         survey.ended_at = Some(Instant::now());
-        context.seeds.set_conflict(conflict(&survey.restored, &answers).map(|advice| {
-            format!(
-                "this node is empty, and joins neither of the two clusters among its seeds: {advice}. To give up a restore instead, stop \
-                 its nodes and restart this one"
-            )
-        }));
+        context.seeds.set_conflict(reason_to_wait(&survey.restored, &answers));
     }
     context.seeds.conflict()
+}
+
+fn reason_to_wait(restored: &Answers, answers: &Answers) -> Option<String> {
+    const GIVE_UP: &str = "To give up a restore instead, stop its nodes and restart this one";
+    if let Some(advice) = conflict(restored, answers) {
+        return Some(format!(
+            "this node is empty, and joins neither of the two clusters among its seeds: {advice}. {GIVE_UP}"
+        ));
+    }
+    // Whoever calls in the meantime may belong to the former cluster, and a cluster of its own would be a third one.
+    let has_answered = |lineage: &Lineage| answers.values().any(|answer| answer.id == lineage.id);
+    let address = restored.keys().next().filter(|_| !restored.values().any(has_answered))?;
+    Some(format!(
+        "this node is empty, and waits for the restored cluster at {address}, which no longer answers. {GIVE_UP}"
+    ))
 }
 
 fn conflict(restored: &Answers, answers: &Answers) -> Option<String> {
@@ -62,14 +72,14 @@ fn conflict(restored: &Answers, answers: &Answers) -> Option<String> {
     None
 }
 
-async fn ask_all(context: &Context) -> Answers {
+async fn ask_all(context: &Context, restored: &Answers) -> Answers {
     let own = &context.roster.here().peer;
     let seeds = BTreeSet::from_iter(context.seeds.addresses.iter().filter(|seed| *seed != own));
-    let is_only_seed = seeds.len() == 1;
+    let may_skip_single_node = seeds.len() == 1 && restored.is_empty();
     let of_seeds = Vec::from_iter(seeds.into_iter().map(|seed| {
         let asking = async move {
             let mut addresses = context.dialer.connector.resolve(seed).await.unwrap_or_default();
-            if is_only_seed && addresses.len() == 1 {
+            if may_skip_single_node && addresses.len() == 1 {
                 // One node cannot be in two clusters.
                 addresses.clear();
             }

@@ -47,7 +47,7 @@ pub(super) async fn meet_seed(context: &Context, call: Call<'_>) -> Result<Seed,
     if let Some(conflict) = seed_survey::objection(context).await {
         // As after a refusal, the node must not go on alone.
         context.seeds.set_refusal(seed, Some(conflict.clone()));
-        context.seeds.set_failure(seed, "it is not called while the seeds belong to two clusters".to_owned());
+        context.seeds.set_failure(seed, "it is not called while this node might join a replaced cluster".to_owned());
         return Err(LinkError::Failed(conflict));
     }
     let met = match context.dialer.connector.resolve(seed).await {

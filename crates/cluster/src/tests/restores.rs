@@ -4,6 +4,8 @@ use plimsoll_domain::id::ClusterId;
 use tokio::time::sleep;
 
 use super::*;
+use crate::members::admission::agree_on_cluster;
+use crate::members::cluster_id::Claim;
 
 fn spec(number: u8, seeds: &[u8]) -> Spec {
     Spec { seeds: seeds.iter().copied().map(address).collect(), ..Spec::new(number, "eu") }
@@ -66,21 +68,40 @@ async fn an_empty_node_joins_neither_cluster_until_the_former_one_has_stopped() 
     }
 }
 
-/// The same happens if the former member is stopped just after it has sent its hello.
 #[tokio::test(start_paused = true)]
-async fn an_empty_node_does_not_join_a_former_member_that_calls_but_does_not_answer() {
+async fn an_empty_node_waits_for_the_restored_cluster_while_a_former_member_calls_but_does_not_answer() {
+    for bootstrap in [Bootstrap::Never, Bootstrap::Allowed] {
+        let net = Net::default();
+        let old = former(&net, &[3]).await;
+        let disk = Memory::new();
+        let new = restored(&net, Spec { engine: disk.clone(), ..spec(2, &[3]) }, old.cluster.id()).await;
+        let empty = net.start(Spec { bootstrap, ..spec(3, &[1, 2]) }).await;
+        until_advised(&empty, "joins neither").await;
+        new.stop().await;
+        net.leave(1);
+        sleep(Duration::from_mins(3)).await;
+        until_advised(&empty, &format!("waits for the restored cluster at {}", address(2))).await;
+        assert!(empty.cluster.id() != old.cluster.id() && !empty.cluster.is_ready());
+
+        let new = net.start(Spec { engine: disk, seed: 22, ..spec(2, &[3]) }).await;
+        until("it has joined", || empty.cluster.is_ready() && empty.cluster.id() == new.cluster.id()).await;
+    }
+}
+
+/// That is what the node sees if the former member is stopped just after it has sent its hello.
+#[tokio::test(start_paused = true)]
+async fn the_hello_of_a_former_member_that_has_missed_the_survey_is_refused() {
     let net = Net::default();
     let old = former(&net, &[3]).await;
-    let disk = Memory::new();
-    let new = restored(&net, Spec { engine: disk.clone(), ..spec(2, &[3]) }, old.cluster.id()).await;
+    let new = restored(&net, spec(2, &[]), old.cluster.id()).await;
     let empty = net.start(Spec { bootstrap: Bootstrap::Never, ..spec(3, &[1, 2]) }).await;
     until_advised(&empty, "joins neither").await;
-    new.stop().await;
-    net.leave(1);
-    sleep(Duration::from_mins(1)).await;
-    assert_ne!(empty.cluster.id(), old.cluster.id());
+    let context = &empty.cluster.context;
+    let caller = Claim { calls_seed: true, ..old.cluster.context.identity.claim() };
+    assert!(agree_on_cluster(context, &old.cluster.context.hello(), Some(caller)).is_err());
+    assert!(!context.identity.accept(context.identity.claim(), caller));
 
-    let new = net.start(Spec { engine: disk, seed: 22, ..spec(2, &[3]) }).await;
+    old.stop().await;
     until("it has joined", || empty.cluster.is_ready() && empty.cluster.id() == new.cluster.id()).await;
 }
 
