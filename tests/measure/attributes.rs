@@ -54,7 +54,8 @@ fn posts(table: &mut Table) -> Result<(), String> {
     let ratio = |column: usize| median(rounds.iter().map(|rates| rates[column] / rates[0]).collect());
     table.row("posts a second of the baseline", digits(median(rounds.iter().map(|rates| rates[0]).collect())));
     table.row("control: the same again, against that", digits(ratio(1)));
-    table.rate("with five attributes, against that", ratio(2), "");
+    table.row("with five attributes, against that", digits(ratio(2)));
+    table.rate("posts with five attributes", median(rounds.iter().map(|rates| rates[2]).collect()), "a second");
     Ok(())
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let empty = disk_bytes(folder.path())?;
         prepare(&node, ARTIFACTS, TRANSITIONS_EACH);
         let what = format!("{engine}: peak memory with 100,000 artifacts and 300,000 transitions");
-        table.cost(&what, process::resident_max_mib(node.process_id()), "MiB");
+        table.at_most(&what, 200.0, process::resident_max_mib(node.process_id()), "MiB");
         node.stop();
         let bytes = (disk_bytes(folder.path())? - empty) / f64::from(ARTIFACTS * TRANSITIONS_EACH);
         table.row(&format!("{engine}: growth of the data directory per transition, bytes"), digits(bytes));

@@ -66,7 +66,7 @@ fn join(cluster: &Cluster) -> f64 {
 /// What posts at a peer notice.
 fn beside_posts(cluster: &Cluster, table: &mut Table) -> Result<(), String> {
     const TIME: Duration = Duration::from_secs(15);
-    let mut ratios = Vec::new();
+    let mut p99s_ms = Vec::new();
     for _ in 0..3 {
         lose(cluster)?;
         let before = load::posts(cluster, 1, Some(RATE), TIME);
@@ -79,9 +79,9 @@ fn beside_posts(cluster: &Cluster, table: &mut Table) -> Result<(), String> {
         table.row(&name("before"), format!("{:.1} and {:.1}", before.p50_ms, before.p99_ms));
         table.row(&name("while a node joins"), format!("{:.1} and {:.1}", meanwhile.p50_ms, meanwhile.p99_ms));
         table.row("it is ready after, s", digits(taken));
-        ratios.push(meanwhile.p99_ms / before.p99_ms);
+        p99s_ms.push(meanwhile.p99_ms);
     }
-    table.cost("p99 while a node joins, against before: the median", median(ratios), "");
+    table.cost("p99 of posts while a node joins: the median", median(p99s_ms), "ms");
     Ok(())
 }
 

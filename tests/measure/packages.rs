@@ -103,7 +103,7 @@ fn pushes(folder: &Path, table: &mut Table) {
         [from, to].iter().for_each(|folder| fs::remove_dir_all(folder).expect("it is there"));
     }
     table.rate("push of 1 GiB in 200 files, against cp and sync", copied / pushed, "");
-    table.cost("most memory of the node", process::resident_max_mib(node.process_id()), "MiB");
+    table.at_most("most memory of the node", 100.0, process::resident_max_mib(node.process_id()), "MiB");
 }
 
 /// Serves a folder, as it comes from the distribution.
@@ -199,5 +199,5 @@ fn many_files(folder: &Path, table: &mut Table) {
     assert_eq!(closed["file_count"], 100_001);
     ask("GET", &format!("{path}/manifest.json"), "", b"");
     table.cost("longest request for a package of 100,000 files", longest.as_secs_f64(), "s");
-    table.cost("most memory of its node", process::resident_max_mib(node.process_id()), "MiB");
+    table.at_most("most memory of its node", 200.0, process::resident_max_mib(node.process_id()), "MiB");
 }

@@ -82,7 +82,7 @@ fn deliveries(table: &mut Table, data: &Path) -> Result<(), String> {
         let what = format!("{SOME} feeds, {rate} posts a second");
         table.row(&format!("{what}: processor time for a delivery, µs"), digits(cost * 1e6));
         table.cost(&format!("{what}: that time against Redis"), cost / cost_of_redis, "");
-        table.cost("the longest time from a post to its last delivery", delay.as_secs_f64() * 1e3, "ms");
+        table.cost(&format!("{what}: the longest time to the last delivery"), delay.as_secs_f64() * 1e3, "ms");
     }
     Ok(())
 }

@@ -18,6 +18,9 @@ const ROUNDS_MAX: usize = 5;
 /// A figure is clearly worse if it is off by more than this factor.
 const TOLERANCE: f64 = 1.2;
 
+/// The measures that the previous release cannot complete, because it lacks a feature. Empty this list after each release.
+const NEW_MEASURES: [&str; 2] = ["teams", "attributes"];
+
 /// With this argument, `measure` runs one measure and [prints its figures](print_for_parent).
 pub(crate) const CHILD_FLAG: &str = "--figures";
 
@@ -27,7 +30,7 @@ const FIGURE_PREFIX: &str = "figure: ";
 struct Comparison {
     figure: Figure,
     current: Vec<f64>,
-    /// Empty if the previous release fails before it comes to this figure, because it lacks a feature.
+    /// Empty if the previous release fails before it comes to this figure.
     previous: Vec<f64>,
 }
 
@@ -55,19 +58,27 @@ impl Comparison {
 
 /// Prints the comparison, and returns whether no figure has regressed. `figures` are from a first run of the current program.
 pub(crate) fn check(measure: &str, figures: Vec<Figure>, previous: &Path) -> bool {
-    let comparisons = compare(figures, || values_of(binary(), measure), || values_of(previous, measure));
+    let comparisons = match compare(figures, || values_of(binary(), measure), || values_of(previous, measure)) {
+        Ok(comparisons) => comparisons,
+        Err(why) => {
+            println!("\n{why}");
+            return false;
+        }
+    };
     println!("\n| medians | this build | previous release | |\n|---|--:|--:|---|");
     for comparison in &comparisons {
         println!("{}", comparison.row());
     }
-    !comparisons.iter().any(Comparison::looks_worse)
+    let is_compared = |comparison: &Comparison| !comparison.previous.is_empty() || NEW_MEASURES.contains(&measure);
+    comparisons.iter().all(|comparison| is_compared(comparison) && !comparison.looks_worse())
 }
 
+/// A run that fails returns only the values that it has found until then.
 fn compare(
     figures: Vec<Figure>,
     mut run_current: impl FnMut() -> Vec<f64>,
     mut run_previous: impl FnMut() -> Vec<f64>,
-) -> Vec<Comparison> {
+) -> Result<Vec<Comparison>, &'static str> {
     let begin = |figure: Figure| Comparison { current: vec![figure.value], previous: Vec::new(), figure };
     let mut comparisons = Vec::from_iter(figures.into_iter().map(begin));
     for round in 1..=ROUNDS_MAX {
@@ -77,11 +88,15 @@ fn compare(
         if round == ROUNDS_MAX || !comparisons.iter().any(Comparison::looks_worse) {
             break;
         }
-        for (comparison, value) in comparisons.iter_mut().zip(run_current()) {
+        let values = run_current();
+        if values.len() != comparisons.len() {
+            return Err("This build has failed in a later round.");
+        }
+        for (comparison, value) in comparisons.iter_mut().zip(values) {
             comparison.current.push(value);
         }
     }
-    comparisons
+    Ok(comparisons)
 }
 
 /// Runs a measure in a child process, because the harness chooses its program once for each process.
@@ -107,7 +122,8 @@ mod tests {
     fn judge(better: Better, current: &[f64], previous: &[f64]) -> (bool, usize) {
         let figure = Figure { what: String::new(), better, value: current[0] };
         let (mut current, mut previous) = (current[1..].iter().copied(), previous.iter().copied());
-        let comparisons = compare(vec![figure], || Vec::from_iter(current.next()), || Vec::from_iter(previous.next()));
+        let comparisons =
+            compare(vec![figure], || Vec::from_iter(current.next()), || Vec::from_iter(previous.next())).unwrap();
         (comparisons[0].looks_worse(), comparisons[0].current.len() + comparisons[0].previous.len())
     }
 
@@ -127,6 +143,12 @@ mod tests {
     fn an_outlier_of_either_program_is_no_regression() {
         assert_eq!(judge(Better::Lower, &[50.0, 10.0], &[10.0, 10.0]), (false, 4));
         assert_eq!(judge(Better::Lower, &[10.0, 10.0], &[2.0, 10.0]), (false, 4));
+    }
+
+    #[test]
+    fn a_failure_of_this_build_in_a_later_round_is_an_error() {
+        let figure = Figure { what: String::new(), better: Better::Lower, value: 50.0 };
+        assert!(compare(vec![figure], Vec::new, || vec![10.0]).is_err());
     }
 
     #[test]

@@ -27,6 +27,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let rounds: Vec<_> = (0..ROUNDS).map(|_| (rate(TOKEN), rate(&jwt))).collect();
     table.row("cursors a second with an API token", digits(median(rounds.iter().map(|round| round.0).collect())));
     let ratio = median(rounds.iter().map(|(with_token, with_jwt)| with_jwt / with_token).collect());
-    table.rate(&format!("with a JWT of {} bytes, against that", jwt.len()), ratio, "");
+    table.row(&format!("with a JWT of {} bytes, against that", jwt.len()), digits(ratio));
+    table.rate("cursors with that JWT", median(rounds.iter().map(|round| round.1).collect()), "a second");
     Ok(())
 }

@@ -6,10 +6,13 @@ use std::time::{Duration, Instant};
 use plimsoll_tests::cluster::{BOUND, Cluster};
 use plimsoll_tests::trace::transition;
 
-use crate::table::Table;
+use crate::table::{Table, digits};
 use crate::{load, median, process, started};
 
 const SECONDS: Duration = Duration::from_secs(10);
+
+/// Posts a second. Three nodes on two slow cores take about twice as many.
+const BUSY_RATE: u32 = 2_900;
 
 /// Between two writes that are looked for.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -19,15 +22,12 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let (p50, p99) = visible(&cluster, "idle");
     table.cost("a write at one node is read at another, idle: p50", p50, "ms");
     table.cost("the same: p99", p99, "ms");
-    let half = load::posts(&cluster, 1, None, SECONDS).per_second / 2.0;
-    cluster.converged();
-    let rate = (half / 100.0).round() as u32 * 100;
     let p99 = thread::scope(|scope| {
-        scope.spawn(|| load::posts(&cluster, 1, Some(rate), SECONDS));
+        scope.spawn(|| load::posts(&cluster, 1, Some(BUSY_RATE), SECONDS));
         sleep(Duration::from_secs(1));
         visible(&cluster, "busy").1
     });
-    table.cost(&format!("the same beside {rate} posts/s, half of what the three take: p99"), p99, "ms");
+    table.cost(&format!("the same beside {BUSY_RATE} posts/s: p99"), p99, "ms");
     Ok(())
 }
 
@@ -55,6 +55,7 @@ pub(crate) fn posts(table: &mut Table) -> Result<(), String> {
     let cluster = started(&["eu", "us", "ap"])?;
     let alone = started(&["eu"])?;
     let mut shares = Vec::new();
+    let mut rates = Vec::new();
     for _ in 0..3 {
         let processor = || [1, 2].map(|number| process::processor(cluster.process_id(number)).as_secs_f64());
         let before = processor();
@@ -66,8 +67,10 @@ pub(crate) fn posts(table: &mut Table) -> Result<(), String> {
             "processor milliseconds of 1,000 facts: origin with its HTTP, replica",
             format!("{:.0}, {:.0}", per_thousand(0), per_thousand(1)),
         );
+        rates.push(three.per_second);
         shares.push(three.per_second / load::posts(&alone, 1, None, SECONDS).per_second);
     }
-    table.rate("posts on 64 connections at one of three, against one alone", median(shares), "");
+    table.rate("posts on 64 connections at one of three", median(rates), "a second");
+    table.row("the same, against one node alone", digits(median(shares)));
     Ok(())
 }

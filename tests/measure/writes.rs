@@ -46,6 +46,8 @@ struct Load {
     writes_per_second: f64,
     /// The processor time of the writer's thread, for each write.
     writer_us: f64,
+    /// The same for all threads.
+    node_us: f64,
 }
 
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
@@ -55,8 +57,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let median_of = |column: usize| median(rounds.iter().map(|runs| of(&runs[column])).collect());
         let ratio = |column: usize| median(rounds.iter().map(|runs| of(&runs[column]) / of(&runs[PREVIOUS])).collect());
         let medians = [median_of(PREVIOUS), median_of(CURRENT)].map(digits).join(", ");
-        table.row(&format!("{what}: the previous release, this build"), medians);
-        table.row("control: the previous release against itself", digits(ratio(CONTROL)));
+        table.row(&format!("{what}: the baseline, this build"), medians);
+        table.row("control: the baseline against itself", digits(ratio(CONTROL)));
         ratio(CURRENT)
     };
     let rates: [(_, Reading); 3] = [
@@ -66,15 +68,17 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     ];
     for (what, of) in rates {
         let ratio = compare(table, what, of);
-        table.at_least("this build against the previous release", RATE_RATIO_MIN, ratio, "");
+        table.at_least(&format!("{what}: the ratio"), RATE_RATIO_MIN, ratio, "");
     }
-    let times: [(_, Reading); 2] = [
+    let times: [(_, Reading); 4] = [
         ("µs of the writer for a post", |run| run.posts.writer_us),
         ("µs of the writer for a line", |run| run.batches.writer_us),
+        ("µs of the node for a post", |run| run.posts.node_us),
+        ("µs of the node for a line", |run| run.batches.node_us),
     ];
     for (what, of) in times {
         let ratio = compare(table, what, of);
-        table.at_most("this build against the previous release", TIME_RATIO_MAX, ratio, "");
+        table.at_most(&format!("{what}: the ratio"), TIME_RATIO_MAX, ratio, "");
     }
     Ok(())
 }
@@ -92,11 +96,16 @@ fn bench(program: &Path, operation: &str, options: &str) -> Result<Load, String>
     let node = Start::of_program(program, folder.path()).start()?;
     load::prepare(&node, ARTIFACTS, 2);
     let writer_time = || process::processor_of_thread(node.process_id(), "plimsoll-writer");
-    let before = writer_time();
+    let node_time = || process::processor(node.process_id());
+    let (writer_before, node_before) = (writer_time(), node_time());
     let command = format!("bench {operation} {options} --max --seconds 2 --warmup 0 --artifacts {ARTIFACTS}");
     let found = Found::in_report(&cli::run(&node.url, &Vec::from_iter(command.split(' '))).json(), operation);
-    let writer_seconds = writer_time().saturating_sub(before).as_secs_f64();
-    Ok(Load { writes_per_second: found.per_second, writer_us: 1e6 * writer_seconds / found.items })
+    let for_each_write = |now: Duration, before| 1e6 * now.saturating_sub(before).as_secs_f64() / found.items;
+    Ok(Load {
+        writes_per_second: found.per_second,
+        writer_us: for_each_write(writer_time(), writer_before),
+        node_us: for_each_write(node_time(), node_before),
+    })
 }
 
 /// Returns the rate at which a new node fetches all writes, from its start until it is ready.

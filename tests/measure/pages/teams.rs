@@ -36,7 +36,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let [one, control, all] = [1, 1, TEAMS].map(|teams| cost_of_a_delivery(&node, teams, rate));
         table.row(&format!("10,000 feeds of one team, {rate} posts a second: a delivery, µs"), digits(one * 1e6));
         table.row("control: the same again, against that", digits(control / one));
-        table.cost("100 teams with that rate each, against that", all / one, "");
+        table.row("100 teams with that rate each, against that", digits(all / one));
+        table.cost(&format!("100 teams, {rate} posts a second each: a delivery"), all * 1e6, "µs");
     }
     Ok(())
 }
