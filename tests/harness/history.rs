@@ -161,6 +161,7 @@ impl History {
 
     /// Records transitions that were posted without a record, and then undone: each node keeps them, but shows none.
     pub fn undone(&self, transitions: usize) {
+        // The judge needs only the number of facts that no history shows.
         self.retired(transitions);
     }
 

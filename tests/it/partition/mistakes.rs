@@ -20,6 +20,8 @@ const PATIENCE: Duration = Duration::from_secs(14);
 /// Erasures are rarer than undos, because each one makes a running backup start over.
 const TURNS_PER_ERASURE: usize = 8;
 
+const SECRET: &str = "The password is swordfish";
+
 /// Each turn has an artifact of its own.
 #[derive(Default)]
 pub(super) struct Mistakes {
@@ -39,8 +41,11 @@ impl Mistakes {
     pub(super) fn check(&self, cluster: &Cluster) -> (usize, usize) {
         for number in cluster.numbers() {
             for turn in 0..self.turns {
-                let projection = cluster.get(number, &format!("/projections/{}", artifact_of(turn)));
-                assert_eq!(projection["title"].is_null(), is_erased(turn), "node {number}: {projection}");
+                let artifact = artifact_of(turn);
+                for path in [format!("/projections/{artifact}"), format!("/writes?artifact_id={artifact}")] {
+                    let answer = cluster.get(number, &path).to_string();
+                    assert_eq!(answer.contains(SECRET), !is_erased(turn), "node {number}, {path}: {answer}");
+                }
             }
         }
         (self.turns, (0..self.turns).filter(|turn| is_erased(*turn)).count())
@@ -59,7 +64,7 @@ fn make_and_repair(nodes: &Nodes<'_>, history: &History, turn: usize) {
     let artifact = artifact_of(turn);
     let [right_id, wrong_id] = ["right", "wrong"].map(|name| format!("{name}-{turn}"));
     let mut right = transition(&artifact, &right_id, "right", &[]);
-    right["title"] = "A secret".into();
+    right["title"] = SECRET.into();
     nodes.until("a post is acknowledged", |node| history.post(node, &right).is_acknowledged());
 
     let wrong = transition(&artifact, &wrong_id, "wrong", &[]);
