@@ -10,8 +10,9 @@ use crate::{Depth, Trouble, root, run, tools};
 
 const TESTS: &str = "tests/deploy";
 
-/// These tests take over a minute, so only the long run has them.
-const LONG_TESTS: [&str; 2] = ["test_a_cluster_goes_from_installation_to_restore", "test_each_fault_is_reported_once"];
+/// Only the long run has these tests and files. The first two take over a minute, and the last matters only for a release.
+const LONG_TESTS: [&str; 3] =
+    ["test_a_cluster_goes_from_installation_to_restore", "test_each_fault_is_reported_once", "test_publishing.py"];
 
 /// Its name does not begin with `test_`, so pytest runs it only if it is named.
 const REGIONS: &str = "tests/deploy/long_regions.py";
