@@ -7,6 +7,7 @@ pub mod bucket;
 pub mod cli;
 pub mod clock;
 pub mod cluster;
+pub mod comparison;
 pub mod disk;
 pub mod distant_nodes;
 pub mod history;

@@ -9,6 +9,7 @@ mod balancer;
 mod bucket;
 mod cli;
 mod client_program;
+mod comparison;
 mod contract;
 mod crash;
 mod damage;

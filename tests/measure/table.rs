@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use plimsoll_tests::comparison::{Better, Figure};
+
 /// A Markdown table, printed row by row.
 #[derive(Default)]
 pub(crate) struct Table {
@@ -9,20 +11,6 @@ pub(crate) struct Table {
     missed: u32,
     /// In the order of their rows, which is the same in each run of a measure.
     pub(crate) figures: Vec<Figure>,
-}
-
-/// A result that depends on the machine. It has no fixed limit, and is [compared](crate::regressions) with the previous release.
-#[derive(Debug, Clone)]
-pub(crate) struct Figure {
-    pub(crate) what: String,
-    pub(crate) better: Better,
-    pub(crate) value: f64,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Better {
-    Lower,
-    Higher,
 }
 
 impl Table {
