@@ -19,7 +19,7 @@ const ROUNDS: usize = 9;
 /// So few that the writer's cache holds them all. With more, reads of the engine would hide the cost of the writes.
 const ARTIFACTS: u32 = 20_000;
 
-/// What a new node fetches: so many artifacts, with so many transitions each.
+/// The number of artifacts that a new node fetches, and the number of transitions of each.
 const JOIN_ARTIFACTS: u32 = 100_000;
 const JOIN_TRANSITIONS: u32 = 3;
 

@@ -49,7 +49,7 @@ fn reason_to_wait(restored: &Answers, answers: &Answers) -> Option<String> {
             "this node is empty, and joins neither of the two clusters among its seeds: {advice}. {GIVE_UP}"
         ));
     }
-    // Whoever calls in the meantime may belong to the former cluster, and a cluster of its own would be a third one.
+    // While the restored cluster is silent, this node must not join a caller from the former cluster, or start a third cluster.
     let has_answered = |lineage: &Lineage| answers.values().any(|answer| answer.id == lineage.id);
     let address = restored.keys().next().filter(|_| !restored.values().any(has_answered))?;
     Some(format!(

@@ -49,7 +49,7 @@ fn reference() -> String {
     page
 }
 
-/// An option that so many commands describe in the same words is explained only once.
+/// An option is listed as shared if at least this many commands have the same description for it.
 const SHARED_MIN: usize = 3;
 
 /// By their long names.

@@ -55,7 +55,7 @@ impl WriteBehind {
 
 impl Drop for WriteBehind {
     fn drop(&mut self) {
-        // Nobody was promised that these batches survive.
+        // These batches are not synced, so losing them breaks no guarantee.
         let _ = self.pass_on();
     }
 }
@@ -110,7 +110,7 @@ impl Engine for WriteBehind {
         reopened
     }
 
-    /// Also passes on the batches for which nobody has asked for a sync.
+    /// Also passes on the queue, so that batches that need no sync do not stay in it.
     fn check(&self) -> Result<(), EngineError> {
         self.pass_on()?;
         self.engine.check()
