@@ -6,7 +6,7 @@ use plimsoll_wire::record::v1::{self, StoredFact};
 
 use super::order::at;
 use super::*;
-use crate::engine::{EngineError, Table};
+use crate::engine::{Direction, EngineError, KeyRange, Table};
 use crate::error::Fence;
 use crate::projection::commit::held_back::Series;
 use crate::projection::commit::queue::QUEUE_REQUESTS_MAX;
@@ -228,14 +228,19 @@ async fn reading_a_long_history_takes_one_read_for_each_pack_and_is_no_hanging_d
             thread::sleep(Duration::from_millis(1));
         }
     });
-    let store = Fixture::on(Arc::new(Hooked { on_read, on_row, ..Hooked::default() }));
+    let disk = Memory::new();
+    let store = Fixture::on(Arc::new(Hooked { disk: disk.clone(), on_read, on_row, ..Hooked::default() }));
+    // The writer loads its filter of keys while the store is still small. Otherwise those reads could be counted below.
+    store.accept(draft("first", "first", "open")).await;
     store.projections.enqueue(&store.tenant, posts(1_000), &Series::default()).await.unwrap().outcomes().await;
     let titled = Draft { title: Some("The only title".into()), ..draft("spec", "titled", "open") };
     store.accept(titled.clone()).await;
     watched.set(Arc::clone(&store.projections.shared)).unwrap();
     let reads_before = reads.load(Ordering::SeqCst);
     assert!(store.accept(at(1, titled)).await.is_changed);
-    assert!(reads.load(Ordering::SeqCst) - reads_before < 300, "{reads:?} after {reads_before}");
+    let reads = reads.load(Ordering::SeqCst) - reads_before;
+    let packs = disk.scan(Table::Log, KeyRange::prefix(b""), Direction::Forward).count() as u64;
+    assert!(reads < packs + 10, "{reads} reads for {packs} packs");
     let at_last_row = *busy_for.lock().unwrap();
     assert!(!at_last_row.is_zero() && at_last_row < Duration::from_millis(900), "{at_last_row:?}");
     store.close();
