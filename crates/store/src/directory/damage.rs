@@ -116,6 +116,7 @@ impl WatchedEngine {
     }
 }
 
+#[deny(clippy::missing_trait_methods, reason = "a default method would not reach the inner engine")]
 impl Engine for WatchedEngine {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         self.watch(self.engine.get(table, key))

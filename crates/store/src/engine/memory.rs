@@ -144,9 +144,9 @@ impl Engine for Memory {
             return Err(EngineError::DiskFull);
         }
         let mut undo = Undo::with_capacity(batch.len());
-        for (table, key, value) in batch.into_writes() {
-            let before = state.set(table, key.clone(), value);
-            undo.push((table, key, before));
+        for (table, key, value) in batch.writes() {
+            let before = state.set(table, key.to_vec(), value.map(|value| value.to_vec()));
+            undo.push((table, key.to_vec(), before));
         }
         state.unsynced.push(undo);
         Ok(())

@@ -60,6 +60,7 @@ impl Drop for WriteBehind {
     }
 }
 
+#[deny(clippy::missing_trait_methods, reason = "a default method would not reach the inner engine")]
 impl Engine for WriteBehind {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         let queued = self.queued.read();
