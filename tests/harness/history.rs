@@ -109,7 +109,8 @@ impl<'a> Ref<'a> {
 #[derive(Debug, Default)]
 pub struct History {
     records: Mutex<Vec<Record>>,
-    tombstones: AtomicU64,
+    /// Stored facts that no history shows: tombstones and undone transitions.
+    hidden_facts: AtomicU64,
 }
 
 /// What a node holds in the end.
@@ -156,13 +157,12 @@ impl History {
 
     /// Records artifacts that were retired and not posted to since: each node keeps a tombstone for each.
     pub fn retired(&self, artifacts: usize) {
-        self.tombstones.fetch_add(artifacts as u64, Ordering::SeqCst);
+        self.hidden_facts.fetch_add(artifacts as u64, Ordering::SeqCst);
     }
 
     /// Records transitions that were posted without a record, and then undone: each node keeps them, but shows none.
     pub fn undone(&self, transitions: usize) {
-        // The judge needs only the number of facts that no history shows.
-        self.retired(transitions);
+        self.hidden_facts.fetch_add(transitions as u64, Ordering::SeqCst);
     }
 
     /// How many requests have been recorded.
@@ -188,7 +188,7 @@ impl History {
                 found.push(format!("{} and {} hold different facts", copies[0].node, copy.node));
             }
             let judged = Judged::new(&records, copy);
-            found.extend(judged.violations(self.tombstones.load(Ordering::SeqCst)));
+            found.extend(judged.violations(self.hidden_facts.load(Ordering::SeqCst)));
         }
         found
     }
@@ -284,10 +284,10 @@ impl<'a> Judged<'a> {
         self.found.push(format!("{}: {what}", self.copy.node));
     }
 
-    fn violations(mut self, tombstones: u64) -> Vec<String> {
+    fn violations(mut self, hidden_facts: u64) -> Vec<String> {
         let copy = self.copy;
         let transitions: usize = copy.artifacts.values().map(|artifact| artifact.transitions.len()).sum();
-        if transitions as u64 + tombstones != copy.facts {
+        if transitions as u64 + hidden_facts != copy.facts {
             self.find(&format!("it has {} facts, and shows {transitions}", copy.facts));
         }
         for artifact in copy.artifacts.keys().filter(|artifact| !self.posted.contains_key(artifact.as_str())) {
