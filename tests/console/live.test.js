@@ -101,7 +101,7 @@ test("a hidden tab gives up its connection, and catches up when it is seen", asy
 test("a node that hangs is noticed, and a page that waits for it sends its frame first", async () => {
   const [hanging, waiting] = [await open(browser, ap), await open(browser, eu)];
   const [{ name, value }] = await waiting.context().cookies();
-  ap.process.kill("SIGSTOP");
+  await ap.freeze();
   try {
     const response = await fetch(`${eu.url}/console/replicas?id=spec-b`, { headers: { cookie: `${name}=${value}` } });
     assert.match(await response.text(), /class="loading".*does not answer/s);

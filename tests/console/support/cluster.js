@@ -63,6 +63,13 @@ class Node {
     await once(this.process, "exit");
   }
 
+  /** Stops the process, and waits until it has stopped. On a busy machine, it can still answer after the signal is sent. */
+  async freeze() {
+    this.process.kill("SIGSTOP");
+    const state = () => execFileSync("ps", ["-o", "state=", "-p", String(this.process.pid)], { encoding: "utf8" });
+    await until("the node has stopped", () => state().startsWith("T"));
+  }
+
   /** Calls the API, and retries while the node is not ready. */
   async call(method, path, body, headers = {}) {
     const all = { authorization: `Bearer ${ADMIN}`, "content-type": "application/json", ...headers };
