@@ -23,6 +23,7 @@ use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::v1::{decode_cluster_id, encode_cluster_id};
+use thiserror::Error;
 use tokio::sync::watch;
 
 use crate::error::ClusterError;
@@ -125,6 +126,16 @@ fn initial_id(projections: &Projections) -> ClusterId {
     ClusterId::new(projections.identity().incarnation)
 }
 
+/// Why this node does not adopt the id that a called node has chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub(crate) enum Declined {
+    /// This is normal when several new nodes start together. The next call sends the new id.
+    #[error("this node got a cluster id from another node during the call")]
+    Outdated,
+    #[error("it belongs to a cluster that a restore has replaced")]
+    Replaced,
+}
+
 /// This node's current claim. All its connections read and update it.
 #[derive(Debug)]
 pub(crate) struct ClusterIdentity {
@@ -182,16 +193,18 @@ impl ClusterIdentity {
         Some(id)
     }
 
-    /// Adopts the called node's decision, unless this node has changed its id since it sent `claimed`, or must not join that cluster.
-    pub(crate) fn accept(&self, claimed: Claim, decided: Claim) -> bool {
+    /// Adopts the called node's decision about the claim that this node has sent.
+    pub(crate) fn accept(&self, claimed: Claim, decided: Claim) -> Result<(), Declined> {
         let mut current = self.current.lock();
-        let is_unchanged = current.id == claimed.id || current.id == decided.id;
-        let is_right = is_unchanged && self.may_take(&current, decided.id);
-        if is_right {
-            self.set(&mut current, decided.id, decided.is_settled);
-            self.learn_origin(&mut current, decided);
+        if !self.may_take(&current, decided.id) {
+            return Err(Declined::Replaced);
         }
-        is_right
+        if current.id != claimed.id && current.id != decided.id {
+            return Err(Declined::Outdated);
+        }
+        self.set(&mut current, decided.id, decided.is_settled);
+        self.learn_origin(&mut current, decided);
+        Ok(())
     }
 
     /// Merges the claim of a known member.
@@ -259,6 +272,16 @@ mod tests {
         fn a_claim_is_read_as_it_was_written(claim in claims()) {
             prop_assert_eq!(claim.to_string().parse(), Ok(claim));
         }
+    }
+
+    #[test]
+    fn of_two_calls_at_once_the_later_answer_is_outdated_unless_it_has_the_same_id() {
+        let claim = |id| Claim { id: ClusterId::new(id), is_settled: false, calls_seed: false, replaces: None };
+        let identity = ClusterIdentity::new(claim(3));
+        assert_eq!(identity.accept(claim(3), claim(1)), Ok(()));
+        assert_eq!(identity.accept(claim(3), claim(2)), Err(Declined::Outdated));
+        assert_eq!(identity.accept(claim(3), claim(1)), Ok(()));
+        assert_eq!(identity.id(), ClusterId::new(1));
     }
 
     #[test]

@@ -51,6 +51,9 @@ impl Outage {
         address: &str,
         error: &LinkError,
     ) -> Duration {
+        if error.is_outdated_handshake() {
+            return BACKOFF_MIN;
+        }
         context.counters.links_failed.add(1);
         if let Some(theirs) = Lineage::of_refusal(error) {
             context.rivals.note(context.identity.claim().into(), address, theirs);

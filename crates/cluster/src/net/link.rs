@@ -392,10 +392,10 @@ impl Link {
         let request = request.expect("the paths are known, and of letters, and so are the headers");
         let answer = self.exchange(request).await?;
         if let (Some(claim), Some(decided)) = (claim, cluster_id::claim_in(answer.headers())) {
-            if endpoint != Endpoint::Hello {
+            if endpoint == Endpoint::Hello {
+                self.identity.accept(claim, decided)?;
+            } else {
                 self.identity.merge(decided);
-            } else if !self.identity.accept(claim, decided) {
-                return Err(LinkError::Unexpected("the id of another cluster"));
             }
         }
         match answer.status() {

@@ -5,7 +5,7 @@ use tokio::time::sleep;
 
 use super::*;
 use crate::members::admission::agree_on_cluster;
-use crate::members::cluster_id::Claim;
+use crate::members::cluster_id::{Claim, Declined};
 
 fn spec(number: u8, seeds: &[u8]) -> Spec {
     Spec { seeds: seeds.iter().copied().map(address).collect(), ..Spec::new(number, "eu") }
@@ -99,7 +99,7 @@ async fn the_hello_of_a_former_member_that_has_missed_the_survey_is_refused() {
     let context = &empty.cluster.context;
     let caller = Claim { calls_seed: true, ..old.cluster.context.identity.claim() };
     assert!(agree_on_cluster(context, &old.cluster.context.hello(), Some(caller)).is_err());
-    assert!(!context.identity.accept(context.identity.claim(), caller));
+    assert_eq!(context.identity.accept(context.identity.claim(), caller), Err(Declined::Replaced));
 
     old.stop().await;
     until("it has joined", || empty.cluster.is_ready() && empty.cluster.id() == new.cluster.id()).await;

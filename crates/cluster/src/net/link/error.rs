@@ -10,6 +10,7 @@ use plimsoll_wire::peer::v1::{HelloRefusal, ROSTER_MAX};
 use plimsoll_wire::peer::{FrameError, OLDEST};
 use thiserror::Error;
 
+use crate::members::cluster_id::Declined;
 use crate::net::tls::KeyMismatch;
 
 /// A request to a peer failed. In the messages, "it" is the peer.
@@ -27,6 +28,8 @@ pub(crate) enum LinkError {
     Frame(#[from] FrameError),
     #[error("it refused the connection: {}", RefusedByPeer(.0))]
     Refused(HelloRefusal),
+    #[error(transparent)]
+    Declined(#[from] Declined),
     #[error("it answered with status {0}")]
     Status(StatusCode),
     #[error("it has not yet purged the deleted artifacts that this node has purged")]
@@ -74,6 +77,15 @@ pub(crate) enum LinkError {
 }
 
 impl LinkError {
+    /// Whether the call has only lost a race with another handshake, so that there is nothing to warn about.
+    pub(crate) fn is_outdated_handshake(&self) -> bool {
+        match self {
+            Self::Declined(Declined::Outdated) => true,
+            Self::AtAddress(_, error) => error.is_outdated_handshake(),
+            _ => false,
+        }
+    }
+
     pub(crate) fn is_port_closed(&self) -> bool {
         match self {
             Self::Connect(error) => error.kind() == std::io::ErrorKind::ConnectionRefused,
