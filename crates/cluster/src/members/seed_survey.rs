@@ -11,7 +11,7 @@ use futures_util::future::ready;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 
-use super::cluster_id::ClusterIdentity;
+use super::cluster_id::{Claim, ClusterIdentity};
 use super::rivals::{Answers, Lineage, Rival};
 use crate::context::Context;
 use crate::net::link::{Call, Greeting, Link};
@@ -91,11 +91,19 @@ async fn ask_all(context: &Context, restored: &Answers) -> Answers {
     stream::select_all(of_seeds).take_until(sleep(ROUND_TIME_MAX)).filter_map(ready).collect().await
 }
 
-async fn ask(context: &Context, seed: &str, address: String) -> Option<(String, Lineage)> {
-    // With a copy of the identity, no answer can change this node's cluster id.
-    let identity = Arc::new(ClusterIdentity::new(context.identity.claim()));
+pub(crate) async fn ask(context: &Context, seed: &str, address: String) -> Option<(String, Lineage)> {
     let call = Call { address: &address, ..Call::to(seed) };
-    let refusal =
-        Link::connect(&context.dialer, call, || Greeting { identity, ..context.greeting(false) }).await.err()?;
+    let refusal = Link::connect(&context.dialer, call, || question(context)).await.err()?;
     Some((address, Lineage::of_refusal(&refusal)?))
+}
+
+/// The greeting of an unsettled node without members. This node may get members during a round, but if it named them, the seed
+/// would take the question for a real handshake.
+fn question(context: &Context) -> Greeting {
+    let mut greeting = context.greeting(false);
+    greeting.hello.roster.retain(|entry| entry.member.node == context.node());
+    // With a copy of the identity, no answer can change this node's cluster id.
+    let claim = Claim { is_settled: false, ..context.identity.claim() };
+    greeting.identity = Arc::new(ClusterIdentity::new(claim));
+    greeting
 }

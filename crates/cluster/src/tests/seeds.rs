@@ -3,6 +3,7 @@
 use tokio::time::sleep;
 
 use super::*;
+use crate::members::seed_survey;
 
 const NAME: &str = "nodes.example:1";
 
@@ -74,4 +75,15 @@ async fn a_closed_port_at_a_name_with_only_ipv6_addresses_points_to_peer_listen(
     let member = net.start(waiting(1, &[NAME.to_owned(), address(2)])).await;
     let refusal = member.cluster.init().await.unwrap_err().to_string();
     assert_eq!(refusal.matches("`peer_listen`").count(), 1, "{refusal}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_survey_stays_a_question_if_the_node_has_joined_in_the_meantime() {
+    let net = Net::default();
+    let members = net.start_all(&["eu", "eu"]).await;
+    until_all_connected(&members).await;
+    let answer = seed_survey::ask(&members[1].cluster.context, &address(1), address(1)).await;
+    assert_eq!(answer, Some((address(1), members[0].cluster.context.identity.claim().into())));
+    assert_eq!(members[0].cluster.counts().callers_refused.get(), 0);
+    stop_all(members).await;
 }
