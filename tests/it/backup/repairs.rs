@@ -263,6 +263,7 @@ fn a_comparison_names_the_erasures_and_undo_marks_that_a_restore_would_lose() {
     repair(&node, "redo", of_transition("bad"));
     let lost = &compare().lines()[0];
     assert_eq!(json!([lost["erasures"], lost["undone_writes"], lost["redone_writes"]]), json!([[], [], [bad]]));
+    assert_eq!(lost["newer"][0], "as many transitions as the backup, but some of them differ");
 }
 
 #[test]

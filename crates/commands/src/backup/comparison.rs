@@ -93,7 +93,8 @@ fn newer(saved: &BackupPoint, running: &BackupPoint) -> Vec<String> {
     match running.facts.checked_sub(saved.facts) {
         _ if running.facts_digest == saved.facts_digest || running.facts == 0 => {}
         Some(more @ 1..) => newer.push(format!("newer transitions: {more}")),
-        _ => newer.push(format!("other transitions: {}, where the backup has {}", running.facts, saved.facts)),
+        Some(0) => newer.push("as many transitions as the backup, but some of them differ".to_owned()),
+        None => newer.push(format!("other transitions: {}, where the backup has {}", running.facts, saved.facts)),
     }
     for tenant in &running.tenants {
         let name = &tenant.name;
