@@ -54,7 +54,6 @@ fn raise_limit_of_files() -> Result<(), String> {
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     raise_limit_of_files()?;
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    deliveries(table, &folder.path().join("deliveries"))?;
     many_feeds(table, &folder.path().join("many"))?;
     backlog(table, &folder.path().join("backlog"))?;
     backlog_of_other_prefixes(table, &folder.path().join("prefixes"))?;
@@ -69,8 +68,11 @@ fn post(url: &str, id: &str) -> bool {
     Node::post_to(url, &body).is_ok_and(|answer| answer.status == 201)
 }
 
-fn deliveries(table: &mut Table, data: &Path) -> Result<(), String> {
-    let node = Start::on(data).start()?;
+/// A measure of its own, because the comparison with the previous release may repeat it, and the rest takes six times as long.
+pub(crate) fn deliveries(table: &mut Table) -> Result<(), String> {
+    raise_limit_of_files()?;
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let node = Start::on(folder.path()).start()?;
     let mut redis = Redis::start()?;
     for rate in RATES {
         let feeds = Readers::of_feed(&node, "", SOME);
@@ -80,8 +82,8 @@ fn deliveries(table: &mut Table, data: &Path) -> Result<(), String> {
         let subscribers = Readers::of_redis(&redis.address, SOME);
         let (cost_of_redis, _) = deliver(redis.server.id(), &subscribers, rate, |_| redis.publish());
         let what = format!("{SOME} feeds, {rate} posts a second");
-        table.row(&format!("{what}: processor time for a delivery, µs"), digits(cost * 1e6));
-        table.cost(&format!("{what}: that time against Redis"), cost / cost_of_redis, "");
+        table.cost(&format!("{what}: processor time for a delivery"), cost * 1e6, "µs");
+        table.row(&format!("{what}: that time against Redis"), digits(cost / cost_of_redis));
         table.cost(&format!("{what}: the longest time to the last delivery"), delay.as_secs_f64() * 1e3, "ms");
     }
     Ok(())
