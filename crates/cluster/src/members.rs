@@ -16,7 +16,7 @@ pub(crate) mod ledger_links;
 pub(crate) mod ledger_members;
 pub(crate) mod link_pool;
 pub(crate) mod lost_members;
-mod outage;
+pub(crate) mod outage;
 pub mod own_settings;
 pub(crate) mod probing;
 pub mod proxy;

@@ -30,7 +30,7 @@ const HANDSHAKE_DOUBLINGS_MAX: u32 = 2;
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A period without a connection to a peer.
-pub(super) struct Outage {
+pub(crate) struct Outage {
     since: Instant,
     reason: Option<String>,
     logged: Option<Instant>,
@@ -39,12 +39,12 @@ pub(super) struct Outage {
 }
 
 impl Outage {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { since: Instant::now(), reason: None, logged: None, slow_handshakes: 0 }
     }
 
     /// Records a failure, and logs it if its reason is new. Returns the back-off.
-    pub(super) fn failed(
+    pub(crate) fn failed(
         &mut self,
         context: &Context,
         node: Option<NodeId>,

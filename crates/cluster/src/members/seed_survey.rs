@@ -1,7 +1,8 @@
 //! Before an empty node joins the first seed that answers, it asks all of them for their clusters. It joins none while two are
 //! [rivals](super::rivals).
 //!
-//! The question is a `hello` that any release refuses with its cluster id, so it changes nothing on either side.
+//! The question is a `hello` that the seed refuses with its cluster id, so it changes nothing on either side. Releases before 0.1.8
+//! refuse a stranger in the same way, but may admit a node that they know.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -97,8 +98,8 @@ pub(crate) async fn ask(context: &Context, seed: &str, address: String) -> Optio
     Some((address, Lineage::of_refusal(&refusal)?))
 }
 
-/// The greeting of an unsettled node without members. This node may get members during a round, but if it named them, the seed
-/// would take the question for a real handshake.
+/// The greeting of an unsettled node without members. This node may gain members or settle during a round. If the greeting
+/// showed either, the seed would take it for a real handshake.
 fn question(context: &Context) -> Greeting {
     let mut greeting = context.greeting(false);
     greeting.hello.roster.retain(|entry| entry.member.node == context.node());

@@ -3,7 +3,10 @@
 use tokio::time::sleep;
 
 use super::*;
+use crate::members::cluster_id::Declined;
+use crate::members::outage::Outage;
 use crate::members::seed_survey;
+use crate::net::link::LinkError;
 
 const NAME: &str = "nodes.example:1";
 
@@ -80,10 +83,30 @@ async fn a_closed_port_at_a_name_with_only_ipv6_addresses_points_to_peer_listen(
 #[tokio::test(start_paused = true)]
 async fn a_survey_stays_a_question_if_the_node_has_joined_in_the_meantime() {
     let net = Net::default();
-    let members = net.start_all(&["eu", "eu"]).await;
+    let mut members = net.start_all(&["eu", "eu"]).await;
     until_all_connected(&members).await;
-    let answer = seed_survey::ask(&members[1].cluster.context, &address(1), address(1)).await;
-    assert_eq!(answer, Some((address(1), members[0].cluster.context.identity.claim().into())));
-    assert_eq!(members[0].cluster.counts().callers_refused.get(), 0);
+    members.push(net.start(Spec { seeds: Vec::new(), ..Spec::new(3, "eu") }).await);
+    let asker = &members[1].cluster.context;
+    asker.identity.settle();
+    // The first one knows the asker, and the second one is a stranger.
+    for (seed, number) in [(&members[0], 1), (&members[2], 3)] {
+        let answer = seed_survey::ask(asker, &address(number), address(number)).await;
+        assert_eq!(answer, Some((address(number), seed.cluster.context.identity.claim().into())));
+        assert_eq!(seed.cluster.counts().callers_refused.get(), 0);
+    }
     stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handshake_that_has_only_lost_a_race_is_not_counted_as_a_failure() {
+    let net = Net::default();
+    let member = net.start(Spec::new(1, "eu")).await;
+    let failures_after = |error: LinkError| {
+        Outage::new().failed(&member.cluster.context, None, NAME, &error);
+        member.cluster.counts().links_failed.get()
+    };
+    assert_eq!(failures_after(Declined::Outdated.into()), 0);
+    assert_eq!(failures_after(LinkError::AtAddress(address(2), Box::new(Declined::Outdated.into()))), 0);
+    assert_eq!(failures_after(Declined::Replaced.into()), 1);
+    member.stop().await;
 }
