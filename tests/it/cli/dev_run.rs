@@ -57,8 +57,11 @@ impl Drop for Regions {
 }
 
 /// A run with its data below `temporary`. It has no terminal, also if the tests have one.
+///
+/// It reacts to SIGHUP even when the tests run under `nohup`, whose setting it would otherwise inherit.
 fn dev_run(temporary: &Path, line: &[&str]) -> Command {
-    let mut command = Command::new("setsid");
+    let mut command = Command::new("env");
+    command.args(["--default-signal=HUP", "setsid"]);
     command.arg(binary()).args(["dev", "run", "--"]).args(line).env("TMPDIR", temporary);
     command
 }
