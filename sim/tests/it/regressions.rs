@@ -34,6 +34,8 @@ const SEEDS: &[&[&str]] = &[
     &["untended", "--seed", "1014"],
     // A false alarm: a post that all nodes had refused was sent again after a deletion, and counted as a retry.
     &["churn", "--seed", "52091"],
+    // After a partition, a node kept showing a healthy member as suspect, because it heard of it only through a neighbour.
+    &["churn", "--seed", "91090"],
 ];
 
 #[test]

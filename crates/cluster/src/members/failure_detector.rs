@@ -230,11 +230,12 @@ async fn send(context: &Context, to: NodeId, datagram: Vec<u8>) {
 fn record_liveness(context: &Context, protocol: &Swim, suspicions: &mut Suspicions) {
     for member in protocol.iter_membership_state() {
         let node = NodeId::new(member.id().node);
-        let Some((before, heard_at)) = context.roster.peer(node, |peer| (peer.liveness, peer.heard_at)) else {
+        let known = context.roster.peer(node, |peer| (peer.liveness, context.unheard_for(peer)));
+        let Some((before, unheard_for)) = known else {
             suspicions.forget(node);
             continue;
         };
-        let liveness = suspicions.liveness(node, member.state(), heard_at);
+        let liveness = suspicions.liveness(node, member.state(), unheard_for);
         if before != liveness {
             tracing::info!(peer = %node, state = ?liveness, "a member's state has changed");
             context.roster.update_and_notify(node, |peer| peer.liveness = liveness);

@@ -1,9 +1,10 @@
-//! Ends a suspicion when this node hears from the member.
+//! Ends a suspicion when this node hears from the member, directly or through a neighbour.
 //!
 //! `foca` can keep a suspicion for ever: the gossip that would reach the suspect is lost in a partition, and the timer that would declare
 //! it down is cancelled when this node rejoins.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use foca::State;
 use plimsoll_domain::id::NodeId;
@@ -16,7 +17,7 @@ use crate::members::roster::Liveness;
 pub(super) struct Suspicions(BTreeMap<NodeId, Instant>);
 
 impl Suspicions {
-    pub(super) fn liveness(&mut self, node: NodeId, state: State, heard_at: Instant) -> Liveness {
+    pub(super) fn liveness(&mut self, node: NodeId, state: State, unheard_for: Duration) -> Liveness {
         if state != State::Suspect {
             self.forget(node);
         }
@@ -24,7 +25,7 @@ impl Suspicions {
             State::Alive => Liveness::Alive,
             State::Suspect => {
                 let suspected_at = *self.0.entry(node).or_insert_with(Instant::now);
-                if heard_at > suspected_at { Liveness::Alive } else { Liveness::Suspect }
+                if unheard_for < suspected_at.elapsed() { Liveness::Alive } else { Liveness::Suspect }
             }
             State::Down => Liveness::Down,
         }
@@ -37,8 +38,6 @@ impl Suspicions {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use tokio::time::sleep;
 
     use super::*;
@@ -47,13 +46,13 @@ mod tests {
     async fn only_a_message_after_the_latest_suspicion_ends_it() {
         let node = NodeId::new(7);
         let mut suspicions = Suspicions::default();
-        assert_eq!(suspicions.liveness(node, State::Suspect, Instant::now()), Liveness::Suspect);
+        assert_eq!(suspicions.liveness(node, State::Suspect, Duration::ZERO), Liveness::Suspect);
 
         sleep(Duration::from_secs(1)).await;
-        let heard_at = Instant::now();
-        assert_eq!(suspicions.liveness(node, State::Suspect, heard_at), Liveness::Alive);
-        assert_eq!(suspicions.liveness(node, State::Down, heard_at), Liveness::Down);
-        assert_eq!(suspicions.liveness(node, State::Alive, heard_at), Liveness::Alive);
-        assert_eq!(suspicions.liveness(node, State::Suspect, heard_at), Liveness::Suspect);
+        assert_eq!(suspicions.liveness(node, State::Suspect, Duration::from_secs(2)), Liveness::Suspect);
+        assert_eq!(suspicions.liveness(node, State::Suspect, Duration::ZERO), Liveness::Alive);
+        assert_eq!(suspicions.liveness(node, State::Down, Duration::ZERO), Liveness::Down);
+        assert_eq!(suspicions.liveness(node, State::Alive, Duration::ZERO), Liveness::Alive);
+        assert_eq!(suspicions.liveness(node, State::Suspect, Duration::ZERO), Liveness::Suspect);
     }
 }
