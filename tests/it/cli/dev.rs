@@ -130,6 +130,16 @@ fn the_tour_runs_and_the_curl_commands_it_prints_work() {
 }
 
 #[test]
+fn the_tour_does_not_warn_about_its_own_sample_conflict() {
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut logged = std::process::Command::new("sh");
+    logged.args(["-c", r#"exec "$@" 2>"$0""#, text(log.path())]).arg(binary());
+    Dev::start_as(logged, &[]).ends_with("INT");
+    let log = std::fs::read_to_string(log.path()).unwrap();
+    assert!(!log.contains("conflict"), "{log}");
+}
+
+#[test]
 fn a_program_reads_the_show_line_by_line() {
     let dev = Dev::start(&["--output", "json"]);
     let lines = dev.lines();
