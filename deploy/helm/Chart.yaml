@@ -2,6 +2,6 @@ apiVersion: v2
 name: plimsoll
 description: Plimsoll, a multi-region store for the status of specs
 type: application
-version: 0.1.9
-appVersion: 0.1.9
+version: 0.2.0
+appVersion: 0.2.0
 kubeVersion: ">=1.25.0-0"
