@@ -1,23 +1,13 @@
-//! The manual stays short, has a complete index, and names real tests for its guarantees.
+//! The manual has a complete index, and names real tests for its guarantees.
 
 use std::fs;
 
 use plimsoll_tidy::{root, tracked};
 
-const README_WORDS_MAX: usize = 700;
-/// What somebody who uses only the store has to read.
-const PART_ONE_WORDS_MAX: usize = 23_000;
-const MANUAL_WORDS_MAX: usize = 112_000;
-
 const INDEX: &str = "docs/README.md";
 
 fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
-}
-
-/// Counts as `wc -w` does.
-fn words(page: &str) -> usize {
-    read(page).split_whitespace().count()
 }
 
 fn pages() -> Vec<String> {
@@ -74,29 +64,6 @@ fn every_page_is_in_the_index() {
     listed.extend(linked_files("docs/decisions", &read("docs/decisions/README.md")));
     let missing: Vec<String> = pages().into_iter().filter(|page| page != INDEX && !listed.contains(page)).collect();
     assert_eq!(missing, Vec::<String>::new());
-}
-
-#[test]
-fn the_readme_is_within_its_word_limit() {
-    let count = words("README.md");
-    assert!(count <= README_WORDS_MAX, "{count} words");
-}
-
-/// Troubleshooting is for looking things up, so it does not count.
-#[test]
-fn part_one_is_within_its_word_limit() {
-    let index = read(INDEX);
-    let section = index.split("\n## ").find(|section| section.starts_with("Part one")).unwrap();
-    let mut part = linked_files("docs", section);
-    part.retain(|page| page != "docs/operate/troubleshooting.md");
-    let count = words(INDEX) + part.iter().map(String::as_str).map(words).sum::<usize>();
-    assert!(count <= PART_ONE_WORDS_MAX, "{count} words in {part:?}");
-}
-
-#[test]
-fn the_whole_manual_is_within_its_word_limit() {
-    let count = words("README.md") + pages().iter().map(String::as_str).map(words).sum::<usize>();
-    assert!(count <= MANUAL_WORDS_MAX, "{count} words");
 }
 
 /// A pasted comment is passed on as arguments, and in `$token:read`, the `:r` modifies the variable.

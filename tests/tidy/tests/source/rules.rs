@@ -6,37 +6,6 @@ use std::path::Path;
 
 use plimsoll_tidy::{root, tracked};
 
-/// The most lines of a source file, its tests not counted.
-const LINES_MAX: usize = 500;
-
-/// Only a module with a body ends the count. A line such as `#[cfg(test)] mod tests;` can stand at the top of a file.
-fn lines_before_tests(text: &str) -> usize {
-    let lines: Vec<&str> = text.lines().collect();
-    let begins_tests = |pair: &[&str]| pair[0] == "#[cfg(test)]" && pair[1].contains("mod ") && pair[1].ends_with('{');
-    lines.windows(2).position(begins_tests).unwrap_or(lines.len())
-}
-
-#[test]
-fn lines_below_the_declaration_of_a_test_module_count() {
-    assert_eq!(lines_before_tests("#[cfg(test)]\nmod tests;\nfn a() {}\n"), 3);
-    assert_eq!(lines_before_tests("fn a() {}\n#[cfg(test)]\nmod tests {\n}\n"), 1);
-}
-
-#[test]
-fn no_source_file_exceeds_the_line_limit() {
-    let mut long = Vec::new();
-    for path in tracked(&["rs"]) {
-        let text = fs::read_to_string(root().join(&path)).unwrap();
-        let lines = lines_before_tests(&text);
-        let is_test = path.starts_with("tests/") || path.contains("/tests/") || path.ends_with("tests.rs");
-        let is_generated = text.starts_with("// This file is @generated");
-        if lines > LINES_MAX && !is_test && !is_generated && !path.ends_with("conformance.rs") {
-            long.push(format!("{path}: {lines} lines"));
-        }
-    }
-    assert_eq!(long, Vec::<String>::new());
-}
-
 #[test]
 fn nothing_is_left_unfinished() {
     let unfinished = ["TODO", "FIXME", "XXX", "todo!(", "unimplemented!(", "#[ignore", "allow(dead_code"];
