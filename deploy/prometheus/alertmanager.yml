@@ -23,5 +23,5 @@ inhibit_rules:
 
   # These name no member. If a second member is slow or cut off, the alerts above still name it.
   - source_matchers: ['alertname="PlimsollNodeDown"']
-    target_matchers: ['alertname=~"PlimsollStale|PlimsollStalenessUnknown"']
+    target_matchers: ['alertname=~"PlimsollStale|PlimsollStalenessUnknown|PlimsollAnsweringAlone"']
     equal: [job]

@@ -55,6 +55,18 @@ groups:
           summary: "No other member receives the writes of {{ $labels.instance }}"
           section: docs/operate/troubleshooting.md#plimsollunheard
 
+      # The duration lets a neighbour restart. The second line is for a neighbour that keeps stalling and recovering.
+      - alert: PlimsollAnsweringAlone
+        expr: >-
+          plimsoll_answering_alone_seconds > 0
+          or increase(plimsoll_writes_answered_alone_total[2m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} acknowledges writes with one copy, because no other member of its region confirms them in time"
+          section: docs/operate/troubleshooting.md#plimsollansweringalone
+
       - alert: PlimsollRegionsMissing
         expr: plimsoll_regions_missing > 0 unless on (job, instance) plimsoll:misses_only_down_nodes
         for: 1m

@@ -53,6 +53,30 @@ tests:
           - labels: '{alertname="PlimsollUnheard", instance="eu"}'
             value: 1
 
+  - name: a node that keeps answering alone is reported, and one whose neighbour restarts is not
+    interval: 1m
+    input_series:
+      - series: plimsoll_answering_alone_seconds{job="p", instance="idle"}
+        values: 0+60x20
+      - series: plimsoll_writes_answered_alone_total{job="p", instance="idle"}
+        values: 1x20
+      - series: plimsoll_answering_alone_seconds{job="p", instance="stalling"}
+        values: 0x20
+      - series: plimsoll_writes_answered_alone_total{job="p", instance="stalling"}
+        values: 0+5x20
+      - series: plimsoll_answering_alone_seconds{job="p", instance="upgraded"}
+        values: 0 60 120 180 0x16
+      - series: plimsoll_writes_answered_alone_total{job="p", instance="upgraded"}
+        values: 0 50 100 150x17
+    promql_expr_test:
+      - expr: count by (instance) (last_over_time(ALERTS{alertname="PlimsollAnsweringAlone", alertstate="firing"}[1h]))
+        eval_time: 20m
+        exp_samples:
+          - labels: '{instance="idle"}'
+            value: 1
+          - labels: '{instance="stalling"}'
+            value: 1
+
   - name: a dead node hides neither a partition nor a lost quorum
     interval: 1m
     input_series:

@@ -75,6 +75,7 @@ pub async fn listen(weather: &Weather, asking: Asking<'_>) -> anyhow::Result<Ans
         text,
         staleness: None,
         upload_offset: None,
+        copies: 1,
     })
 }
 
@@ -117,6 +118,8 @@ pub struct Answer {
     pub staleness: Option<Duration>,
     /// Where an upload stands.
     pub upload_offset: Option<usize>,
+    /// How many disks have a write, according to the answer. It is 1 if the answer does not say.
+    pub copies: u8,
 }
 
 impl Answer {
@@ -127,12 +130,22 @@ impl Answer {
         kind.rsplit(':').next().unwrap_or_default()
     }
 
+    /// How many disks the answer speaks for, if the write has asked for `wanted`.
+    pub(crate) fn promised_disks(&self, wanted: u8) -> u8 {
+        if self.status < 300 { self.copies.max(wanted) } else { 1 }
+    }
+
     /// Whether it is an answer to a write of the ledger after which clients take for certain that the write has no effect.
     pub(crate) fn says_nothing_was_stored(&self) -> bool {
         let is_unavailable =
             matches!(self.problem(), "no-majority" | "ledger-not-formed" | "product-unavailable" | "not-ready");
         (400..500).contains(&self.status) || is_unavailable
     }
+}
+
+/// Reads the number of copies in a header, or in a line of a batch.
+pub(crate) fn copies(number: Option<u64>) -> u8 {
+    number.map_or(1, |copies| u8::try_from(copies).unwrap_or(u8::MAX))
 }
 
 /// Asks a node once.
@@ -147,10 +160,11 @@ pub async fn ask(weather: &Weather, asking: Asking<'_>) -> anyhow::Result<Answer
         let number = |name: &str| response.headers().get(name)?.to_str().ok()?.parse::<u64>().ok();
         let staleness = number("plimsoll-staleness-ms").map(Duration::from_millis);
         let upload_offset = number("upload-offset").and_then(|offset| usize::try_from(offset).ok());
+        let copies = copies(number("plimsoll-copies"));
         let bytes = response.into_body().collect().await?.to_bytes();
         let text = String::from_utf8(bytes.into()).context("a body of text")?;
         let body = serde_json::from_str(&text).unwrap_or_default();
-        Ok(Answer { status, text, body, staleness, upload_offset })
+        Ok(Answer { status, text, body, staleness, upload_offset, copies })
     };
     tokio::time::timeout(patience, answering).await.map_err(|_| anyhow!("no answer in time"))?
 }

@@ -31,6 +31,7 @@ mod pushes;
 mod regions;
 mod repairs;
 mod reports;
+mod second_copy;
 mod sizes;
 mod slips;
 mod strangers;

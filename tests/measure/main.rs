@@ -11,6 +11,7 @@ mod backups;
 mod bytes;
 mod calibration;
 mod console;
+mod copies;
 mod distance;
 mod fleet;
 mod floor;
@@ -55,8 +56,9 @@ const ALL: &str = "all";
 const HOW_TO_COMPARE: &str =
     "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
 
-const MEASURES: [Measure; 29] = [
+const MEASURES: [Measure; 30] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
+    ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),

@@ -7,6 +7,8 @@ use std::str::FromStr;
 use http::{HeaderMap, HeaderValue};
 
 /// The disks that a write must reach before the response. Its text is that of the header: `2`, or `regions=2`.
+///
+/// Without it, a node waits briefly for a second member of its region, and otherwise answers alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Ack {

@@ -340,7 +340,7 @@ impl BatchProgress {
     /// What the first line that stays open was answered with.
     fn open_problem(&self) -> Failure {
         let problem = self.open.iter().find_map(|index| match &self.answers[*index] {
-            Some(BatchLine { status, body: BatchBody::Problem(problem) }) => {
+            Some(BatchLine { status, body: BatchBody::Problem(problem), .. }) => {
                 Some(Problem { status: *status, ..problem.clone() })
             }
             _ => None,
@@ -375,7 +375,7 @@ const fn refusal(answer: &BatchLine) -> Option<&Problem> {
 
 fn held_back() -> BatchLine {
     let problem = Problem::new(Kind::HeldBack, "an earlier transition of its artifact was refused");
-    BatchLine { status: problem.status, body: BatchBody::Problem(problem) }
+    BatchLine { status: problem.status, body: BatchBody::Problem(problem), copies: None }
 }
 
 fn artifact_id(line: &[u8]) -> Option<String> {

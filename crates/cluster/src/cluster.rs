@@ -37,7 +37,7 @@ use crate::net::tls::TlsError;
 use crate::projection::acknowledging::{self, Ack, Awaiting};
 use crate::projection::read_repair::{self, Asked};
 use crate::projection::tokens_elsewhere::{self, TokenThere};
-use crate::projection::{earlier_releases, horizon};
+use crate::projection::{earlier_releases, horizon, second_copy};
 use crate::start;
 
 pub use crate::error::ClusterError;
@@ -199,13 +199,28 @@ impl Cluster {
 
     /// Makes followers acknowledge without delay until the result is dropped. Call it before a write that will wait for other
     /// members, because the write may be sent as soon as it is durable.
-    pub fn awaiting(&self) -> Awaiting {
-        Awaiting::begin(&self.context)
+    pub fn awaiting(&self, ack: Option<Ack>) -> Awaiting {
+        Awaiting::begin(&self.context, ack)
     }
 
-    /// Waits until enough members or regions have all that is durable here now. Returns how many have it in time.
-    pub async fn replicated(&self, ack: Ack, time_max: Duration) -> u32 {
-        acknowledging::replicated(&self.context, ack, time_max).await
+    /// Waits briefly until a neighbour has the writes of this node up to a sequence. Returns how many disks are known to have them.
+    pub async fn second_copy(&self, sequence: u64) -> u32 {
+        second_copy::of_feed(&self.context, sequence).await
+    }
+
+    /// The same for facts that were here before, wherever they were stamped.
+    pub async fn second_copy_of_facts(&self, keys: &[FactKey]) -> Result<u32, ReadError> {
+        second_copy::of_facts(&self.context, keys).await
+    }
+
+    /// Records that these waits have found no second copy for some writes.
+    pub fn record_answer_alone(&self, writes: usize) {
+        second_copy::record_answer_alone(&self.context, writes);
+    }
+
+    /// Waits until enough members or regions have the writes of this node up to a sequence. Returns how many have them in time.
+    pub async fn replicated(&self, sequence: u64, ack: Ack, time_max: Duration) -> u32 {
+        acknowledging::replicated(&self.context, sequence, ack, time_max).await
     }
 
     /// Waits until enough members or regions have each of these facts. Returns how many have each in time.

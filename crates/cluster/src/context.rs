@@ -114,6 +114,10 @@ pub(crate) enum Origin {
 pub(crate) struct Acks {
     /// The number of writes that wait for other members' disks. Only `acknowledging::Awaiting` changes it.
     pub(crate) awaited: AtomicUsize,
+    /// The same for the writes that wait only for a neighbour's disk.
+    pub(crate) awaited_nearby: AtomicUsize,
+    /// Since when writes are acknowledged with one copy, although this node has neighbours. Only `second_copy` changes it.
+    pub(crate) alone_since: Mutex<Option<Instant>>,
     /// Since when no member has acknowledged the feed. Only `unacknowledged_feed` changes it.
     pub(crate) missing_since: Mutex<Option<Instant>>,
 }

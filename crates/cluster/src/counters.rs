@@ -15,6 +15,8 @@ pub struct Counters {
     pub facts_from_afar: Count,
     /// Facts of peers that could not be applied when they arrived.
     pub facts_refused: Count,
+    /// Writes without `Plimsoll-Ack` that were acknowledged with one copy, although the region has another member.
+    pub writes_answered_alone: Count,
     pub links_made: Count,
     /// Connections to peers that failed or could not be made.
     pub links_failed: Count,

@@ -22,5 +22,6 @@ pub(crate) mod horizon;
 pub(crate) mod joining;
 pub(crate) mod promises;
 pub mod read_repair;
+pub(crate) mod second_copy;
 pub mod tokens_elsewhere;
 pub(crate) mod unacknowledged_feed;

@@ -18,6 +18,7 @@ use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::{condition, ledger_members, probing, removals};
 use crate::projection::acknowledging::{self, Ack};
+use crate::projection::second_copy;
 use crate::projection::{earlier_releases, joining};
 
 pub use crate::context::contact::{Contact, Contacts};
@@ -239,6 +240,11 @@ impl Cluster {
     /// For how long no member has acknowledged this node's feed. `None` if one does, or if the node is the only member.
     pub fn unacknowledged_for(&self) -> Option<Duration> {
         self.context.acks.missing_since.lock().map(|since| since.elapsed())
+    }
+
+    /// For how long this node has been acknowledging writes with one copy, although its region has another member.
+    pub fn answering_alone_for(&self) -> Option<Duration> {
+        second_copy::alone_for(&self.context)
     }
 
     pub fn node(&self) -> NodeId {

@@ -26,6 +26,7 @@ use crate::clock::NodeClock;
 use crate::cluster::{Bootstrap, Cluster, ClusterOptions, MembershipOptions};
 use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
+use crate::projection::acknowledging::Ack;
 use crate::start::ClusterTasks;
 
 /// In-memory connections, by address.
@@ -263,6 +264,11 @@ impl Member {
         self.projections.submit(&tenant(), post).await
     }
 
+    /// Waits for the replicas of all its writes so far.
+    pub(crate) async fn replicated(&self, ack: Ack, time_max: Duration) -> u32 {
+        self.cluster.replicated(self.projections.own_facts_up_to(), ack, time_max).await
+    }
+
     /// Sets its clock ahead by `millis`.
     pub(crate) fn ahead(&self, millis: i64) {
         self.ahead_ms.store(millis, Ordering::SeqCst);
@@ -339,6 +345,7 @@ mod regions;
 mod releases;
 mod removals;
 mod restores;
+mod second_copy;
 mod seeds;
 mod separate_clusters;
 mod slow_disks;

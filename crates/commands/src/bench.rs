@@ -68,7 +68,10 @@ pub(crate) fn run(arguments: &BenchArguments, global: &Global, printer: &mut Pri
 }
 
 fn run_load(arguments: &LoadArguments, mix: Mix, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
-    let target = node(global)?;
+    let mut target = node(global)?;
+    if let Some(ack) = arguments.ack {
+        Arc::make_mut(&mut target).header_lines += &format!("Plimsoll-Ack: {ack}\r\n");
+    }
     if arguments.prepare_only || matches!(mix, Mix::Cursor | Mix::Mixed(_)) {
         prepare(&target, &arguments.artifacts, printer)?;
     }

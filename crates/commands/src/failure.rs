@@ -290,7 +290,7 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
             "Start again without the position. After `plimsoll artifacts watch` has begun, read the list with --position."
         }
         Some(Kind::UnderReplicated) if error.outcome() == Outcome::Applied => {
-            "Without --ack, the command does not wait for other members."
+            "Without --ack, the command succeeds even if no other member confirms the write."
         }
         Some(Kind::UnderReplicated) => "See which members the node can reach: plimsoll status",
         Some(Kind::NoSuchMember) => "List the members: plimsoll cluster members",

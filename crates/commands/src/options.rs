@@ -147,7 +147,8 @@ pub(crate) struct PageArguments {
 pub(crate) struct AckArguments {
     /// Wait until the write is on disk on N members, or in N regions with regions=N. The count includes this node and its region.
     ///
-    /// On a timeout, or if the cluster is too small, the exit code is 3 but the node keeps the write.
+    /// On a timeout, or if the cluster is too small, the exit code is 3 but the node keeps the write. By default, the node waits briefly for a
+    /// second member of its region, and never fails for that. With 1, it does not wait.
     #[arg(long, value_name = "N|regions=N")]
     pub(crate) ack: Option<Ack>,
 }

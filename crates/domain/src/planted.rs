@@ -45,6 +45,9 @@ bugs! {
     /// A write is answered once it is committed, and synced after that. Breaks *keep*.
     /// Needs a power cut during a slow sync, with at most one batch kept.
     AckBeforeSync = "ack-before-sync",
+    /// A member counts as having a write once the write is sent to it. Breaks *keep*.
+    /// Needs a link that loses the write, and then the loss of the disk that has it.
+    CopyCountedWhenSent = "copy-counted-when-sent",
     /// A ref that is unknown here is refused with 409, without asking the other members. Breaks *honest*.
     /// Needs a ref resolved at a node that the opening fact has not reached.
     ConflictWithoutAsking = "conflict-without-asking",

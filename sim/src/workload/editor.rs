@@ -211,7 +211,8 @@ impl Editor<'_> {
         // If the disk was replaced meanwhile, either store may have answered.
         let answer = ask(&self.clients.weather, asking).await.ok().filter(|_| self.clients.is_current(store));
         let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
-        Try { store, asked, told: now(), disks: 1, outcome, stamp: answer.as_ref().and_then(stamp_of) }
+        let disks = answer.as_ref().map_or(1, |answer| answer.copies);
+        Try { store, asked, told: now(), disks, outcome, stamp: answer.as_ref().and_then(stamp_of) }
     }
 }
 

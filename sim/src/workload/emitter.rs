@@ -195,7 +195,7 @@ impl Emitter<'_> {
         let id = transition["transition_id"].as_str().unwrap_or_default();
         clients.history.tries(id);
         let answer = ask(&clients.weather, asking).await;
-        let disks = if answer.as_ref().is_ok_and(|answer| answer.status < 300) { disks } else { 1 };
+        let disks = answer.as_ref().map_or(1, |answer| answer.promised_disks(disks));
         let stamp = answer.as_ref().ok().and_then(stamp_of);
         let outcome = answer.map_or(Outcome::Unknown, |answer| Outcome::of(&answer));
         clients.history.end(

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{Clients, now};
-use crate::client::{Answer, Asking, ask};
+use crate::client::{Answer, Asking, ask, copies};
 use crate::history::{Outcome, Try};
 
 /// Lines of a batch.
@@ -62,11 +62,13 @@ async fn send(clients: &Clients, node: u8, lines: Vec<Value>) -> Vec<Value> {
     let mut answers = answer.iter().filter(|answer| answer.status == 200).flat_map(|answer| answer.text.lines());
     let mut left = Vec::new();
     for line in lines {
-        let outcome = answers.next().map_or(Outcome::Unknown, outcome_of);
+        let answer = answers.next().map(answer_of);
+        let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
+        let disks = answer.map_or(1, |answer| answer.copies);
         let id = line["transition_id"].as_str().unwrap_or_default();
         clients.history.end(
             id,
-            Try { store, asked, told: now(), disks: 1, outcome: outcome.clone(), stamp: None },
+            Try { store, asked, told: now(), disks, outcome: outcome.clone(), stamp: None },
             clients.store(node),
         );
         if !matches!(outcome, Outcome::Stands | Outcome::Refused { is_final: true, .. }) {
@@ -76,15 +78,16 @@ async fn send(clients: &Clients, node: u8, lines: Vec<Value>) -> Vec<Value> {
     left
 }
 
-/// What the answer to one line says.
-fn outcome_of(line: &str) -> Outcome {
+/// The answer to one line.
+fn answer_of(line: &str) -> Answer {
     let answer: Value = serde_json::from_str(line).unwrap_or_default();
     let status = answer["status"].as_u64().and_then(|status| u16::try_from(status).ok()).unwrap_or_default();
-    Outcome::of(&Answer {
+    Answer {
         status,
         text: String::new(),
         body: answer["body"].clone(),
         staleness: None,
         upload_offset: None,
-    })
+        copies: copies(answer["copies"].as_u64()),
+    }
 }

@@ -177,7 +177,8 @@ impl Repairer<'_> {
         // If the disk was replaced meanwhile, either store may have answered.
         let answer = ask(&clients.weather, asking).await.ok().filter(|_| clients.is_current(store));
         let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
-        let attempt = Try { store, asked, told: now(), disks: 1, outcome, stamp: answer.as_ref().and_then(stamp_of) };
+        let disks = answer.as_ref().map_or(1, |answer| answer.copies);
+        let attempt = Try { store, asked, told: now(), disks, outcome, stamp: answer.as_ref().and_then(stamp_of) };
         (attempt, answer.map(|Answer { body, .. }| body).unwrap_or_default())
     }
 

@@ -196,7 +196,7 @@ impl<'a> Tracker<'a> {
         let answer = ask(&clients.weather, asking).await.ok();
         // If the disk was replaced meanwhile, either store may have answered.
         let answer = answer.filter(|_| clients.store(node) == store);
-        let disks = if answer.as_ref().is_some_and(|answer| answer.status < 300) { disks } else { 1 };
+        let disks = answer.as_ref().map_or(1, |answer| answer.promised_disks(disks));
         let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
         if let Some(transition) = &of_commit {
             let has_attributes = transition.get("attributes").is_some();

@@ -121,6 +121,41 @@ fn acknowledged_counts_the_posts_that_the_client_gives_up() {
     report.has("eu.posts_refused", 0..=0);
 }
 
+/// Runs a region of two nodes beside one of a single node, in which every post must be acknowledged and kept.
+fn run_with_neighbours(assertion: &str, faults: &str) {
+    let scenario = format!(
+        r#"name = "neighbours"
+        lasting = "14s"
+        region = [{{ name = "eu", nodes = 2 }}, {{ name = "us" }}]
+        workload = {{ after = "5s", posts = 10, directives = 0 }}
+        assert = ["no_lost_acks", "acknowledged at least 100%", "post_latency p100 below 20ms in us", "{assertion}"]
+        fault = [{faults}]"#
+    );
+    let output = command("run", &scenario, &[]);
+    assert!(output.contains(": sound;"), "{faults}: {output}");
+}
+
+/// The node is cut off for half a second before it is wiped, so no write can leave it by chance.
+#[test]
+fn a_post_with_two_copies_survives_the_loss_of_either_disk() {
+    for node in ["n1", "n2"] {
+        let cut = format!(r#"{{ at = "8s", until = "8.6s", cut = ["{node}", "others"] }}"#);
+        let wipe = format!(r#"{{ at = "8.5s", until = "10s", wipe = "{node}" }}"#);
+        run_with_neighbours("post_latency p50 below 20ms", &format!("{cut}, {wipe}"));
+    }
+}
+
+/// Each fault hits either node, because the users of a region choose one of them. A hung node delays its own clients, of course.
+#[test]
+fn a_region_with_a_dead_hung_or_slow_node_keeps_answering() {
+    for node in ["n1", "n2"] {
+        run_with_neighbours("post_latency p75 below 20ms in eu", &format!(r#"{{ at = "7s", crash = "{node}" }}"#));
+        run_with_neighbours("post_latency p40 below 20ms in eu", &format!(r#"{{ at = "7s", stall = "{node}" }}"#));
+        let slow = format!(r#"{{ at = "7s", slow_disk = "{node}", sync = "300ms" }}"#);
+        run_with_neighbours("post_latency p40 below 20ms in eu", &slow);
+    }
+}
+
 /// ap takes six posts between the cut and the loss of its disk. What its kernel had yet to retransmit is lost with them.
 #[test]
 fn no_lost_acks_counts_the_posts_that_only_a_wiped_disk_had() {

@@ -15,9 +15,10 @@ const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks. The promise may be
 /// followed by the first words of its message.
-const SEARCHES: [(&str, &str, usize, &str); 59] = [
+const SEARCHES: [(&str, &str, usize, &str); 60] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
+    ("copy-counted-when-sent", "planted/lost-disk.toml", 10, "keep"),
     ("conflict-without-asking", STANDARD, 40, "honest"),
     ("pending-over-resolved", STANDARD, 40, "converge"),
     ("digest-left-out", "regressions/left-behind-a-cut-5.toml", 40, "honest"),

@@ -5,6 +5,7 @@
 //!
 //! The list has a limit. To make room, gone members move to the [`FormerMembers`], which keep little more than their ids.
 
+pub(crate) mod confirmations;
 mod departures;
 mod eviction;
 mod former;
@@ -25,6 +26,7 @@ use plimsoll_wire::peer::v1::{HelloRefusal, Member, RosterEntry, Wanted};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use self::confirmations::Confirmations;
 pub(crate) use self::departures::Departures;
 use self::departures::Membership;
 pub(crate) use self::former::FormerMembers;
@@ -82,6 +84,8 @@ pub(crate) struct Peer {
     pub(crate) watermark: Watermark,
     /// The sequence up to which it has acknowledged this node's feed (`feed_out`).
     pub(crate) acknowledged: u64,
+    /// Which writes of this node it has, and how quickly it confirms them (`feed_out`, `second_copy`).
+    pub(crate) confirmations: Confirmations,
     /// The number of open feeds from this node to it (`feed_out`).
     pub(crate) outgoing_feeds: usize,
     /// The number of its connections to this node (`server`).
@@ -137,6 +141,7 @@ impl Peer {
             disconnected_at: Instant::now(),
             watermark: Watermark::default(),
             acknowledged: 0,
+            confirmations: Confirmations::default(),
             outgoing_feeds: 0,
             incoming_connections: 0,
             tunnel: None,
@@ -329,18 +334,22 @@ impl Roster {
     /// Updates a peer, and wakes the tasks that watch the roster.
     pub(crate) fn update_and_notify(&self, node: NodeId, update: impl FnOnce(&mut Peer)) {
         self.update(node, update);
-        self.changed.send_replace(());
+        self.notify();
     }
 
-    /// Records a peer's acknowledgement of this node's feed.
-    pub(crate) fn acknowledge(&self, node: NodeId, sequence: u64) {
-        self.update(node, |peer| peer.acknowledged = peer.acknowledged.max(sequence));
+    /// Records a peer's acknowledgement of this node's feed. This node has stamped nothing after `own_facts_up_to`.
+    pub(crate) fn acknowledge(&self, node: NodeId, sequence: u64, own_facts_up_to: u64) {
+        self.update(node, |peer| {
+            peer.acknowledged = peer.acknowledged.max(sequence);
+            peer.confirmations.record_acknowledgement(sequence, own_facts_up_to, Instant::now());
+        });
         self.acknowledged.send_replace(());
     }
 
     /// Wakes the tasks that watch the roster.
     pub(crate) fn notify(&self) {
         self.changed.send_replace(());
+        self.acknowledged.send_replace(());
     }
 
     /// Signals changes of members, connections and liveness.
@@ -353,7 +362,7 @@ impl Roster {
         self.entries_changed.subscribe()
     }
 
-    /// Signals each acknowledgement.
+    /// Signals each acknowledgement, and all that [`Roster::watch`] does: a write stops waiting for a member that disconnects.
     pub(crate) fn watch_acknowledged(&self) -> watch::Receiver<()> {
         self.acknowledged.subscribe()
     }
@@ -381,7 +390,7 @@ impl Roster {
             return Merged::Same;
         }
         self.entries_changed.send_replace(());
-        self.changed.send_replace(());
+        self.notify();
         Merged::Changed
     }
 

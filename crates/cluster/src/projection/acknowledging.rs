@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use plimsoll_domain::id::Region;
@@ -66,27 +66,35 @@ pub(crate) fn count(context: &Context, ack: Ack, matches: impl Fn(&Peer) -> bool
     })
 }
 
-/// While one of these exists, followers acknowledge this node's feed without delay.
-pub struct Awaiting(Arc<Context>);
+/// While one of these exists, the followers that a write waits for acknowledge this node's feed without delay.
+pub struct Awaiting {
+    context: Arc<Context>,
+    /// `None` for the default wait, which is only for neighbours.
+    ack: Option<Ack>,
+}
 
 impl Awaiting {
-    pub(crate) fn begin(context: &Arc<Context>) -> Self {
-        context.acks.awaited.fetch_add(1, Ordering::SeqCst);
-        Self(Arc::clone(context))
+    pub(crate) fn begin(context: &Arc<Context>, ack: Option<Ack>) -> Self {
+        let awaiting = Self { context: Arc::clone(context), ack };
+        awaiting.writes().fetch_add(1, Ordering::SeqCst);
+        awaiting
+    }
+
+    fn writes(&self) -> &AtomicUsize {
+        if self.ack.is_some() { &self.context.acks.awaited } else { &self.context.acks.awaited_nearby }
     }
 }
 
 impl Drop for Awaiting {
     fn drop(&mut self) {
-        self.0.acks.awaited.fetch_sub(1, Ordering::SeqCst);
+        self.writes().fetch_sub(1, Ordering::SeqCst);
     }
 }
 
-/// Waits for acknowledgements of the feed up to its present end.
-pub(crate) async fn replicated(context: &Context, ack: Ack, time_max: Duration) -> u32 {
-    let sequence = context.projections.position().sequence;
+/// Waits for the writes that this node has stamped, up to a sequence.
+pub(crate) async fn replicated(context: &Context, sequence: u64, ack: Ack, time_max: Duration) -> u32 {
     let mut acknowledged = context.roster.watch_acknowledged();
-    let count = || count(context, ack, |peer| peer.acknowledged >= sequence);
+    let count = || count(context, ack, |peer| peer.confirmations.has(sequence));
     let enough = async {
         while count() < ack.wanted() {
             if acknowledged.changed().await.is_err() {
@@ -120,16 +128,16 @@ pub(crate) async fn replicated_facts(
     }
 }
 
-/// A question to all members about some facts.
-struct Question {
-    endpoint: Endpoint,
-    frame: Vec<u8>,
-    facts: usize,
+/// A question to other members about some facts.
+pub(super) struct Question {
+    pub(super) endpoint: Endpoint,
+    pub(super) frame: Vec<u8>,
+    pub(super) facts: usize,
 }
 
 /// The questions about some facts, in their order. Earlier releases are asked by key, as is every member for a fact that is purged here.
 /// All tombstones of an artifact have one key, so they are never asked for by key, and an earlier release cannot confirm them this way.
-fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadError> {
+pub(super) fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadError> {
     let stored: Option<Vec<StoredFact>> = context.projections.facts_by_key(keys)?.into_iter().collect();
     let has_tombstone = |stored: &[StoredFact]| stored.iter().any(|stored| stored.fact.transition().is_none());
     let Some(stored) = stored.filter(|stored| has_tombstone(stored) || !earlier_releases::has_any(context)) else {

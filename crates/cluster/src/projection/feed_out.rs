@@ -103,7 +103,7 @@ async fn read_acks(
         context.roster.set_last_seen(follower, received);
         // A peer cannot acknowledge more than exists.
         let sequence = upstream.sequence.min(context.projections.position().sequence);
-        context.roster.acknowledge(follower, sequence);
+        context.roster.acknowledge(follower, sequence, context.projections.own_facts_up_to());
         acknowledged.send_replace(sequence);
     }
     Ok(())
@@ -112,6 +112,8 @@ async fn read_acks(
 struct FeedSender<'a> {
     context: &'a Context,
     follower: NodeId,
+    /// Whether the follower is in another region.
+    is_remote: bool,
     wanted: Wanted,
     /// The position that the follower asked for.
     requested: Position,
@@ -148,6 +150,7 @@ impl<'a> FeedSender<'a> {
         Self {
             context,
             follower,
+            is_remote: context.roster.is_remote(follower),
             wanted: follow.wanted,
             requested,
             sender,
@@ -164,6 +167,7 @@ impl<'a> FeedSender<'a> {
     async fn run(mut self, mut acknowledged: watch::Receiver<u64>) -> Result<(), LinkError> {
         let projections = &self.context.projections;
         let mut progress = projections.watch_progress();
+        let mut ready = self.context.lifecycle.watch_ready();
         let mut at = self.begin().await?;
         let mut interval = HEARTBEAT_FIRST.min(self.context.options.pulse);
         let mut due = Instant::now();
@@ -201,6 +205,8 @@ impl<'a> FeedSender<'a> {
                 biased;
                 changed = progress.changed(), if has_room => if changed.is_err() { return Ok(()) },
                 changed = acknowledged.changed(), if !has_room => if changed.is_err() { return Ok(()) },
+                // Neighbours wait for this node's disk only once they know that it is ready.
+                _ready = ready.changed() => due = Instant::now(),
                 () = sleep_until(due) => {}
             }
         }
@@ -237,7 +243,10 @@ impl<'a> FeedSender<'a> {
         };
         let at = if self.wanted == Wanted::Own && planted::has(Bug::RelayLoses) { here } else { at };
         // Earlier acknowledgements are void: the follower may have been restored from a backup.
-        self.context.roster.update(self.follower, |peer| peer.acknowledged = at.sequence);
+        self.context.roster.update(self.follower, |peer| {
+            peer.acknowledged = at.sequence;
+            peer.confirmations.begin_feed(at.sequence, here.sequence);
+        });
         self.send(&Downstream::Begins { incarnation: at.incarnation, after: at.sequence }).await?;
         Ok(at)
     }
@@ -276,21 +285,31 @@ impl<'a> FeedSender<'a> {
             let end = self.context.projections.position().sequence;
             self.promises.hold_until(end);
             self.relayed.iter_mut().for_each(|(sequence, _)| *sequence = end);
+            let replaced_by = self.context.projections.own_replacements_up_to();
+            self.context.roster.update(self.follower, |peer| peer.confirmations.record_gap(at.sequence, replaced_by));
         }
         let reached = Position { sequence: page.up_to, ..at };
         if !page.facts.is_empty() {
             self.context.counters.facts_sent.add(page.facts.len());
             let clock = if page.up_to >= durable { clock.get() } else { 0 };
             // Read after the facts, because a waiting write registers before it is stored.
-            let awaited = self.context.acks.awaited.load(Ordering::SeqCst) > 0;
+            let awaited = self.is_awaited();
             let form = FactForm::for_peer(self.context, self.follower);
             let facts = page.facts.into_iter().map(|(sequence, record)| Ok((sequence, form.of_record(record)?)));
             let facts = facts.collect::<Result<_, ReadError>>().map_err(|error| unreadable(&error))?;
             let page = Page { after: at.sequence, up_to: page.up_to, clock, awaited, facts };
             self.unacknowledged.push_back(page.up_to);
+            let record = |peer: &mut Peer| peer.confirmations.record_page(page.up_to, durable, Instant::now());
+            self.context.roster.update(self.follower, record);
             self.send(&Downstream::Page(page)).await?;
         }
         Ok(reached)
+    }
+
+    /// Whether a write waits for the follower's disk.
+    fn is_awaited(&self) -> bool {
+        let acks = &self.context.acks;
+        acks.awaited.load(Ordering::SeqCst) > 0 || (!self.is_remote && acks.awaited_nearby.load(Ordering::SeqCst) > 0)
     }
 
     /// `clock` was read before `durable` was.

@@ -19,6 +19,7 @@ use crate::members::roster::{Peer, Watermark};
 use crate::net::link::Link;
 use crate::projection::anti_entropy::{RunError, ask_tip, fetch_to_tip};
 use crate::projection::feed_in::follow;
+use crate::projection::second_copy::has_neighbour;
 
 /// How long a peer in another region lets the neighbours go first. They are near, so they connect within this time.
 const NEIGHBOUR_HEAD_START: Duration = Duration::from_secs(1);
@@ -63,11 +64,6 @@ async fn copy(context: &Context, link: &Link, node: NodeId) -> Result<(), RunErr
     }
     context.roster.update(node, |peer| peer.watermark = watermark);
     Ok(())
-}
-
-fn has_neighbour(context: &Context) -> bool {
-    let is_neighbour = |peer: &Peer| !peer.entry.gone && peer.entry.member.region == context.roster.here().region;
-    context.roster.view(|peers| peers.values().any(is_neighbour))
 }
 
 /// Follows a feed without a filter, until it has reached the tip or has failed.

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::context::Context;
 use crate::members::roster::Peer;
+use crate::projection::second_copy;
 
 /// The alarm is raised after this many heartbeat intervals.
 const HEARTBEATS_MISSED_MAX: u32 = 3;
@@ -26,6 +27,8 @@ pub(crate) async fn run(context: Arc<Context>) {
     let mut acknowledged = BTreeMap::new();
     loop {
         context.clock.ticker().tick(POLL_INTERVAL).await;
+        // This notices the end of a time without a second copy, so that the next one is measured from its own beginning.
+        second_copy::alone_for(&context);
         let now: BTreeMap<NodeId, u64> = context.roster.view(|peers| {
             let follows = |(_, peer): &(&NodeId, &Peer)| !peer.entry.gone && peer.outgoing_feeds > 0;
             peers.iter().filter(follows).map(|(node, peer)| (*node, peer.acknowledged)).collect()

@@ -16,14 +16,14 @@ async fn a_second_disk_in_the_same_region_is_no_second_region() {
     let members = net.start_all(&["eu", "eu", "us", "us"]).await;
     let [writer, neighbour, ..] = &members[..] else { unreachable!() };
     writer.post("a", "t-1").await;
-    assert_eq!(writer.cluster.replicated(Ack::Regions(2), LONG).await, 2);
+    assert_eq!(writer.replicated(Ack::Regions(2), LONG).await, 2);
     converged(&members, 1).await;
     assert_eq!([Ack::Members(9), Ack::Regions(9)].map(|ack| writer.cluster.ack_capacity(ack)), [4, 2]);
 
     members[2..].iter().for_each(|member| member.cluster.set_cut(true));
     writer.post("a", "t-2").await;
-    assert_eq!(writer.cluster.replicated(Ack::Members(2), LONG).await, 2);
-    assert_eq!(writer.cluster.replicated(Ack::Regions(2), SHORT).await, 1);
+    assert_eq!(writer.replicated(Ack::Members(2), LONG).await, 2);
+    assert_eq!(writer.replicated(Ack::Regions(2), SHORT).await, 1);
     let keys = ["t-1", "t-2"].map(|id| FactKey::of_transition(&tenant(), &TransitionId::parse(id).unwrap()));
     assert_eq!(neighbour.cluster.replicated_facts(&keys[1..], Ack::Regions(2), SHORT).await.unwrap(), [1]);
 

@@ -103,7 +103,7 @@ async fn a_write_waits_for_the_requested_number_of_replicas() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us", "ap"]).await;
     members[0].post("a", "t").await;
-    let replicated = members[0].cluster.replicated(Ack::Members(3), Duration::from_secs(60)).await;
+    let replicated = members[0].replicated(Ack::Members(3), Duration::from_secs(60)).await;
     assert_eq!(replicated, 3);
     assert!(members.iter().all(|member| member.projections.fingerprint().unwrap().count == 1));
     // A node that did not stamp it asks the others.
@@ -113,8 +113,8 @@ async fn a_write_waits_for_the_requested_number_of_replicas() {
     assert_eq!(there.unwrap(), [3, 1]);
     members[1].cluster.set_cut(true);
     members[0].post("a", "t-2").await;
-    assert_eq!(members[0].cluster.replicated(Ack::Members(2), Duration::from_secs(60)).await, 2);
-    assert_eq!(members[0].cluster.replicated(Ack::Members(3), Duration::from_millis(100)).await, 2);
+    assert_eq!(members[0].replicated(Ack::Members(2), Duration::from_secs(60)).await, 2);
+    assert_eq!(members[0].replicated(Ack::Members(3), Duration::from_millis(100)).await, 2);
     for member in members {
         member.stop().await;
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
+use plimsoll_client::Ack;
 
 use super::schedule::Load;
 
@@ -83,6 +84,9 @@ pub(crate) struct LoadArguments {
     /// How the generator works.
     #[command(flatten)]
     pub(crate) generator: GeneratorArguments,
+    /// Send this `Plimsoll-Ack` with each write. With 1, the node does not wait for a second copy.
+    #[arg(long, value_name = "N|regions=N")]
+    pub(crate) ack: Option<Ack>,
     /// Import the artifacts if they are missing, and exit.
     #[arg(long)]
     pub(crate) prepare_only: bool,

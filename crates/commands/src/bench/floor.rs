@@ -96,7 +96,7 @@ async fn batch(State(floor): State<Floor>, body: Bytes) -> Response {
     let (mut answer, mut records) = (Vec::with_capacity(body.len()), 0);
     for line in body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         let answered = serde_json::from_slice::<PostTransition>(line).and_then(|transition| {
-            let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted(transition)) };
+            let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted(transition)), copies: Some(1) };
             serde_json::to_writer(&mut answer, &line)
         });
         if let Err(error) = answered {

@@ -176,7 +176,7 @@ mod tests {
                     superseded: false,
                     undone: false,
                 };
-                let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted) };
+                let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted), copies: Some(1) };
                 answer.push_str(&serde_json::to_string(&line).unwrap());
                 answer.push('\n');
                 writing.lock().unwrap().push(transition);

@@ -17,7 +17,7 @@ pub(crate) struct Target {
     pub(crate) https: Option<Https>,
     /// What stands before `/projections` in a path: empty, or begins with a slash and does not end with one.
     pub(crate) prefix: String,
-    /// `Host`, and `Authorization` where there is a token: whole header lines.
+    /// The headers of every request, such as `Host` and `Authorization`, as whole lines.
     pub(crate) header_lines: String,
 }
 

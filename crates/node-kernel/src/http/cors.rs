@@ -7,7 +7,7 @@ use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use super::extract::PREFER;
 use super::freshness::{FRESHNESS, REGIONS_DEGRADED, REGIONS_MISSING, STALENESS_MS};
-use super::response::{NODE, REQUEST_ID};
+use super::response::{COPIES, NODE, REQUEST_ID};
 
 /// Which origins' pages may call the API from a browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub(crate) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
 }
 
 /// The headers of responses that a page may read.
-fn exposed() -> [HeaderName; 19] {
+fn exposed() -> [HeaderName; 20] {
     [
         header::ACCEPT_RANGES,
         header::ALLOW,
@@ -67,6 +67,7 @@ fn exposed() -> [HeaderName; 19] {
         HeaderName::from_static("idempotency-key"),
         header::LOCATION,
         HeaderName::from_static("preference-applied"),
+        COPIES,
         FRESHNESS,
         REGIONS_DEGRADED,
         REGIONS_MISSING,

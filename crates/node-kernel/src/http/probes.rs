@@ -209,9 +209,16 @@ pub fn trouble(app: &App) -> Option<String> {
     }
     let unheard =
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
+    let alone = |since: Duration| {
+        format!(
+            "for {} s it has acknowledged writes with one copy, because no other member of its region confirms them in time",
+            since.as_secs()
+        )
+    };
     let of_cluster = |cluster: &Cluster| {
         let refused = cluster.disputed_removal().or_else(|| cluster.outdated());
-        refused.or_else(|| cluster.unacknowledged_for().map(unheard)).or_else(|| cluster.seed_refusal())
+        let unreplicated = refused.or_else(|| cluster.unacknowledged_for().map(unheard));
+        unreplicated.or_else(|| cluster.seed_refusal()).or_else(|| cluster.answering_alone_for().map(alone))
     };
     let of_restore = app.cluster.as_ref().and_then(Cluster::restore_conflict);
     let awaited_cluster = app.cluster.as_ref().filter(|_| of_restore.is_none()).and_then(Cluster::awaited_cluster);

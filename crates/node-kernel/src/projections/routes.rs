@@ -17,6 +17,7 @@ mod listing;
 mod past;
 mod position;
 mod projection;
+mod replication;
 mod retirement;
 mod submitting;
 #[cfg(test)]

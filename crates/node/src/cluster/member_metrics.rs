@@ -48,6 +48,12 @@ pub(crate) fn render(cluster: &Cluster, text: &mut String) {
         .value(counts.refs_asked.get());
     counter(text, "plimsoll_refs_repaired_total", "Times that a member knew the ref.")
         .value(counts.refs_repaired.get());
+    counter(
+        text,
+        "plimsoll_writes_answered_alone_total",
+        "Writes without `Plimsoll-Ack` that were acknowledged with one copy, although the region has another member.",
+    )
+    .value(counts.writes_answered_alone.get());
     node(cluster, text);
     members(&cluster.members(), text);
 }
@@ -61,6 +67,12 @@ fn node(cluster: &Cluster, text: &mut String) {
         "Duration for which no other member has received this node's writes. 0 if one does.",
     )
     .value(cluster.unacknowledged_for().unwrap_or_default().as_secs());
+    gauge(
+        text,
+        "plimsoll_answering_alone_seconds",
+        "Duration for which this node has acknowledged writes with one copy, although its region has another member. 0 if it waits for one.",
+    )
+    .value(cluster.answering_alone_for().unwrap_or_default().as_secs());
     gauge(text, "plimsoll_ready", "1 while the node has caught up with the cluster and accepts writes.")
         .value(u8::from(state == NodeState::Ready));
     gauge(text, "plimsoll_clock_fenced", "1 while the node refuses writes because its clock is wrong.")

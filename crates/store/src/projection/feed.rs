@@ -200,7 +200,12 @@ impl Projections {
     /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Transitions with a
     /// single stamp of a peer do not count; all facts from before the store was opened do.
     pub fn may_have_own_after(&self, sequence: u64) -> bool {
-        self.shared.own_facts_up_to.load(Ordering::SeqCst) > sequence
+        self.own_facts_up_to() > sequence
+    }
+
+    /// The sequence of the latest of those facts. It may not be durable yet.
+    pub fn own_facts_up_to(&self) -> u64 {
+        self.shared.own_facts_up_to.load(Ordering::SeqCst)
     }
 
     /// A sequence after which no fact has replaced a write of this node, directly or in several steps. Any fact from before the store was opened may have.

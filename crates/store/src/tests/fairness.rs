@@ -237,7 +237,7 @@ async fn reading_a_long_history_takes_one_read_for_each_pack_and_is_no_hanging_d
     store.accept(titled.clone()).await;
     watched.set(Arc::clone(&store.projections.shared)).unwrap();
     let reads_before = reads.load(Ordering::SeqCst);
-    assert!(store.accept(at(1, titled)).await.is_changed);
+    assert!(store.accept(at(1, titled)).await.stored_at.is_some());
     let reads = reads.load(Ordering::SeqCst) - reads_before;
     let packs = disk.scan(Table::Log, KeyRange::prefix(b""), Direction::Forward).count() as u64;
     assert!(reads < packs + 10, "{reads} reads for {packs} packs");

@@ -113,7 +113,7 @@ async fn a_repeat_that_backdates_or_resolves_an_erased_transition_stores_no_eras
     store.repair(erasure_of("hunter2"), Selection::default()).await;
     let backdated = Draft { occurred_at: Some("2020-01-01T00:00:00Z".into()), ..posted.clone() };
     for repeat in [backdated, with_refs(posted, vec![resolved("k", 1)])] {
-        assert!(store.accept(repeat).await.is_changed);
+        assert!(store.accept(repeat).await.stored_at.is_some());
         assert!(!format!("{:?}", store.all().await).contains("hunter2"));
     }
 }

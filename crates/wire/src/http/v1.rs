@@ -423,6 +423,9 @@ pub struct BatchLine {
     pub status: u16,
     /// The body for this line.
     pub body: BatchBody,
+    /// With status 200 or 201: the number of disks that are known to have the transition, as in the header `Plimsoll-Copies`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<u32>,
 }
 
 /// The body of one line in the response to a batch.

@@ -67,10 +67,10 @@ pub fn preferred_wait(headers: &HeaderMap) -> Option<Wait> {
     Some(Wait { seconds })
 }
 
-/// Where a write has to be on disk before the answer: `2` members, or `regions=2`. Without the header, this node is enough.
-pub(crate) fn wanted_ack(headers: &HeaderMap) -> Result<Ack, ApiError> {
+/// Where a write has to be on disk before the answer: `2` members, or `regions=2`. `None` without the header.
+pub(crate) fn wanted_ack(headers: &HeaderMap) -> Result<Option<Ack>, ApiError> {
     let mut lines = headers.get_all(&PLIMSOLL_ACK).iter();
-    let Some(line) = lines.next() else { return Ok(Ack::Members(1)) };
+    let Some(line) = lines.next() else { return Ok(None) };
     let refusal = || {
         let rule = "must be one number of members, such as 2, or of regions, such as regions=2";
         ApiError::bad_request("plimsoll-ack", rule)
@@ -78,7 +78,7 @@ pub(crate) fn wanted_ack(headers: &HeaderMap) -> Result<Ack, ApiError> {
     if lines.next().is_some() {
         return Err(refusal());
     }
-    line.to_str().ok().and_then(parse_ack).ok_or_else(refusal)
+    line.to_str().ok().and_then(parse_ack).map(Some).ok_or_else(refusal)
 }
 
 /// Reads `2` or `regions=2`.
@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn the_ack_header_is_one_number_of_members_or_of_regions() {
         for (lines, expected) in
-            [(vec![], Ack::Members(1)), (vec!["0"], Ack::Members(0)), (vec!["regions=3"], Ack::Regions(3))]
+            [(vec![], None), (vec!["0"], Some(Ack::Members(0))), (vec!["regions=3"], Some(Ack::Regions(3)))]
         {
             assert_eq!(wanted_ack(&headers(&PLIMSOLL_ACK, &lines)).unwrap(), expected, "{lines:?}");
         }

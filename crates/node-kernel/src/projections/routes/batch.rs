@@ -67,7 +67,8 @@ problems! {
     tag = "transitions",
     params(
         ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
-            description = "Where each transition must be on disk before its result: at `2` members, or in `regions=2`. The default is this node."),
+            description = "Where each transition must be on disk before its result: at `2` members, or in `regions=2`. With `1`, this node is enough. \
+            By default, the node waits briefly for a second member of its region."),
         ("Plimsoll-Keep-Order" = Option<bool>, Header, description = "After a rejected line, reject later lines of the same artifact as \
             `held-back`, so that all of them can be sent again in order. A line with an invalid field holds back nothing."),
     ),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
 use plimsoll_cluster::projection::acknowledging::Ack;
@@ -14,9 +14,10 @@ use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::Retirement;
 use plimsoll_wire::http::v1::{self, RetirementPage};
 
-use super::accepted_write::{self, Replication, Written};
+use super::accepted_write;
 use super::artifact_path::ArtifactPath;
 use super::past::authorize_removed;
+use super::replication::{Replication, Written};
 use crate::http::access::Scope;
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
@@ -40,7 +41,7 @@ problems! {
 /// A tombstone hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
 /// another tombstone: send `If-Match` if a retry must not delete newer transitions.
 ///
-/// An artifact that is already deleted gets 404. With `Plimsoll-Ack`, that response also waits until the deletion is on enough disks.
+/// An artifact that is already deleted gets 404. That response too waits for the copies of the deletion.
 #[utoipa::path(
     delete,
     path = "/projections/{artifact_id}",
@@ -50,29 +51,34 @@ problems! {
         ("If-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "Delete the artifact only if it has one of these versions on this node, each in double quotes."),
         ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
-            description = "Where the deletion must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
+            description = "Where the deletion must be on disk before the response: at `2` members, or in `regions=2`. With `1`, this node is enough. \
+            By default, the node waits briefly for a second member of its region."),
     ),
-    responses((status = 204, description = "The artifact is deleted, and the tombstone is on the disk of this node."), OfRetirement),
+    responses(
+        (status = 204, description = "The artifact is deleted, and the tombstone is on the disk of this node.",
+            headers(("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the write."))),
+        OfRetirement,
+    ),
 )]
 pub(super) async fn delete_projection(
     State(plane): State<Arc<ProjectionPlane>>,
     head: Parts,
-) -> Result<StatusCode, ApiError> {
+) -> Result<Response, ApiError> {
     let read = read(&plane, &head).inspect_err(|error| plane.writes.refused(&error.problem))?;
     let Intent { tenant, author, artifact, expectation, ack } = read;
     let replication = Replication::begin(&plane, ack, Written::Retirement);
     let key = || FactKey::of_tombstone(&tenant, &artifact);
     plane.clock_checked().await;
     let outcome = plane.app.projections.retire(&tenant, artifact.clone(), expectation, plane.storable(&author)).await;
-    // A client that repeats a retirement after a 504 takes the 404 for a success.
-    let may_be_repeat = !ack.is_local() && matches!(outcome, Err(WriteError::NotProjected));
+    // A client that repeats a retirement after a 504 or a lost response takes the 404 for a success.
+    let may_be_repeat = !ack.is_some_and(Ack::is_local) && matches!(outcome, Err(WriteError::NotProjected));
     if may_be_repeat && plane.app.projections.retirement(&tenant, &artifact).await?.is_some() {
-        replication.of_facts(&[key()]).await.into_iter().collect::<Result<(), _>>()?;
+        replication.of_fact(key()).await?;
     }
     let if_match = head.headers.get(http::header::IF_MATCH);
     let accepted = accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match))?;
-    replication.of_write(&accepted, key).await?;
-    Ok(StatusCode::NO_CONTENT)
+    let copies = replication.of_write(&accepted, key).await?;
+    Ok((StatusCode::NO_CONTENT, copies, ()).into_response())
 }
 
 /// A request that was read, and may be put to the store.
@@ -81,7 +87,7 @@ struct Intent {
     author: Author,
     artifact: ArtifactId,
     expectation: Expectation,
-    ack: Ack,
+    ack: Option<Ack>,
 }
 
 fn read(plane: &ProjectionPlane, head: &Parts) -> Result<Intent, ApiError> {

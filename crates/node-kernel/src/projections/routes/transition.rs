@@ -10,8 +10,8 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_store::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
-use super::accepted_write::{self, Replication, Written};
-use super::submitting;
+use super::replication::{Replication, Written};
+use super::{accepted_write, submitting};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, expectation, explain_if_match, read_whole, submission, wanted_ack};
 use crate::http::response::{entity_tag, json};
@@ -26,7 +26,9 @@ problems! {
 /// Post a transition
 ///
 /// Sets the status of an artifact, and adds its pull requests and issues. The response comes when the transition is on the disk of this
-/// node. A retry has the same `transition_id` and the same content: it changes nothing and gets 200, also at another node. The order of
+/// node, and by default on that of a second member of its region, if one confirms it in time.
+///
+/// A retry has the same `transition_id` and the same content: it changes nothing and gets 200, also at another node. The order of
 /// `produced_refs` does not matter.
 ///
 /// With `occurred_at`, the order of the posts does not matter either: the transition that happened last gives the status. A repeat with an
@@ -47,14 +49,17 @@ problems! {
         ("If-None-Match" = Option<String>, Header, pattern = "^\\*$",
             description = "Only `*` is supported: accept only if this node does not have the artifact."),
         ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
-            description = "Where the transition must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
+            description = "Where the transition must be on disk before the response: at `2` members, or in `regions=2`. With `1`, this node is enough. \
+            By default, the node waits briefly for a second member of its region."),
     ),
     request_body(content = NewTransition, content_type = "application/json", description = "At most 1 MiB."),
     responses(
         (status = 201, description = "The transition is accepted, and on the disk of this node.", body = Accepted,
-            headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
+            headers(("ETag" = String, description = "The version of the artifact, in double quotes."),
+                ("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the write."))),
         (status = 200, description = "The transition was accepted before. Only an earlier `occurred_at` changes anything.", body = Accepted,
-            headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
+            headers(("ETag" = String, description = "The version of the artifact, in double quotes."),
+                ("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the write."))),
         OfTransition,
     ),
 )]
@@ -72,17 +77,17 @@ pub(super) async fn post_transition(
         submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
     let accepted =
         accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match.as_ref()))?;
-    replication.of_write(&accepted, || accepted.key(&tenant, &artifact, &transition)).await?;
+    let copies = replication.of_write(&accepted, || accepted.key(&tenant, &artifact, &transition)).await?;
     let body = accepted_write::body(&artifact, &transition, &accepted);
     let entity_tag = entity_tag(&body.committed_version);
     let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");
-    Ok((status, [(header::ETAG, entity_tag)], json(&body)).into_response())
+    Ok((status, copies, [(header::ETAG, entity_tag)], json(&body)).into_response())
 }
 
 /// A request that was read, and may be put to the store.
 struct Intent {
     tenant: TenantId,
-    ack: Ack,
+    ack: Option<Ack>,
     post: Post,
 }
 

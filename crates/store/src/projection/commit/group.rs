@@ -96,7 +96,6 @@ impl<'a> Group<'a> {
             self.keep_mentions(&head_key, mentions, &head);
             return Ok(unchanged);
         }
-        let accepted = Accepted { repeated: false, is_changed: true, ..unchanged };
         let usage = self.usage(tenant)?;
         let local_rows = stored.map(|stored| self.rows_for_join(tenant, (stored, fact), &merged)).transpose()?;
         let removal = known.map(|known| self.staging.removal(known)).transpose()?;
@@ -118,6 +117,7 @@ impl<'a> Group<'a> {
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.state.sequence = self.next_sequence();
         head.sequence = self.state.sequence;
+        let accepted = Accepted { repeated: false, stored_at: Some(head.sequence), ..unchanged };
         if merged.fact.first.node == self.state.node || may_replace_others(&merged.fact) {
             self.state.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
         }

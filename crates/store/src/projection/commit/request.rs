@@ -20,8 +20,8 @@ use crate::projection::position::Position;
 pub struct Accepted {
     /// Whether its content was accepted before.
     pub repeated: bool,
-    /// Whether a fact was stored. For a repeat, that is so only if it gives an earlier time.
-    pub is_changed: bool,
+    /// The sequence of the fact that was stored. A repeat stores one only if it gives an earlier time.
+    pub stored_at: Option<u64>,
     /// Whether it is a transition that does not give the status.
     pub superseded: bool,
     /// The artifact's token as it stands now.
@@ -39,7 +39,7 @@ impl Accepted {
         let token = projection.token(fact.artifact()).expect("an artifact with a fact has a token");
         Self {
             repeated: true,
-            is_changed: false,
+            stored_at: None,
             superseded,
             token,
             is_undone: fact.is_undone(),

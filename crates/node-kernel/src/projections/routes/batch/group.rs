@@ -21,14 +21,14 @@ use super::Line;
 use crate::http::error::ApiError;
 use crate::http::prefix_access::Poster;
 use crate::projections::plane::ProjectionPlane;
-use crate::projections::routes::accepted_write::{self, FeedAcks, Replication, Written};
-use crate::projections::routes::submitting;
+use crate::projections::routes::replication::{Copies, Replication, Written};
+use crate::projections::routes::{accepted_write, submitting};
 
 /// How long the next line waits for the tenant's rate before it and what follows are refused.
 const RATE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// About what the answer of an accepted line occupies.
-const ANSWER_BYTES: usize = 288;
+const ANSWER_BYTES: usize = 300;
 
 /// Takes the groups of one batch to the writer.
 #[derive(Clone)]
@@ -79,7 +79,7 @@ pub(super) struct Answers {
 }
 
 impl GroupSender {
-    pub(super) fn new(plane: Arc<ProjectionPlane>, poster: Poster, ack: Ack, series: Series) -> Self {
+    pub(super) fn new(plane: Arc<ProjectionPlane>, poster: Poster, ack: Option<Ack>, series: Series) -> Self {
         let replication = Arc::new(Replication::begin(&plane, ack, Written::Transition));
         Self { plane, poster, replication, series }
     }
@@ -164,16 +164,9 @@ impl Waiting {
             Fate::Enqueued(enqueued) => (enqueued.outcomes().await.into_iter(), None),
             Fate::Refused(error) => (Vec::new().into_iter(), Some(error)),
         };
-        let feed = sender.replication.feed_acks();
-        let by_feed = |outcome: &Outcome| outcome.as_ref().is_ok_and(|accepted| feed.of(accepted));
-        let has_accepted = outcomes.as_slice().iter().any(by_feed);
-        let replicated = match has_accepted {
-            true => sender.replication.of_feed().await,
-            false => Ok(()),
-        };
+        let mut copies = copies(&sender, &self.lines, outcomes.as_slice()).await.into_iter();
         let mut text = Vec::with_capacity(self.lines.len() * ANSWER_BYTES);
         let mut instead = unverifiable(&sender, &self.lines, outcomes.as_slice()).await;
-        instead.extend(under_replicated(&sender, feed, &self.lines, outcomes.as_slice()).await);
         for (place, line) in self.lines.into_iter().enumerate() {
             let Remembered { artifact, transition, .. } = match line {
                 Ok(remembered) => remembered,
@@ -195,14 +188,12 @@ impl Waiting {
             }
             is_refused_as_a_whole |= outcome.as_ref().is_err_and(is_of_the_whole_group);
             let settled = accepted_write::count_outcome(&sender.plane, outcome);
-            let waited = |accepted: Accepted| {
-                let waited = if feed.of(&accepted) { replicated.clone() } else { Ok(()) };
-                waited.map(|()| accepted)
-            };
-            match settled.and_then(waited) {
-                Ok(accepted) => {
+            let with_copies = |accepted| Ok((accepted, copies.next().expect("each accepted line has waited")?));
+            match settled.and_then(with_copies) {
+                Ok((accepted, Copies(copies))) => {
                     let body = BatchBody::Accepted(accepted_write::body(&artifact, &transition, &accepted));
-                    push_line(&mut text, accepted_write::status(&accepted), body);
+                    let status = accepted_write::status(&accepted);
+                    push_line(&mut text, &BatchLine { status, body, copies: Some(copies) });
                 }
                 Err(error) => push_problem(&mut text, error),
             }
@@ -220,24 +211,25 @@ fn decided<'a>(
     readable.zip(outcomes).map(|((place, line), outcome)| (place, line, outcome))
 }
 
-/// Waits for other members' disks where their acknowledgements of this node's feed do not tell, for all lines at once.
-/// Returns what is to be said instead, by the place of the line.
-async fn under_replicated(
-    sender: &GroupSender,
-    feed: FeedAcks,
-    lines: &[Named],
-    outcomes: &[Outcome],
-) -> BTreeMap<usize, ApiError> {
-    let untold = decided(lines, outcomes).filter_map(|(place, line, outcome)| {
-        let accepted = outcome.as_ref().ok().filter(|accepted| !feed.of(accepted))?;
-        Some((place, accepted.key(&sender.poster.tenant, &line.artifact, &line.transition)))
-    });
-    let (places, keys): (Vec<usize>, Vec<FactKey>) = untold.unzip();
-    if keys.is_empty() {
-        return BTreeMap::new();
-    }
-    let waited = sender.replication.of_facts(&keys).await;
-    places.into_iter().zip(waited).filter_map(|(place, waited)| Some((place, waited.err()?))).collect()
+/// Waits for the copies of the accepted lines, and returns an outcome for each of them. The feed confirms new transitions, and the
+/// members are asked about the others.
+async fn copies(sender: &GroupSender, lines: &[Named], outcomes: &[Outcome]) -> Vec<Result<Copies, ApiError>> {
+    let replication = &sender.replication;
+    let can_use_feed = replication.can_use_feed();
+    let accepted = || decided(lines, outcomes).filter_map(|(_, line, outcome)| Some((line, outcome.as_ref().ok()?)));
+    let in_feed = |accepted: &Accepted| accepted.stored_at.filter(|_| can_use_feed);
+    let sequences = Vec::from_iter(accepted().filter_map(|(_, accepted)| in_feed(accepted)));
+    let keys: Vec<FactKey> = accepted()
+        .filter(|(_, accepted)| in_feed(accepted).is_none())
+        .map(|(line, accepted)| accepted.key(&sender.poster.tenant, &line.artifact, &line.transition))
+        .collect();
+    let of_feed = match sequences.last() {
+        Some(last) => Some(replication.of_feed(*last, sequences.len()).await),
+        None => None,
+    };
+    let mut of_facts = if keys.is_empty() { Vec::new() } else { replication.of_facts(&keys).await }.into_iter();
+    let outcome = |(_, accepted)| if in_feed(accepted).is_some() { of_feed.clone() } else { of_facts.next() };
+    accepted().filter_map(outcome).collect()
 }
 
 /// Asks the members about the lines that were refused for a ref that is not known here, all at once. Returns what is to be
@@ -275,10 +267,11 @@ pub(super) fn problem_line(error: ApiError) -> Vec<u8> {
 }
 
 fn push_problem(text: &mut Vec<u8>, error: ApiError) {
-    push_line(text, error.problem.status, BatchBody::Problem(*error.problem));
+    let status = error.problem.status;
+    push_line(text, &BatchLine { status, body: BatchBody::Problem(*error.problem), copies: None });
 }
 
-fn push_line(text: &mut Vec<u8>, status: u16, body: BatchBody) {
-    serde_json::to_writer(&mut *text, &BatchLine { status, body }).expect("texts and numbers are JSON");
+fn push_line(text: &mut Vec<u8>, line: &BatchLine) {
+    serde_json::to_writer(&mut *text, line).expect("texts and numbers are JSON");
     text.push(b'\n');
 }

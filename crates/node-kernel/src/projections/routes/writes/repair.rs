@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
+use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_cluster::projection::catching_up::CaughtUp;
 use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
@@ -19,12 +20,13 @@ use super::place::{position_of, sequence_at};
 use super::{repair_report, selection};
 use crate::http::access::{Caller, Scope};
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, from_json, read_whole};
+use crate::http::extract::{NoQuery, from_json, read_whole, wanted_ack};
 use crate::http::page::{self, List};
 use crate::http::response::json;
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
 use crate::projections::routes::accepted_write;
+use crate::projections::routes::replication::{Replication, Written};
 
 const STEPS_LIST: List = List::with_letter(b's');
 
@@ -37,7 +39,7 @@ const EMPTY_SELECTION: &str =
     "must have at least one of author, since, until, prefix, artifact_id, transition_id and deletions";
 
 problems! {
-    OfRepair with JSON_BODY: PositionGone, MigrationPending, ClockFenced, UpgradeNeeded, DiskFull;
+    OfRepair with JSON_BODY: PositionGone, MigrationPending, ClockFenced, UpgradeNeeded, UnderReplicated, DiskFull;
 }
 
 /// Undo writes
@@ -51,8 +53,16 @@ problems! {
     post,
     path = "/writes/undo",
     tag = "writes",
+    params(
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the step must be on disk before the response, as for a post."),
+    ),
     request_body(content = UndoRequest, content_type = "application/json"),
-    responses((status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep), OfRepair),
+    responses(
+        (status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep,
+            headers(("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the step. A dry run omits it."))),
+        OfRepair,
+    ),
 )]
 pub(super) async fn undo_writes(
     State(plane): State<Arc<ProjectionPlane>>,
@@ -69,8 +79,16 @@ pub(super) async fn undo_writes(
     post,
     path = "/writes/redo",
     tag = "writes",
+    params(
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the step must be on disk before the response, as for a post."),
+    ),
     request_body(content = UndoRequest, content_type = "application/json"),
-    responses((status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep), OfRepair),
+    responses(
+        (status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep,
+            headers(("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the step. A dry run omits it."))),
+        OfRepair,
+    ),
 )]
 pub(super) async fn redo_writes(
     State(plane): State<Arc<ProjectionPlane>>,
@@ -88,8 +106,16 @@ pub(super) async fn redo_writes(
     post,
     path = "/writes/erase",
     tag = "writes",
+    params(
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the step must be on disk before the response, as for a post."),
+    ),
     request_body(content = EraseRequest, content_type = "application/json"),
-    responses((status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep), OfRepair),
+    responses(
+        (status = 200, description = "The step is done, and on the disk of this node.", body = RepairStep,
+            headers(("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the step. A dry run omits it."))),
+        OfRepair,
+    ),
 )]
 pub(super) async fn erase_writes(
     State(plane): State<Arc<ProjectionPlane>>,
@@ -104,6 +130,7 @@ struct Sender {
     author: Author,
     /// Examples show the values of artifacts, so a token that can only write gets none.
     may_read: bool,
+    ack: Option<Ack>,
 }
 
 async fn read<Body: DeserializeOwned>(
@@ -114,9 +141,10 @@ async fn read<Body: DeserializeOwned>(
     let (head, body) = request.into_parts();
     let (tenant, author) = plane.authorize_write(&head.headers, scope)?;
     NoQuery::of(&head.uri)?;
+    let ack = wanted_ack(&head.headers)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let may_read = plane.app.access.authorize_projections(&head.headers).is_ok_and(|reader| reader.readable.is_all());
-    Ok((Sender { tenant, author, may_read }, from_json(&text)?))
+    Ok((Sender { tenant, author, may_read, ack }, from_json(&text)?))
 }
 
 /// A valid request.
@@ -185,8 +213,8 @@ impl Progress {
     }
 }
 
-async fn take_step(plane: &ProjectionPlane, sender: Sender, intent: Intent) -> Result<Response, ApiError> {
-    let Sender { tenant, author, may_read } = sender;
+async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent) -> Result<Response, ApiError> {
+    let Sender { tenant, author, may_read, ack } = sender;
     let Intent { repair, selection, is_dry_run, after } = intent;
     let projections = &plane.app.projections;
     let _permit = plane.app.requests.limits.batches.acquire_as(&Caller::with_token(&tenant))?;
@@ -210,16 +238,25 @@ async fn take_step(plane: &ProjectionPlane, sender: Sender, intent: Intent) -> R
     let order = RepairOrder { repair, author, started_at, is_current };
     let job = RepairJob { order, selection, purge_cutoff: plane.purge_cutoff(), mode };
     plane.clock_checked().await;
+    let replication = (mode == RepairMode::Apply).then(|| Replication::begin(plane, ack, Written::Repair));
     let step = projections.repair(&tenant, &job, sequence_at(projections, position)?).await?;
     if mode == RepairMode::Apply && step.changed > 0 {
         let RepairOrder { repair, author, .. } = &job.order;
         plane.writes.repaired(repair, step.changed);
         tracing::info!(%tenant, %author, ?repair, writes = step.changed, "repaired writes");
     }
+    // A step that changes nothing waits too: it may be the retry of one whose response was lost.
+    let copies = match replication {
+        Some(replication) => {
+            let writes = usize::try_from(step.changed).unwrap_or(usize::MAX);
+            Some(replication.of_feed(projections.own_facts_up_to(), writes).await?)
+        }
+        None => None,
+    };
     let has_examples = has_examples || !step.examples.is_empty();
     let next =
         step.next.map(|sequence| Progress { position: position_of(projections, sequence), has_examples, ..progress });
-    Ok(json(&RepairStep {
+    let body = json(&RepairStep {
         changed: step.changed,
         unchanged: step.unchanged,
         examples: step.examples.into_iter().map(repair_report::example).collect(),
@@ -228,7 +265,8 @@ async fn take_step(plane: &ProjectionPlane, sender: Sender, intent: Intent) -> R
         current: is_current,
         regions_missing,
         next: next.map(Progress::to_text),
-    }))
+    });
+    Ok((copies, body).into_response())
 }
 
 /// Fetches the writes of the other members. Returns the start of the repair, and the regions whose writes may be missing.

@@ -1,0 +1,194 @@
+//! Which writes of this node a member has on its disk, and whether it confirms them quickly enough to be waited for.
+//!
+//! Both follow from the member's acknowledgements of this node's feed. Pages are timed whether a client waits or not, so a member that was
+//! slow is waited for again as soon as it is quick.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use plimsoll_domain::planted::{self, Bug};
+use tokio::time::Instant;
+
+/// A confirmation that takes longer is slow. Disks and links within a region take a few milliseconds.
+pub(crate) const PROMPT_TIME_MAX: Duration = Duration::from_millis(100);
+
+/// A member is slow after this many slow confirmations in a row. One stalled sync must not cost the next write its second copy.
+const SLOW_IN_A_ROW_MAX: u32 = 3;
+
+/// How long a member is not waited for after it has failed to confirm a write in time.
+const PAUSE: Duration = Duration::from_secs(10);
+
+/// A member stores about this many facts in [`PROMPT_TIME_MAX`]. If its feed begins further back, it has to catch up first.
+const BACKLOG_MAX: u64 = 4_096;
+
+#[derive(Debug, Default)]
+pub(crate) struct Confirmations {
+    /// The member has every write of this node up to this sequence.
+    up_to: u64,
+    /// The end of the latest page that was sent.
+    sent_up_to: u64,
+    /// Oldest first.
+    gaps: VecDeque<Gap>,
+    /// The end of the page that is being timed, and when it was sent. With one page at a time, a single stall is one slow confirmation.
+    timed: Option<(u64, Instant)>,
+    slow_in_a_row: u32,
+    is_caught_up: bool,
+    paused_until: Option<Instant>,
+}
+
+/// A part of the feed that lacks a write, because a later fact has replaced it in the log.
+#[derive(Debug)]
+struct Gap {
+    after: u64,
+    /// The member has the write once it has the feed up to here.
+    replaced_by: u64,
+}
+
+impl Confirmations {
+    /// Whether the member has the write that this node has stored at a sequence.
+    pub(crate) const fn has(&self, sequence: u64) -> bool {
+        self.up_to >= sequence
+    }
+
+    /// Whether the next write can expect a quick confirmation.
+    pub(crate) fn is_prompt(&self, now: Instant) -> bool {
+        self.is_caught_up && self.slow_in_a_row < SLOW_IN_A_ROW_MAX && self.paused_until.is_none_or(|end| now >= end)
+    }
+
+    /// Records that a feed begins after a sequence, while the log ends at `end`. Feeds also begin anew whenever a third member comes or goes,
+    /// so a small backlog changes nothing.
+    pub(crate) fn begin_feed(&mut self, after: u64, end: u64) {
+        // The member may have been restored from a backup.
+        self.up_to = self.up_to.min(after);
+        self.sent_up_to = after;
+        self.timed = None;
+        self.is_caught_up &= end.saturating_sub(after) <= BACKLOG_MAX;
+    }
+
+    /// Records that the feed lacks a write after a sequence, whose replacement is at `replaced_by` or before.
+    pub(crate) fn record_gap(&mut self, after: u64, replaced_by: u64) {
+        if self.gaps.back().is_none_or(|latest| latest.after > after || latest.replaced_by < replaced_by) {
+            self.gaps.push_back(Gap { after, replaced_by });
+        }
+    }
+
+    /// Records a page, which was read when the log ended at `end`. A page of a backlog says nothing about the next write, and is not timed.
+    pub(crate) fn record_page(&mut self, up_to: u64, end: u64, now: Instant) {
+        self.sent_up_to = up_to;
+        if up_to >= end {
+            self.timed.get_or_insert((up_to, now));
+        }
+        if planted::has(Bug::CopyCountedWhenSent) {
+            self.up_to = up_to;
+        }
+    }
+
+    /// Records that the member has the feed up to a sequence on its disk. This node has stamped nothing after `own_facts_up_to`.
+    pub(crate) fn record_acknowledgement(&mut self, sequence: u64, own_facts_up_to: u64, now: Instant) {
+        self.gaps.retain(|gap| gap.replaced_by > sequence);
+        let complete = self.gaps.iter().map(|gap| gap.after).fold(sequence, u64::min);
+        self.up_to = self.up_to.max(complete);
+        self.is_caught_up |= sequence >= self.sent_up_to.max(own_facts_up_to);
+        match self.timed.take_if(|(up_to, _)| *up_to <= sequence) {
+            Some((_, sent)) if now - sent <= PROMPT_TIME_MAX => {
+                self.slow_in_a_row = 0;
+                self.is_caught_up = true;
+            }
+            Some(_) => self.slow_in_a_row = self.slow_in_a_row.saturating_add(1),
+            None => {}
+        }
+    }
+
+    /// Records that the wait of a write has timed out. The member is waited for again after the pause, if it has caught up by then.
+    pub(crate) fn give_up(&mut self, now: Instant) {
+        self.is_caught_up = false;
+        self.paused_until = Some(now + PAUSE);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const QUICK: Duration = Duration::from_millis(100);
+    const SLOW: Duration = Duration::from_millis(101);
+
+    fn caught_up(now: Instant) -> Confirmations {
+        let mut member = Confirmations::default();
+        member.begin_feed(0, 0);
+        assert!(!member.is_prompt(now), "it has confirmed nothing yet");
+        member.record_acknowledgement(0, 0, now);
+        member
+    }
+
+    /// Returns whether the member is prompt afterwards.
+    fn confirm(member: &mut Confirmations, sequence: u64, sent: Instant, time: Duration) -> bool {
+        member.record_page(sequence, sequence, sent);
+        member.record_acknowledgement(sequence, sequence, sent + time);
+        member.is_prompt(sent + time)
+    }
+
+    #[test]
+    fn a_member_is_slow_after_three_slow_confirmations_and_prompt_after_a_quick_one() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        let times = [SLOW, SLOW, QUICK, SLOW, SLOW, SLOW, SLOW, QUICK];
+        let prompt = Vec::from_iter((1..).zip(times).map(|(sequence, time)| confirm(&mut member, sequence, now, time)));
+        assert_eq!(prompt, [true, true, true, true, true, false, false, true]);
+    }
+
+    #[test]
+    fn one_stall_is_one_slow_confirmation_however_many_pages_wait() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        (1..=10).for_each(|sequence| member.record_page(sequence, sequence, now));
+        (1..=10).for_each(|sequence| member.record_acknowledgement(sequence, 10, now + SLOW));
+        assert!(member.is_prompt(now + SLOW));
+    }
+
+    #[test]
+    fn a_member_with_a_backlog_is_not_waited_for_until_it_has_caught_up() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        member.begin_feed(0, BACKLOG_MAX);
+        assert!(member.is_prompt(now));
+        member.begin_feed(0, 100_000);
+        member.record_page(200, 100_000, now);
+        member.record_acknowledgement(200, 100_000, now);
+        assert!(!member.is_prompt(now), "a quick page of the backlog proves nothing");
+        assert!(confirm(&mut member, 100_000, now, SLOW));
+    }
+
+    #[test]
+    fn after_a_timeout_a_member_needs_both_the_pause_and_a_confirmation() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        member.give_up(now);
+        assert!(!member.is_prompt(now + PAUSE * 2));
+        assert!(!confirm(&mut member, 1, now, QUICK));
+        assert!(member.is_prompt(now + PAUSE));
+    }
+
+    #[test]
+    fn a_replaced_write_is_confirmed_only_with_its_replacement() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        member.record_gap(4, 9);
+        member.record_gap(8, 12);
+        member.record_acknowledgement(8, 12, now);
+        assert!(member.has(4) && !member.has(5));
+        member.record_acknowledgement(9, 12, now);
+        assert!(member.has(8) && !member.has(9), "a later gap does not hold back earlier writes");
+        member.record_acknowledgement(12, 12, now);
+        assert!(member.has(12));
+    }
+
+    #[test]
+    fn a_member_that_was_restored_has_only_what_it_resumes_from() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        confirm(&mut member, 7, now, QUICK);
+        member.begin_feed(3, 7);
+        assert!(member.has(3) && !member.has(4));
+    }
+}
