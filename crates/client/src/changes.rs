@@ -4,7 +4,7 @@
 //! its position as soon as the client is connected, so each later change is seen, in order. There are two gaps. If a
 //! connection is lost before the first position, the next one begins at the present state of the node, and changes in
 //! between are missing. And if the node no longer knows the position (`position-gone`), the follower ends, because only
-//! its owner can decide how to catch up.
+//! its owner can decide how to catch up. That also happens when the token has got another tenant or other prefixes.
 //!
 //! A [portable](is_portable) position is valid at every member, so the follower goes on at whichever responds first.
 //! That member may repeat changes, or be behind; the follower leaves out versions that are older than one which it has
@@ -86,8 +86,8 @@ impl Client {
         self.changes_with_prefix("", position)
     }
 
-    /// Like [`Client::changes`], with only the artifacts whose ids begin with `prefix`. Resume with the same prefix: a position passes
-    /// the changes of other artifacts, too.
+    /// Like [`Client::changes`], with only the artifacts whose ids begin with `prefix`. A position passes the changes of other artifacts
+    /// too, so resuming with another prefix fails with `position-gone`.
     #[must_use]
     pub fn changes_with_prefix(&self, prefix: &str, position: Option<String>) -> Changes {
         let mut path = "/projections/changes".to_owned();
@@ -106,6 +106,7 @@ impl Client {
             status: FeedStatus::Disconnected,
             reported: FeedStatus::Disconnected,
             heartbeat_ms: None,
+            cluster_id: None,
             check_at: Instant::now(),
             return_at: Instant::now(),
             return_pause: RETURN_PAUSE_MIN,
@@ -131,6 +132,7 @@ pub struct Changes {
     reported: FeedStatus,
     /// The heartbeat that was last announced. It also applies to a new connection, until that has sent its first position.
     heartbeat_ms: Option<u64>,
+    cluster_id: Option<String>,
     check_at: Instant,
     /// The earliest time for a return to the preferred endpoint.
     return_at: Instant,
@@ -180,6 +182,12 @@ impl Changes {
     #[must_use]
     pub fn url(&self) -> Option<&str> {
         self.feed.owner.map(|owner| self.client.shared().pool.url(owner).as_ref())
+    }
+
+    /// The id of the cluster that is followed; `None` until a node has sent a position, and at a node before 0.2.0.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<&str> {
+        self.cluster_id.as_deref()
     }
 
     /// A client whose reads have at least what the followed node had at [`Changes::position`]. What they lack comes as a change.
@@ -362,6 +370,7 @@ impl Changes {
             let data = event.data.as_deref().unwrap_or_default();
             let heartbeat: FeedHeartbeat = serde_json::from_str(data).unwrap_or_default();
             self.heartbeat_ms = heartbeat.heartbeat_ms;
+            self.cluster_id.clone_from(&heartbeat.cluster_id);
             stream.freshness.note_heartbeat(heartbeat);
         }
         let is_first_position = !stream.has_position && event.id.is_some();

@@ -6,6 +6,7 @@
 //! The [`follower`] of a stream moves its position in [`round`]s. The cache decides only what a round costs, and never what its reader learns.
 
 mod audience;
+pub(crate) mod binding;
 mod cache;
 pub(crate) mod filter;
 pub(crate) mod follower;

@@ -146,8 +146,8 @@ fn follow_failure(error: Error) -> Failure {
     if error.kind() != Some(Kind::PositionGone) {
         return failure("follow the log", error);
     }
-    let detail = "cannot follow the log: no member knows this position. Start again without --from, and with --since a time before \
-                  the last write that you have handled";
+    let detail = "cannot follow the log: no member knows this position, or it was read with another tenant or other prefixes. Start \
+                  again without --from, and with --since a time before the last write that you have handled";
     Failure::Missing { detail: detail.to_owned() }
 }
 

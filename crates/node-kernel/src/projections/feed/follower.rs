@@ -15,7 +15,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::coverage::{self, Mark};
+use plimsoll_domain::id::ClusterId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::ReadError;
 use plimsoll_wire::http::v1;
@@ -28,6 +30,7 @@ use super::reader_progress::ReaderProgress;
 use super::round::{Missing, Query, Round};
 use super::source::{Source, Tip};
 use super::stream_lag::StreamLag;
+use crate::http::app::App;
 use crate::http::concurrency_limits::Permit;
 use crate::http::freshness::{self, millis_rounded_up};
 
@@ -281,6 +284,7 @@ impl Follower {
             elapsed_ms: Some(millis_rounded_up(self.lag.opened_at.elapsed())),
             freshness: Some(self.lag.freshness(&node)),
             staleness_max_ms: Some(millis_rounded_up(node.staleness_max)),
+            cluster_id: Some(cluster_id(&self.source.app).to_string()),
         };
         self.reader.position_event(&self.source.app, &heartbeat, text);
     }
@@ -289,4 +293,9 @@ impl Follower {
         let tick = self.source.app.clock.ticker().next_tick(HEARTBEAT) + self.phase;
         if tick > Instant::now() + HEARTBEAT { tick - HEARTBEAT } else { tick }
     }
+}
+
+/// A single node has the id of the cluster that it would found.
+fn cluster_id(app: &App) -> ClusterId {
+    app.cluster.as_ref().map_or_else(|| ClusterId::new(app.projections.identity().incarnation), Cluster::id)
 }

@@ -8,6 +8,7 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_store::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
 use plimsoll_wire::http::v1;
 
+use super::binding::{self, Binding};
 use super::cache::Entry;
 use super::origin::{Origin, expanded, gone};
 use crate::http::app::App;
@@ -22,6 +23,9 @@ pub(crate) struct ReaderProgress {
     next: (Option<ClosedTime>, u64),
     /// What it had seen when it came from another member, and the end that the feed had then. Up to there those facts are passed over.
     seen_elsewhere: Option<(ClosedTime, u64)>,
+    binding: Option<Binding>,
+    /// Whether positions end with the binding. During an upgrade they begin to do so in the middle of a stream.
+    is_bound: bool,
 }
 
 impl ReaderProgress {
@@ -29,7 +33,7 @@ impl ReaderProgress {
     pub(crate) fn now(app: &App) -> Self {
         let next = closed_time_and_end(app);
         let position = Position { sequence: next.1, ..app.projections.position() };
-        Self { position, seen: next.0.clone(), next, seen_elsewhere: None }
+        Self { position, seen: next.0.clone(), next, seen_elsewhere: None, binding: None, is_bound: false }
     }
 
     /// Begins at the start of the feed, for a reader that wants no fact from before a time.
@@ -65,7 +69,12 @@ impl ReaderProgress {
         // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
         let brought = bookmark.portable.as_ref().map(|portable| portable.seen.clone()).unwrap_or_default();
         let seen = next.0.as_ref().map(|own| own.common(&brought));
-        Ok(Self { position, seen, next, seen_elsewhere })
+        Ok(Self { position, seen, next, seen_elsewhere, binding: None, is_bound: false })
+    }
+
+    /// Makes the reader's positions valid only for readers that see the same artifacts.
+    pub(crate) fn bound_to(self, app: &App, binding: Binding) -> Self {
+        Self { binding: Some(binding), is_bound: binding::is_known_to_all(app), ..self }
     }
 
     /// Whether the feed had changes for the reader when it began. Call it before the reader moves.
@@ -102,6 +111,7 @@ impl ReaderProgress {
     }
 
     pub(crate) fn update_seen(&mut self, app: &App) {
+        self.is_bound = self.is_bound || binding::is_known_to_all(app);
         if self.inherit() {
             self.next = closed_time_and_end(app);
             self.inherit();
@@ -145,6 +155,7 @@ impl ReaderProgress {
         let mut bookmark = Bookmark { position: self.position, portable };
         // Other members know only the incarnation.
         let names_run = app.cluster.as_ref().is_none_or(|cluster| cluster.size() == 1);
+        let binding = self.binding.as_ref().filter(|_| self.is_bound).map_or("", Binding::as_str);
         let mut writer = None;
         move |sequence, text| {
             bookmark.position.sequence = sequence;
@@ -156,6 +167,7 @@ impl ReaderProgress {
                 writer = None;
             }
             writer.get_or_insert_with(|| BookmarkWriter::new(&bookmark)).write(sequence, text);
+            text.push_str(binding);
         }
     }
 }

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use http::{HeaderMap, HeaderName};
 use plimsoll_store::error::ReadError;
-use plimsoll_store::projection::Bookmark;
 use plimsoll_wire::http::v1;
 
 use super::filters::Prefix;
@@ -22,6 +21,7 @@ use crate::http::response::event_stream;
 use crate::http::scopes::Need;
 use crate::parameters;
 use crate::problems;
+use crate::projections::feed::binding::{Binding, BoundPosition};
 use crate::projections::feed::filter::Filter;
 use crate::projections::feed::follower::Follower;
 use crate::projections::feed::reader_progress::ReaderProgress;
@@ -36,7 +36,7 @@ const EARLIER_LINE_BYTES_MAX: usize = 64 << 10;
 parameters! {
     pub(super) struct Resumption in Query {
         /// The same, for clients that cannot set the header. If both are present, the header counts.
-        #[param(pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
+        #[param(pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?([.][0-9a-f]{8}){0,2}$")]
         last_event_id: Option<String> = any_text,
     }
 }
@@ -51,13 +51,14 @@ problems! {
 /// Several changes of one artifact can be combined into one event. The stream starts now, or after the position in `Last-Event-ID`, which
 /// the `EventSource` of a browser sends when it reconnects. The first event, and the heartbeat every 4 seconds, have the type `position`
 /// and a `FeedHeartbeat` as `data`. A position is valid at every member: another member may repeat changes, and leaves none out. A node
-/// that cannot be sure of that responds with 410, and the client reads the list again.
+/// that cannot be sure of that responds with 410, and the client reads the list again. So does every node if the tenant, the prefixes
+/// of the token or `prefix` have changed since the position.
 #[utoipa::path(
     get,
     path = "/projections/changes",
     tag = "projections",
     params(
-        ("Last-Event-ID" = Option<String>, Header, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$",
+        ("Last-Event-ID" = Option<String>, Header, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?([.][0-9a-f]{8}){0,2}$",
             description = "The `id` of the last event that the client has received."),
         Resumption,
         Prefix,
@@ -70,13 +71,16 @@ problems! {
 )]
 pub(super) async fn get_changes(
     app: App,
-    ProjectionReader(Reader { caller, readable }): ProjectionReader,
+    ProjectionReader(reader): ProjectionReader,
     State(plane): State<Arc<ProjectionPlane>>,
     Query((resumption, Prefix { prefix })): Query<(Resumption, Prefix)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let reader = match bookmark(&headers, &resumption)? {
-        Some(bookmark) => ReaderProgress::after(&app, &bookmark)?,
+    let prefix = prefix.unwrap_or_default();
+    let binding = Binding::of(&reader, &prefix);
+    let Reader { caller, readable } = reader;
+    let progress = match position(&headers, &resumption)? {
+        Some(position) => ReaderProgress::after(&app, binding.check(&position)?)?,
         None => ReaderProgress::now(&app),
     };
     if *app.stopping.borrow() {
@@ -88,8 +92,8 @@ pub(super) async fn get_changes(
     let permit = app.requests.limits.change_feeds.acquire_as(&caller)?;
     let revoked = app.access.revoked(&headers, Need::READ_PROJECTIONS);
     let mut stopping = app.stopping.clone();
-    let filter = Filter::new(caller.tenant, &readable.below(&prefix.unwrap_or_default()));
-    let follower = Follower::new(&plane.feed, filter, reader, permit);
+    let filter = Filter::new(caller.tenant, &readable.below(&prefix));
+    let follower = Follower::new(&plane.feed, filter, progress.bound_to(&app, binding), permit);
     let blocks = follower.blocks().take_until(revoked).take_until(async move { stopped(&mut stopping).await });
     let needs_short_lines = client_release::is_before(FIRST_PATCH_WITH_ATTRIBUTES, &headers);
     let blocks = blocks.map_ok(move |block| if needs_short_lines { with_short_lines(block) } else { block });
@@ -114,7 +118,7 @@ fn with_short_lines(block: Bytes) -> Bytes {
     text.into()
 }
 
-fn bookmark(headers: &HeaderMap, query: &Resumption) -> Result<Option<Bookmark>, ApiError> {
+fn position(headers: &HeaderMap, query: &Resumption) -> Result<Option<BoundPosition>, ApiError> {
     let (name, text) = match headers.get(&LAST_EVENT_ID) {
         Some(value) => ("last-event-id", value.to_str().unwrap_or("not ASCII")),
         None => ("last_event_id", query.last_event_id.as_deref().unwrap_or_default()),

@@ -21,6 +21,7 @@ use crate::http::extract::optional_header;
 use crate::http::extract::{Wait, preferred_wait};
 use crate::http::response::PREFERENCE_APPLIED;
 use crate::parameters;
+use crate::projections::feed::binding::BoundPosition;
 use crate::projections::feed::origin::{Origin, expanded, gone};
 
 /// How long a read waits without `Prefer`. Even a node that lacks nothing may need a round trip to find that out.
@@ -30,8 +31,8 @@ parameters! {
     pub(super) struct AtLeast in Query {
         /// The `id` of an event of the change feed, from any member. The response has all that this member had then. If that is not here
         /// yet, the node waits for a second, or as long as `Prefer: wait=N` allows, and then responds with 504.
-        #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
-        position: Option<Bookmark> = str::parse::<Bookmark>,
+        #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?([.][0-9a-f]{8}){0,2}$")]
+        position: Option<Bookmark> = |text: &str| text.parse().map(|position: BoundPosition| position.bookmark),
     }
 }
 

@@ -50,6 +50,11 @@ pub struct FeedHeartbeat {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub staleness_max_ms: Option<u64>,
+    /// The id of the node's cluster. It changes with a restore, and when a single node starts on an empty data directory. Absent before
+    /// release 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cluster_id: Option<String>,
 }
 
 typed_fields! {

@@ -31,7 +31,7 @@ impl Events {
     pub(super) async fn heartbeat(&mut self) -> (String, Value) {
         let block = self.next().await.unwrap();
         let (id, data) = block.split_once("\nevent: position\ndata: ").expect(&block);
-        (id.strip_prefix("id: ").unwrap().to_owned(), serde_json::from_str(data).unwrap())
+        (unbound(id), serde_json::from_str(data).unwrap())
     }
 
     /// The next change, past blocks that only have an id: its position, artifact and token.
@@ -42,9 +42,14 @@ impl Events {
             let [id, "event: change", data] = lines[..] else { continue };
             let data: plimsoll_wire::http::v1::Change =
                 serde_json::from_str(data.strip_prefix("data: ").unwrap()).unwrap();
-            return (id.strip_prefix("id: ").unwrap().to_owned(), data.artifact_id, data.committed_version);
+            return (unbound(id), data.artifact_id, data.committed_version);
         }
     }
+}
+
+/// The position in a line, without the digests at its end.
+fn unbound(line: &str) -> String {
+    line.strip_prefix("id: ").unwrap().split('.').next().unwrap().to_owned()
 }
 
 pub(super) fn changes() -> Call {
@@ -169,6 +174,7 @@ async fn heartbeats_come_between_changes_too() {
             "elapsed_ms": 0,
             "freshness": freshness,
             "staleness_max_ms": 13_000,
+            "cluster_id": "0000000000000009",
         })
     );
     for number in 0..4 {

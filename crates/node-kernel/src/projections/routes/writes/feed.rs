@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
 use plimsoll_domain::projection::Selection;
-use plimsoll_store::projection::{Bookmark, Logged};
+use plimsoll_store::projection::Logged;
 use plimsoll_wire::http::v1::{LoggedWrite, WriteFeedPage};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -20,6 +20,7 @@ use crate::http::page::Limit;
 use crate::http::response::{PREFERENCE_APPLIED, cacheable_json};
 use crate::http::scopes::Need;
 use crate::parameters;
+use crate::projections::feed::binding::{Binding, BoundPosition};
 use crate::projections::feed::reader_progress::ReaderProgress;
 
 /// The least time between two reads that find nothing, so that a waiting follower does not read the log after each write of others.
@@ -28,8 +29,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 parameters! {
     pub(super) struct Start in Query {
         /// The `position` of the previous response, from any member. Without it, the feed starts at `since`, or else now.
-        #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
-        position: Option<Bookmark> = str::parse::<Bookmark>,
+        #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?([.][0-9a-f]{8}){0,2}$")]
+        position: Option<BoundPosition> = str::parse::<BoundPosition>,
         /// The maximum number of writes. The default is 1,000.
         #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
         limit: Option<Limit> = Limit::parse,
@@ -40,7 +41,7 @@ parameters! {
 ///
 /// Delivers every selected transition and each artifact's latest deletion at least once, and again when it changes. Unlike the change feed,
 /// it skips no status. Send the same selection with each request. Another member may repeat writes, and leaves none out. A node that cannot
-/// be sure of that responds with 410.
+/// be sure of that responds with 410. So does every node if the tenant, the prefixes of the token or `prefix` have changed since the position.
 #[utoipa::path(
     get,
     path = "/writes/feed",
@@ -64,12 +65,14 @@ pub(super) async fn follow_writes(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let selection = selection::from_query(filters, &reader)?;
+    let binding = Binding::of(&reader, &selection.prefix);
     let reader = Reader::new(&app, reader.caller, &headers, &selection)?;
     let progress = match (&position, selection.since) {
-        (Some(bookmark), _) => ReaderProgress::after(&app, bookmark)?,
+        (Some(position), _) => ReaderProgress::after(&app, binding.check(position)?)?,
         (None, Some(since)) => ReaderProgress::since(&app, since),
         (None, None) => ReaderProgress::now(&app),
     };
+    let progress = progress.bound_to(&app, binding);
     // A first request does not wait. If its response were lost, the next would start later, and miss the writes in between.
     let wait = position.and_then(|_| preferred_wait(&headers));
     let mut follower = Follower { app: &app, reader, selection, limit: Limit::or_max(limit), progress };
