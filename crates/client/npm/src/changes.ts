@@ -38,7 +38,7 @@ export interface FollowOptions {
   since?: string;
   /** Whether all that there is comes before the changes; it does if this is left out. */
   listed?: boolean;
-  /** Only the artifacts whose ids begin with this text. Go on from a position only with the same prefix. */
+  /** Only the artifacts whose ids begin with this text. A position that was read with another prefix gives a `gap`. */
   prefix?: string;
   signal?: AbortSignal;
   /** How long the node may be silent, in milliseconds. By default 10,000, and 45,000 for nodes before 0.1.7. */

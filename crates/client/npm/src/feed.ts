@@ -3,6 +3,7 @@
 import type { Followed } from "./changes.js";
 import type { NodeClock } from "./clock.js";
 import { type Freshness, unreported } from "./freshness.js";
+import { forAnyPrefix, rightsOf } from "./positions.js";
 import { isProblem } from "./problem.js";
 import { type FeedProgress, Reader } from "./reader.js";
 import type { Change } from "./subjects.js";
@@ -28,6 +29,8 @@ export interface FeedListener {
   onChange(change: Change): void;
   /** Changes may have been missed. */
   onGap(): void;
+  /** The token has got another tenant or other prefixes. */
+  onOtherRights(): void;
   onFreshness(): void;
 }
 
@@ -48,6 +51,8 @@ export class Feed implements FeedProgress {
   #resumeAt: string | undefined;
   /** Heartbeats do not move this, so that reads do not wait for changes outside the prefix. */
   #readAt: string | undefined;
+  /** What the token could read when the feed last connected. */
+  #rights: string | undefined;
   #prefix = "";
   #narrowing: { prefix: string; timer: ReturnType<typeof setTimeout> } | undefined;
   #isConnected = false;
@@ -149,7 +154,7 @@ export class Feed implements FeedProgress {
   switchUser(forget: () => void): void {
     const wasRunning = this.isRunning;
     this.stop();
-    this.#resumeAt = this.#readAt = undefined;
+    this.#resumeAt = this.#readAt = this.#rights = undefined;
     for (const period of [this.#restarts, this.#gaps, this.#users]) period.end();
     forget();
     if (wasRunning) this.start();
@@ -162,6 +167,7 @@ export class Feed implements FeedProgress {
   #connect(prefix: string): void {
     this.#disconnect();
     this.#prefix = prefix;
+    this.#resumeAt &&= forAnyPrefix(this.#resumeAt);
     this.#connection = new AbortController();
     const { signal } = this.#connection;
     const opened = new Promise<void>((resolve) => {
@@ -249,6 +255,7 @@ export class Feed implements FeedProgress {
         this.#isConnected = true;
         this.#session.noteVerdict("accepted");
         this.#restarts.end();
+        this.#noteRights(rightsOf(event.position));
         if (event.isResumed) break;
         this.#gaps.end();
         this.#listener.onGap();
@@ -259,6 +266,15 @@ export class Feed implements FeedProgress {
       case "broken":
         this.#isConnected = false;
     }
+  }
+
+  /** After any other gap the known rows stay while a node lags. These would be another tenant's, or forbidden. */
+  #noteRights(rights = this.#rights): void {
+    const haveChanged = this.#rights !== undefined && rights !== this.#rights;
+    this.#rights = rights;
+    if (!haveChanged) return;
+    this.#users.end();
+    this.#listener.onOtherRights();
   }
 
   /** An open feed needs no new token, so without this a page that fetches nothing would keep the former user's. */

@@ -15,6 +15,16 @@ export function isPortable(position: string | undefined): position is string {
   return position !== undefined && position.split("-").length > 3;
 }
 
+/** The digest of the tenant and the prefixes of the token that a position was read with. Nodes before 0.2.0 give none. */
+export function rightsOf(position: string): string | undefined {
+  return position.split(".")[1];
+}
+
+/** The same position without the digest of its feed's prefix, for a reader that reads the other artifacts by itself. */
+export function forAnyPrefix(position: string): string {
+  return position.split(".", 2).join(".");
+}
+
 /** Makes a call wait for a position, if it is a read that can, and the position is portable. */
 export function positioned(method: string, path: string, call: Call, position: string | undefined): Call {
   if (!isPortable(position) || !POSITIONED.test(`${method} ${path}`)) return call;

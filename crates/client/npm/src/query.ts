@@ -123,6 +123,7 @@ export class LiveQueries {
     const feedListener = {
       onChange: (change: Change) => this.#noteChange(change),
       onGap: () => this.#tracker.noteGap(),
+      onOtherRights: () => this.#tracker.forgetAll(),
       onFreshness: () => this.#noteFreshness(),
     };
     this.#feed = new Feed(this.#session, clock, feedListener, whileHidden);

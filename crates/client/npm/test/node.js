@@ -34,7 +34,7 @@ export class Node {
 
   async start(tokens = `acme:${TOKEN}:read+write+admin`) {
     const given = ["serve", "--data-dir", join(this.folder, "data"), "--listen", `127.0.0.1:${this.port}`];
-    const env = { ...process.env, PLIMSOLL_TOKENS: tokens, PLIMSOLL_DRAIN_S: "0" };
+    const env = { ...process.env, PLIMSOLL_TOKENS: tokens ?? undefined, PLIMSOLL_DRAIN_S: "0" };
     this.process = spawn(BINARY, [...given, ...this.settings], { env, stdio: ["ignore", "ignore", "ignore"] });
     await until("the node serves", async () => (await fetch(`${this.url}/readyz`).catch(() => null))?.ok);
   }
