@@ -29,6 +29,7 @@ export interface Edit {
    * - `failed`: it was refused, or is too old to be sent.
    */
   readonly state: "pending" | "lost" | "failed";
+  /** If an edit has lost or failed in another page, only its `artifact_id` and `transition_id` are left. */
   readonly post: NewTransition;
   /** Why it has lost or failed, or why the last attempt of a pending one did not succeed. In English. */
   readonly reason?: string;

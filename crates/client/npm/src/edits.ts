@@ -97,8 +97,9 @@ export class Edits {
   /** Fixes the id, the time and the user of an edit, unless an earlier page has. `clickedAt` is a time of `Date.now()`. */
   create(post: LivePost, clickedAt = Date.now(), id?: string): EditRecord {
     const stored = id === undefined ? undefined : this.#storage.find(id);
-    if (stored !== undefined) return stored;
     const edit = newEdit(post, clickedAt, id);
+    // The storage has no values of an edit that has ended.
+    if (stored !== undefined) return { ...stored, post: edit.post };
     if (Date.now() - clickedAt < CLICK_MS_MAX) {
       const { earliestMs } = this.#clock;
       const seen = this.#posts.seenBefore(edit);

@@ -67,6 +67,9 @@ export class EditStorage {
         continue;
       }
       this.#keys.set(key, stored.edit.state === "pending");
+      // Release 0.1 has stored the values of edits that had ended.
+      if (hasSpareValues(stored.edit))
+        storage?.setItem(key, JSON.stringify({ ...stored, edit: storable(stored.edit) }));
       if (isForThisStore) edits.push(stored.edit);
     }
     return edits.sort((one, other) => one.wallMs - other.wallMs || compareTimes(one, other));
@@ -87,7 +90,7 @@ export class EditStorage {
     if (storage === undefined || edit.author === undefined) return false;
     if (!this.#keys.has(key) && !this.#makeRoom()) return false;
     try {
-      const stored: Stored = { endpoints: this.#endpoints, edit: { ...edit, steadyMs: undefined } };
+      const stored: Stored = { endpoints: this.#endpoints, edit: storable(edit) };
       storage.setItem(key, JSON.stringify(stored));
     } catch {
       // The origin's quota is used up. An older state of the edit must not be sent in its place.
@@ -113,6 +116,17 @@ export class EditStorage {
     this.#keys.delete(key);
     this.#storage?.removeItem(key);
   }
+}
+
+/** An edit that has ended is never sent from the storage. Its values are left out, because an erasure cannot reach a browser. */
+function storable(edit: EditRecord): EditRecord {
+  const { artifact_id, transition_id } = edit.post;
+  const post = edit.state === "pending" ? edit.post : { artifact_id, transition_id, produced_refs: [] };
+  return { ...edit, post, steadyMs: undefined };
+}
+
+function hasSpareValues(edit: EditRecord): boolean {
+  return JSON.stringify(edit.post) !== JSON.stringify(storable(edit).post);
 }
 
 /** `undefined` if the text is damaged. */

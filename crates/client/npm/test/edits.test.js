@@ -303,6 +303,23 @@ test("a page that is closed sends the edits that wait for their turn", async (t)
   assert.equal(newest(world).status, "third");
 });
 
+test("the values of an edit leave the storage when it has lost, even if an earlier release has stored them", async (t) => {
+  const { world, live, crash } = await openPage(t);
+  const hasTitle = () => [...world.stored.values()].some((text) => text.includes("hunter2"));
+  world.setOnline(false);
+  void live.post({ artifact_id: "a", status: "approved", title: "hunter2" });
+  await world.pass(1_000);
+  assert.ok(hasTitle(), "a pending edit is stored whole");
+  world.post("a", "rejected");
+  world.setOnline(true);
+  await world.pass(1_000);
+  assert.deepEqual([listed(live), live.edits()[0].post.title, hasTitle()], [["a lost"], "hunter2", false]);
+  crash();
+  for (const [key, text] of world.stored) world.stored.set(key, text.replace('"post":{', '"post":{"title":"hunter2",'));
+  assert.ok(hasTitle());
+  assert.deepEqual([listed((await reopen(world)).live), hasTitle()], [["a lost"], false]);
+});
+
 test("stored edits are bounded in age, and their user is told", async (t) => {
   const { world, live, crash } = await openPage(t);
   world.setOnline(false);
