@@ -55,7 +55,7 @@ pub(super) fn closed_position(nodes: &DistantNodes, number: u8) -> String {
     nodes.converged();
     let mut feed = Feed::open(nodes, number, "");
     let is_closed = |id: &String| {
-        let portable = id.parse::<Bookmark>().unwrap().portable.unwrap();
+        let portable = id.split('.').next().unwrap().parse::<Bookmark>().unwrap().portable.unwrap();
         !portable.seen.is_unknown() && portable.seen.time >= portable.latest
     };
     std::iter::repeat_with(|| feed.next().0).find(is_closed).unwrap()
@@ -75,14 +75,17 @@ fn isolate(nodes: &DistantNodes, number: u8) {
 }
 
 #[test]
-fn the_mirror_keeps_a_row_that_a_node_has_not_received_and_clears_one_of_another_cluster() {
+fn the_mirror_keeps_what_a_node_has_not_received_and_refuses_another_cluster() {
     let (nodes, others) = (DistantNodes::start_all(2, &[]), DistantNodes::start_all(1, &[]));
+    post(&nodes, 2, "changed", None);
     closed_position(&nodes, 1);
     isolate(&nodes, 2);
     post(&nodes, 1, "ahead", None);
+    post(&nodes, 1, "changed", None);
     let file = nodes.folder().join("mirror.db");
-    let changed = |url: String| run(&url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"].clone();
-    assert_eq!([nodes.url(1), nodes.url(2), others.url(1)].map(changed), [1, 0, 1]);
+    let once = |url: String| run(&url, &["mirror", "--once", "--sqlite", text(&file)]);
+    assert_eq!([nodes.url(1), nodes.url(2)].map(|url| once(url).json()["changed"].clone()), [2, 0]);
+    assert_eq!(once(others.url(1)).code, 5);
 }
 
 #[test]

@@ -1,17 +1,20 @@
 //! `plimsoll artifacts mirror`.
 
 mod attributes;
+mod own_tables;
 mod repairs;
+mod sources;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use plimsoll_tests::cli::{Background, run, text};
 use plimsoll_tests::cluster::until;
-use plimsoll_tests::node::{Node, OTHER_TOKEN, Start, TOKEN, binary};
+use plimsoll_tests::node::{Node, Start, TOKEN, binary};
 use plimsoll_tests::trace::{pending, resolved, transition};
 use rusqlite::Connection;
 
@@ -158,7 +161,7 @@ fn readers_never_see_a_partly_applied_transition() {
 }
 
 #[test]
-fn a_file_is_compared_with_the_listing_where_changes_were_missed() {
+fn a_mirror_stays_with_the_node_that_knows_its_position_and_refuses_an_unrelated_one() {
     let ((first, data), (second, _other)) = (node(), node());
     let file = data.path().join("mirror.db");
     post(&first, &transition("only-here", "t-1", "draft", &[]));
@@ -170,14 +173,14 @@ fn a_file_is_compared_with_the_listing_where_changes_were_missed() {
     }
     assert!(follow(&first.url, &file).line().is_some());
     // The nearer one would be followed, whichever that is, but only the first knows the position.
-    let _mirror = follow(&format!("{},{}", second.url, first.url), &file);
+    let mut mirror = follow(&format!("{},{}", second.url, first.url), &file);
     let database = Connection::open(&file).unwrap();
     post(&first, &transition("only-here", "t-4", "in_review", &[]));
     until("the first node is followed", || status(&database, "only-here").as_deref() == Some("in_review"));
-    assert_eq!(status(&database, "both").as_deref(), Some("draft"));
+    let before = rows(&database);
     first.kill();
-    until("the other node is followed", || status(&database, "both").as_deref() == Some("merged"));
-    until("what it lacks is gone", || status(&database, "only-here").is_none());
+    until("the other node is refused", || mirror.has_ended());
+    assert_eq!((mirror.wait().code(), rows(&database)), (Some(5), before));
 }
 
 #[test]
@@ -201,6 +204,7 @@ fn a_mirror_notices_that_a_single_node_was_started_on_an_earlier_copy_of_its_dis
     assert!(node.stop().success());
     assert!(Command::new("cp").arg("-a").args([&data, &copy]).status().unwrap().success());
     let node = serve(&data, &["lost"]);
+    post(&node, &transition("first", "lost-too", "merged", &[]));
     follow_until(&node, "lost");
     let position_of_lost = position(&node);
     assert!(node.stop().success());
@@ -210,48 +214,23 @@ fn a_mirror_notices_that_a_single_node_was_started_on_an_earlier_copy_of_its_dis
     assert_eq!([read_at(&position_of_first), read_at(&position_of_lost)], [200, 410]);
     follow_until(&node, "new-1");
     until("what the node has lost is gone", || status(&Connection::open(&file).unwrap(), "lost").is_none());
+    assert_eq!(status(&Connection::open(&file).unwrap(), "first").as_deref(), Some("draft"));
 }
 
-/// The node that is read may lag behind the one that was read before.
 #[test]
-fn a_mirror_ignores_a_lagging_node_and_keeps_dependent_user_rows() {
-    let ((old, data), (new, _other)) = (node(), node());
-    let file = data.path().join("mirror.db");
-    let once = |node: &Node| run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"].clone();
-    post(&old, &transition("a", "t-1", "draft", &[pending("k")]));
-    post(&new, &transition("a", "t-2", "merged", &[]));
-    assert_eq!(once(&old), 1);
-    let database = Connection::open(&file).unwrap();
-    let notes = "CREATE TABLE notes (artifact_id TEXT REFERENCES artifact_projections ON DELETE CASCADE);
-                 INSERT INTO notes VALUES ('a')";
-    database.execute_batch(notes).unwrap();
-    assert_eq!((once(&new), once(&old)), (1.into(), 0.into()));
-    assert_eq!(status(&database, "a").as_deref(), Some("merged"));
-    assert_eq!(database.query_row("SELECT count(*) FROM notes", [], |row| row.get(0)), Ok(1));
-}
-
-/// The position in the feed is good for all tenants.
-#[test]
-fn a_mirror_holds_only_the_tenant_of_its_current_token() {
+fn a_new_file_and_its_log_are_private_and_an_existing_file_keeps_its_mode() {
     let (node, data) = node();
     let file = data.path().join("mirror.db");
-    let other = |arguments: &[&str]| run(&node.url, &[&["--token", OTHER_TOKEN], arguments].concat());
-    post(&node, &transition("acme's", "t-1", "draft", &[]));
-    let both = data.path().join("both.json");
-    fs::write(&both, transition("both", "t-2", "other's", &[]).to_string()).unwrap();
-    assert_eq!(other(&["post", text(&both)]).code, 0);
-    post(&node, &transition("both", "t-2", "acme's, and newer", &[]));
-    let transition_file = data.path().join("transition.json");
-    fs::write(&transition_file, transition("other's", "t-1", "draft", &[]).to_string()).unwrap();
-    assert_eq!(other(&["post", text(&transition_file)]).code, 0);
-    assert!(follow(&node.url, &file).line().is_some());
-    let mut command = Command::new(binary());
-    command.args(["--url", &node.url, "--token", OTHER_TOKEN, "mirror", "--sqlite", text(&file)]);
-    let _mirror = Background::start(command);
-    let database = Connection::open(&file).unwrap();
-    until("it has the other tenant's", || status(&database, "other's").is_some());
-    until("it has no more of the first one's", || status(&database, "acme's").is_none());
-    assert_eq!(status(&database, "both").as_deref(), Some("other's"));
+    let mode = |suffix: &str| fs::metadata(format!("{}{suffix}", text(&file))).unwrap().mode() & 0o777;
+    post(&node, &transition("a", "t-1", "draft", &[]));
+    assert_eq!(attributes::once(&node, &file).code, 0);
+    Connection::open(&file).unwrap().execute_batch("PRAGMA journal_mode = WAL").unwrap();
+    let mut mirror = follow(&node.url, &file);
+    assert!(mirror.line().is_some());
+    assert_eq!(["", "-wal", "-shm"].map(mode), [0o600; 3]);
+    drop(mirror);
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+    assert_eq!((attributes::once(&node, &file).code, mode("")), (0, 0o640));
 }
 
 /// SQLite refuses at once where a reader wants to write, and another program does.

@@ -9,6 +9,7 @@ use std::process::Child;
 use plimsoll_tests::cli::{command, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::TOKEN;
+use rusqlite::Connection;
 use serde_json::Value;
 
 use super::dev_run::{DEV_TOKEN, Regions};
@@ -73,13 +74,19 @@ fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
         (vec!["get", "spec"], 0),
         (vec!["history", "spec"], 0),
         (vec!["get", "unknown"], 5),
-        (vec!["mirror", "--once", "--sqlite", text(&file)], 0),
+        (vec!["mirror", "--once", "--sqlite", text(&file)], 3),
+        (vec!["undelete", "spec"], 3),
+        (vec!["undelete", "--since", "1h"], 3),
         (vec!["set", "spec", "draft"], 0),
     ] {
         let result = dev.run(ap, &arguments);
         assert_eq!(result.code, code, "{result:?}");
         assert_eq!(states(&result.remarks), ["cut_off"], "{arguments:?}");
     }
+
+    let written =
+        Connection::open(&file).unwrap().query_row("SELECT status FROM artifact_projections", [], |row| row.get(0));
+    assert_eq!(written, Ok("draft".to_owned()));
 
     dev.order("heal");
     until("the last writer wins", || dev.run(eu, &["get", "spec"]).json()["status"] == "draft");

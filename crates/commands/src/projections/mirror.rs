@@ -5,23 +5,25 @@
 
 mod database;
 mod migrations;
+mod origin;
 mod scrubbing;
 mod statements;
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::wire::http::v1::ProjectionSummary;
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Cause, ChangeEvent, Changes, Client, Error, PageQuery, is_portable};
+use plimsoll_client::{ChangeEvent, Changes, Client, Error, FreshnessTracker, PageQuery, is_portable};
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::database::{Database, Found, State};
+use self::origin::{Access, Candidate, Versions, has_gap};
 use self::scrubbing::Scrubber;
 use super::staleness::{self, FeedWarnings};
 use crate::failure::Failure;
@@ -47,11 +49,8 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// How long it is until the next try, after what may pass by itself.
 const TROUBLE_PAUSE: Duration = Duration::from_secs(1);
 
-/// How often an idle mirror looks at its token file, and at whether a scrub is due.
+/// How often an idle mirror asks what its token can read, and looks whether a scrub is due.
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Tells two readers apart, without a word of their tokens.
-const READER_CONTEXT: &str = "plimsoll mirror 2026-12-22 reader of a file";
 
 /// What `mirror` takes.
 #[derive(Debug, Args)]
@@ -59,9 +58,13 @@ pub(crate) struct MirrorArguments {
     /// The SQLite file. It is created if it is missing, and can have other tables.
     #[arg(long, value_name = "FILE", required_unless_present = "migration")]
     sqlite: Option<PathBuf>,
-    /// Exit when the file is up to date.
+    /// Exit when the file is up to date. If the node is stale, the rows are written and the exit code is 3.
     #[arg(long, requires = "sqlite")]
     once: bool,
+    /// Read all rows again at the start, and clear those that the node lacks, even if they are from another tenant or cluster, or outside the
+    /// prefixes of the token. Without this, such a file is refused.
+    #[arg(long, requires = "sqlite", conflicts_with = "sql")]
+    replace_rows: bool,
     /// Print the rows of the file as SQL, to copy them to a database that has the tables. The file is not updated.
     #[arg(long, requires = "sqlite", conflicts_with = "once")]
     sql: bool,
@@ -84,26 +87,27 @@ pub(crate) async fn mirror(
     if arguments.sql {
         return statements::print(file, printer);
     }
-    let identity = token.identity()?;
     let mut database = Database::open(file)?;
-    database.set_reader(&reader(&identity))?;
-    let scrubber = Scrubber::new(printer.notices());
-    let mut mirror = Mirror { database, scrubber, token, identity, trouble: None, has_gap: false };
+    let access = database.origin()?.access;
+    let mut mirror = Mirror {
+        database,
+        scrubber: Scrubber::new(printer.notices()),
+        token,
+        needs_comparing: access.is_none() || arguments.replace_rows,
+        access,
+        replaces_rows: arguments.replace_rows,
+        trouble: None,
+    };
     if arguments.once {
-        let catch_up =
-            async |client: &Client, printer: &mut Printer| print_changed(mirror.catch_up(client).await?, printer);
-        return staleness::with_warning(client, printer, catch_up).await;
+        return mirror.catch_up(client, printer).await;
     }
     let mut warnings = FeedWarnings::new(printer.notices());
     loop {
-        let failure = match mirror.follow(client, &mut warnings, printer).await {
-            Ok(()) => continue,
-            Err(failure) => failure,
-        };
+        let Err(failure) = mirror.follow(client, &mut warnings, printer).await;
         match &failure {
             Failure::Request { error, .. } if has_gap(error) => {
                 // The next position may be refused as well, by a node that does not know the one that gave it.
-                mirror.has_gap = true;
+                mirror.needs_comparing = true;
                 sleep(TROUBLE_PAUSE).await;
                 continue;
             }
@@ -120,80 +124,55 @@ pub(crate) async fn mirror(
     }
 }
 
-fn reader(identity: &str) -> String {
-    blake3::Hash::from(blake3::derive_key(READER_CONTEXT, identity.as_bytes())).to_hex().to_string()
-}
-
-fn print_changed(changed: usize, printer: &mut Printer) -> Result<(), Failure> {
+fn print_changed(state: &str, changed: usize, printer: &mut Printer) -> Result<(), Failure> {
     let artifacts = if changed == 1 { "artifact has" } else { "artifacts have" };
-    printer
-        .answer(&json!({"changed": changed}), || format!("the file is up to date: {changed} {artifacts} changed"))?;
+    printer.answer(&json!({"changed": changed}), || format!("the file {state}: {changed} {artifacts} changed"))?;
     printer.flush()
-}
-
-/// Whether changes were missed.
-fn has_gap(error: &Error) -> bool {
-    // A node that was rolled back to an earlier release cannot read a portable position.
-    let is_unreadable = error.problem().is_some_and(|problem| {
-        problem.known_kind() == Some(Kind::BadRequest) && problem.field.as_deref() == Some("last-event-id")
-    });
-    is_unreadable || error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
 }
 
 struct Mirror<'a> {
     database: Database,
     scrubber: Scrubber,
     token: &'a Token,
-    /// The identity of the token that the rows were read with.
-    identity: String,
+    /// What the rows were read with.
+    access: Option<Access>,
+    /// Whether `--replace-rows` is still to be carried out. It does not cover a later change of the source.
+    replaces_rows: bool,
     /// Why the file is not being updated, as the user was last told.
     trouble: Option<String>,
-    /// Whether changes were missed, and the file does not say so yet.
-    has_gap: bool,
+    /// Whether the file's position must not be used, although the file may not say so yet.
+    needs_comparing: bool,
 }
 
 impl Mirror<'_> {
-    /// Brings the file up to date once. Returns how many artifacts have changed.
-    async fn catch_up(&mut self, client: &Client) -> Result<usize, Failure> {
-        loop {
-            // What this node lacks may be in the file: who follows next compares again.
-            self.database.set_position(None)?;
-            let mut changes = client.changes(None);
-            changes.begin().await.map_err(Failure::request("list the artifacts"))?;
-            let changed = self.compare(client, &changes).await?;
-            if !self.adopt_new_identity()? {
-                self.scrubber.scrub_if_due(&mut self.database)?;
-                return Ok(changed);
-            }
+    /// Brings the file up to date once, as far as the node is.
+    async fn catch_up(&mut self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        let tracker = FreshnessTracker::default();
+        let client = &client.with_freshness_tracker(&tracker);
+        let mut changes = client.changes(None);
+        changes.begin().await.map_err(Failure::request("list the artifacts"))?;
+        let changed = self.compare(client, &changes).await?;
+        self.scrubber.scrub_if_due(&mut self.database)?;
+        print_changed(if tracker.is_stale() { "has what the node has" } else { "is up to date" }, changed, printer)?;
+        staleness::fail_if_stale(tracker.worst(), "the file may lack changes", printer)?;
+        if self.database.is_scrubbed()? {
+            return Ok(());
         }
+        Err(Failure::Passing {
+            detail: "the rows are written, but the bytes of replaced values are not removed".to_owned(),
+        })
     }
 
-    /// Returns whether the token file has a token of another identity now. That may be another tenant's, so all rows are to be read again.
-    fn adopt_new_identity(&mut self) -> Result<bool, Failure> {
-        // Without a token no request is sent, so an unreadable file changes nothing.
-        let Some(identity) = self.token.identity().ok().filter(|identity| *identity != self.identity) else {
-            return Ok(false);
-        };
-        self.database.set_reader(&reader(&identity))?;
-        self.identity = identity;
-        Ok(true)
-    }
-
-    /// Writes what changes, from where the file is, until that fails or the token has another identity.
+    /// Writes what changes, from where the file is, until that fails.
     async fn follow(
         &mut self,
         client: &Client,
         warnings: &mut FeedWarnings,
         printer: &mut Printer,
-    ) -> Result<(), Failure> {
+    ) -> Result<Infallible, Failure> {
         let failed = || Failure::request("follow the changes");
-        self.adopt_new_identity()?;
-        if self.has_gap {
-            self.database.set_position(None)?;
-            self.has_gap = false;
-        }
-        let position = self.database.position()?;
-        let mut needs_comparing = position.is_none();
+        let position = self.database.position()?.filter(|_| !self.needs_comparing);
+        self.needs_comparing = position.is_none();
         let mut was_portable = position.as_deref().is_some_and(is_portable);
         let mut changes = client.changes(position);
         warnings.begin(&mut changes).await.map_err(failed())?;
@@ -205,28 +184,25 @@ impl Mirror<'_> {
             let position = changes.position().map(str::to_owned);
             let is_now_portable = position.as_deref().is_some_and(is_portable);
             // Until positions were portable, a read behind a load balancer could miss what an event had told.
-            if needs_comparing || (is_now_portable && !was_portable) {
+            if self.needs_comparing || (is_now_portable && !was_portable) {
                 let changed = warnings.while_reading(self.compare(client, &changes)).await?;
                 self.database.set_position(position.as_deref())?;
                 self.scrubber.scrub_if_due(&mut self.database)?;
-                print_changed(changed, printer)?;
+                print_changed("is up to date", changed, printer)?;
             } else {
-                let found = warnings.while_reading(Source::of(&changes).read(artifacts)).await?;
-                self.database.write(&found, position.as_deref())?;
+                let found = warnings.while_reading(self.read(&Source::of(&changes), artifacts)).await?;
+                self.database.write(&found, Some(&changes))?;
                 self.scrubber.scrub_if_due(&mut self.database)?;
             }
-            if self.adopt_new_identity()? {
-                return Ok(());
-            }
-            (needs_comparing, was_portable) = (false, is_now_portable);
+            (self.needs_comparing, was_portable) = (false, is_now_portable);
             let first = match timeout(SETTLED_AFTER, warnings.next(&mut changes)).await {
                 Ok(first) => first,
-                Err(_) if changes.position() == position.as_deref() => {
-                    match self.next_change(&mut changes, warnings).await? {
-                        Some(first) => first,
-                        None => return Ok(()),
-                    }
-                }
+                // A change comes first, as it leads to the same check.
+                Err(_) if changes.position() == position.as_deref() => tokio::select! {
+                    biased;
+                    first = warnings.next(&mut changes) => first,
+                    Err(failure) = self.idle(client) => return Err(failure),
+                },
                 // The position has moved without a change.
                 Err(_) => {
                     artifacts = BTreeSet::new();
@@ -237,39 +213,53 @@ impl Mirror<'_> {
         }
     }
 
-    /// Waits for a change. Returns `None` if the token gets another identity first.
-    async fn next_change(
-        &mut self,
-        changes: &mut Changes,
-        warnings: &mut FeedWarnings,
-    ) -> Result<Option<Result<ChangeEvent, Error>>, Failure> {
-        let mut next = pin!(warnings.next(changes));
-        while !self.adopt_new_identity()? {
+    /// Scrubs the file when that is due, and watches the token: an open feed keeps the token with which it began.
+    async fn idle(&mut self, client: &Client) -> Result<Infallible, Failure> {
+        loop {
             self.scrubber.scrub_if_due(&mut self.database)?;
-            if let Ok(next) = timeout(TOKEN_CHECK_INTERVAL, &mut next).await {
-                return Ok(Some(next));
+            // The feed reports a node that does not answer.
+            if let Ok(Ok(access)) = timeout(TOKEN_CHECK_INTERVAL, Access::ask(client)).await {
+                self.confirm(&access)?;
             }
+            sleep(TOKEN_CHECK_INTERVAL).await;
         }
-        Ok(None)
     }
 
-    /// Whether the cluster takes the file's last position. If not, the file may have rows that no member will ever have: those of another
-    /// cluster, or from before a restore.
-    async fn is_of_this_history(&mut self, client: &Client) -> Result<bool, Failure> {
-        let Some(position) = self.database.last_position()?.filter(|position| is_portable(position)) else {
-            return Ok(false);
-        };
-        match client.changes(Some(position)).begin().await {
-            Ok(()) => Ok(true),
-            Err(error) if has_gap(&error) => Ok(false),
-            Err(error) => Err(Failure::request("list the artifacts")(error)),
+    fn confirm(&mut self, access: &Access) -> Result<(), Failure> {
+        if self.access.as_ref() == Some(access) {
+            return Ok(());
         }
+        self.needs_comparing = true;
+        Err(Failure::Passing { detail: "the tenant or the prefixes of the token have changed".to_owned() })
+    }
+
+    /// Reads artifacts, and then makes sure that the token has still meant the file's tenant.
+    async fn read(&mut self, source: &Source, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
+        if artifacts.is_empty() {
+            return Ok(Vec::new());
+        }
+        let is_readable = |artifact: &String| self.access.as_ref().is_some_and(|access| access.covers(artifact));
+        let (readable, others): (BTreeSet<_>, _) = artifacts.into_iter().partition(is_readable);
+        let mut found = source.read(readable).await?;
+        found.extend(others.into_iter().map(|artifact| (artifact, State::Unknown)));
+        self.confirm(&Access::ask(&source.client).await?)?;
+        Ok(found)
+    }
+
+    /// Makes the followed node the file's source, unless the rows are from elsewhere.
+    async fn adopt(&mut self, client: &Client, changes: &Changes, source: &Source) -> Result<(), Failure> {
+        let access = Access::ask(&source.client).await?;
+        let candidate = Candidate { client, changes, access: &access, token: self.token };
+        let versions = if self.replaces_rows { Versions::Void } else { candidate.check(&mut self.database).await? };
+        self.database.begin_comparison(&access, changes, versions)?;
+        (self.access, self.replaces_rows) = (Some(access), false);
+        Ok(())
     }
 
     /// Compares the file with the listing, page by page: both are in the order of the artifacts' bytes. Returns how many have changed.
     async fn compare(&mut self, client: &Client, changes: &Changes) -> Result<usize, Failure> {
-        let mut source = Source::of(changes);
-        source.may_lag = source.may_lag && self.is_of_this_history(client).await?;
+        let source = Source::of(changes);
+        self.adopt(client, changes, &source).await?;
         let (mut changed, mut after) = (0, String::new());
         let mut query = PageQuery { limit: Some(ARTIFACTS_AT_ONCE), page: None };
         loop {
@@ -284,10 +274,10 @@ impl Mirror<'_> {
                 page.items.into_iter().filter(is_new).map(|item| item.artifact_id).collect();
             let gone = known.into_iter().filter(|(_, token)| token.is_some()).map(|(artifact, _)| artifact);
             differing.extend(gone);
-            let found = source.read(differing).await?;
+            let found = self.read(&source, differing).await?;
             changed += self.database.write(&found, None)?;
             if page.next.is_none() {
-                self.database.set_compared(changes.position())?;
+                self.database.set_compared()?;
                 return Ok(changed);
             }
             (query.page, after) = (page.next, last.unwrap_or(after));
@@ -314,16 +304,18 @@ async fn gather(
 /// Where artifacts are read, so that they have all that the feed has told.
 struct Source {
     client: Client,
-    /// Whether the reads wait for a position.
+    /// Whether the reads wait for a position. Only then may an unknown artifact be on its way.
     is_portable: bool,
-    /// Whether an unknown artifact may be on its way. Not so at a node alone, and the 404 of an earlier release does not say why.
-    may_lag: bool,
 }
 
 impl Source {
     fn of(changes: &Changes) -> Self {
         let is_portable = changes.position().is_some_and(is_portable);
-        Self { client: changes.reader(), is_portable, may_lag: is_portable }
+        // A load balancer may have switched to another store, which refuses only reads with a position. Any other begins with its node.
+        let only_node = changes.position().filter(|_| !is_portable).and_then(|position| position.split_once('-'));
+        let reader = changes.reader();
+        let client = only_node.and_then(|(node, _)| reader.at_node(node).ok()).unwrap_or(reader);
+        Self { client, is_portable }
     }
 
     async fn read(&self, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
@@ -331,7 +323,7 @@ impl Source {
             let state = match self.client.projection(&artifact).await {
                 Ok(projection) => State::Projected(Box::new(projection)),
                 Err(error) if error.kind() == Some(Kind::NotProjected) => match error.retired_version() {
-                    None if self.may_lag => State::Unknown,
+                    None if self.is_portable => State::Unknown,
                     version => State::Retired(version.map(str::to_owned)),
                 },
                 Err(error) => return Err(Failure::request(format!("read {artifact:?}"))(error)),

@@ -1,4 +1,4 @@
-//! Warns on standard error when the statuses that a command shows may be stale. Results and exit codes stay the same.
+//! Warns on standard error when the statuses that a command shows may be stale. A command that promises a complete result also fails.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -39,6 +39,15 @@ pub(super) fn warn_if_stale(freshness: Option<Freshness>, printer: &mut Printer)
     let flushed = printer.flush();
     report(&freshness, &printer.notices());
     flushed
+}
+
+/// Warns and fails if the node is stale, for a command whose result is then incomplete.
+pub(super) fn fail_if_stale(freshness: Option<Freshness>, result: &str, printer: &mut Printer) -> Result<(), Failure> {
+    if freshness.as_ref().is_none_or(|freshness| freshness.state() == FreshnessState::Current) {
+        return Ok(());
+    }
+    warn_if_stale(freshness, printer)?;
+    Err(Failure::Passing { detail: format!("{result}, because the node is stale") })
 }
 
 /// Reads the change feed for a long-running command, and reports each change of its state once.

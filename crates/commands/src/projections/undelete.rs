@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use self::plan::{Age, Plan};
 use super::arguments::UndeleteArguments;
 use super::retired::{Life, PAGE_ITEMS, State, count_refs, is_undone, redo_advice, unreadable, when_and_who};
+use super::staleness;
 use super::times::exact_text;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -53,6 +54,7 @@ pub(crate) async fn undelete(
     let mut outcomes = outcomes.buffered(ARTIFACTS_AT_ONCE);
     let (mut all, mut restored, mut exit) = (0_usize, 0_usize, Exit::Done);
     let mut come_back = 0;
+    let mut may_miss_deletions = arguments.since.is_some();
     while let Some((artifact_id, outcome)) = outcomes.next().await {
         let outcome = outcome.or_else(Outcome::of_failure).inspect_err(|_| {
             printer.remark("plimsoll: stopped; the same command continues.");
@@ -62,6 +64,7 @@ pub(crate) async fn undelete(
             continue;
         }
         all += 1;
+        may_miss_deletions |= matches!(outcome, Outcome::NotRetired);
         restored += usize::from(matches!(outcome, Outcome::Restored(_) | Outcome::WouldRestore(_)));
         if exit == Exit::Done {
             exit = outcome.exit();
@@ -89,7 +92,11 @@ pub(crate) async fn undelete(
             )
         });
     }
-    if exit == Exit::Done { Ok(()) } else { Err(Failure::Lines(exit)) }
+    if exit != Exit::Done {
+        return Err(Failure::Lines(exit));
+    }
+    let freshness = if may_miss_deletions { client.freshness().await.unwrap_or_default() } else { None };
+    staleness::fail_if_stale(freshness, "deletions may have been missed", printer)
 }
 
 struct Undelete<'a> {

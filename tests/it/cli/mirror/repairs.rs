@@ -83,7 +83,7 @@ fn a_mirror_that_follows_removes_the_bytes_too() {
 }
 
 #[test]
-fn a_reader_that_blocks_the_removal_causes_a_warning_and_the_next_run_makes_up_for_it() {
+fn a_reader_that_blocks_the_removal_fails_the_run_and_the_next_run_makes_up_for_it() {
     let (node, _data) = node();
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("mirror.db");
@@ -95,7 +95,7 @@ fn a_reader_that_blocks_the_removal_causes_a_warning_and_the_next_run_makes_up_f
     assert!(status(&reader, "spec").is_some());
     erase_secret(&node);
     let blocked = once(&node, &file);
-    assert!(blocked.code == 0 && blocked.remarks.contains("bytes of erased values"), "{blocked:?}");
+    assert!(blocked.code == 3 && blocked.remarks.contains("bytes of erased values"), "{blocked:?}");
     reader.execute_batch("COMMIT").unwrap();
     assert_eq!(once(&node, &file).json()["changed"], 0);
     assert!(!has_secret(folder.path()));

@@ -2,19 +2,20 @@
 //!
 //! A row is never removed: tools that copy rows from one database to another do not copy their absence.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::os::unix::fs::MetadataExt as _;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::{ProducedRef, Projection};
-use plimsoll_client::{UnixNanos, is_older};
-use rusqlite::types::Value as SqlValue;
+use plimsoll_client::wire::http::v1::{ProducedRef, Projection, ProjectionSummary, RefName};
+use plimsoll_client::{Changes, UnixNanos, is_older};
+use rusqlite::types::{Null, Value as SqlValue};
 use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Transaction, TransactionBehavior, ffi, params};
 use serde_json::Value as Json;
 
 use super::migrations;
+use super::origin::{Access, Origin, Versions};
 use crate::failure::Failure;
 
 /// How long another program may have the file for itself.
@@ -29,6 +30,13 @@ const OWN_TABLES: &str = "CREATE TABLE IF NOT EXISTS plimsoll_mirror (name TEXT 
 
 const MIGRATIONS: &str = "migrations";
 const POSITION: &str = "position";
+const TENANT: &str = "tenant";
+const CLUSTER_ID: &str = "cluster_id";
+
+/// Those that the token could read, as a JSON array.
+const PREFIXES: &str = "prefixes";
+
+/// Only release 0.1 writes it.
 const READER: &str = "reader";
 
 /// Unlike `POSITION`, it stays when the file has to be compared.
@@ -53,7 +61,7 @@ pub(super) enum State {
     Projected(Box<Projection>),
     /// With its version, if the node tells it.
     Retired(Option<String>),
-    /// It has not reached that node, or belongs to another tenant.
+    /// It has not reached that node, or is outside the prefixes of the token.
     Unknown,
 }
 
@@ -69,6 +77,10 @@ impl Database {
     /// Opens a file, and makes its tables where they are not there.
     pub(super) fn open(file: &Path) -> Result<Self, Failure> {
         let cannot = |error| cannot("open", file, &error);
+        if !file.exists() {
+            // SQLite gives its journal and its write-ahead log the mode of the file. If the file cannot be created, SQLite says why.
+            drop(File::options().append(true).create(true).mode(0o600).open(file));
+        }
         let connection = Connection::open(file).map_err(cannot)?;
         connection.busy_timeout(BUSY_MAX).map_err(cannot)?;
         connection.pragma_update(None, "secure_delete", true).map_err(cannot)?;
@@ -88,33 +100,75 @@ impl Database {
         self.change(|transaction| note(transaction, POSITION, position))
     }
 
-    /// The position at which rows were last written.
-    pub(super) fn last_position(&mut self) -> Result<Option<String>, Failure> {
-        self.within(TransactionBehavior::Deferred, |transaction| read(transaction, LAST_POSITION))
+    pub(super) fn file(&self) -> &Path {
+        &self.file
     }
 
-    /// Notes that all rows were compared with the store, at a position.
-    pub(super) fn set_compared(&mut self, position: Option<&str>) -> Result<(), Failure> {
-        self.change(|transaction| {
-            note(transaction, LAST_POSITION, position)?;
-            note(transaction, UNFILLED, None)
+    pub(super) fn origin(&mut self) -> Result<Origin, Failure> {
+        self.within(TransactionBehavior::Deferred, |transaction| {
+            let prefixes = read(transaction, PREFIXES)?.and_then(|text| serde_json::from_str(&text).ok());
+            Ok(Origin {
+                access: read(transaction, TENANT)?.zip(prefixes).map(|(tenant, prefixes)| Access { tenant, prefixes }),
+                cluster_id: read(transaction, CLUSTER_ID)?,
+                last_position: read(transaction, LAST_POSITION)?,
+                reader: read(transaction, READER)?,
+            })
         })
     }
 
-    /// Records the client that reads the store. Another client may see another tenant, whose changes were not followed.
-    pub(super) fn set_reader(&mut self, reader: &str) -> Result<(), Failure> {
+    pub(super) fn has_statuses(&mut self) -> Result<bool, Failure> {
+        self.within(TransactionBehavior::Deferred, |transaction| {
+            transaction.prepare("SELECT 1 FROM artifact_projections WHERE status IS NOT NULL")?.exists([])
+        })
+    }
+
+    /// Whether the file has any of these artifacts in the same version.
+    pub(super) fn has_any_version(&mut self, listed: &[ProjectionSummary]) -> Result<bool, Failure> {
+        self.within(TransactionBehavior::Deferred, |transaction| {
+            let mut same = transaction
+                .prepare("SELECT 1 FROM artifact_projections WHERE artifact_id = ?1 AND committed_version = ?2")?;
+            listed
+                .iter()
+                .try_fold(false, |found, item| Ok(found || same.exists([&item.artifact_id, &item.committed_version])?))
+        })
+    }
+
+    /// An artifact that has a status, and that a token cannot read. Rows with void versions are being replaced already.
+    pub(super) fn first_row_outside(&mut self, access: &Access) -> Result<Option<String>, Failure> {
+        self.within(TransactionBehavior::Deferred, |transaction| {
+            let mut rows =
+                transaction.prepare("SELECT artifact_id FROM artifact_projections WHERE committed_version <> ''")?;
+            let mut artifacts = rows.query_map([], |row| row.get::<_, String>(0))?;
+            artifacts.find(|artifact| !artifact.as_ref().is_ok_and(|artifact| access.covers(artifact))).transpose()
+        })
+    }
+
+    /// Records the source with which all rows are about to be compared. The file has no position until its follower sets one: what this
+    /// node lacks may be in the file.
+    pub(super) fn begin_comparison(
+        &mut self,
+        access: &Access,
+        feed: &Changes,
+        versions: Versions,
+    ) -> Result<(), Failure> {
         self.change_rows(|transaction| {
-            if read(transaction, READER)?.is_some_and(|known| known == reader) {
-                return Ok(());
+            if versions == Versions::Void {
+                transaction.execute_batch(
+                    "UPDATE artifact_projections SET committed_version = '' WHERE committed_version IS NOT NULL;
+                     DELETE FROM plimsoll_mirror_retired",
+                )?;
+                note(transaction, CLUSTER_ID, None)?;
             }
-            // No row of another tenant is newer than what this one may see.
-            transaction.execute_batch(
-                "UPDATE artifact_projections SET committed_version = '' WHERE committed_version IS NOT NULL;
-                 DELETE FROM plimsoll_mirror_retired",
-            )?;
+            note(transaction, TENANT, Some(&access.tenant))?;
+            note(transaction, PREFIXES, Some(&Json::from(access.prefixes.clone()).to_string()))?;
             note(transaction, POSITION, None)?;
-            note(transaction, READER, Some(reader))
+            note_feed(transaction, feed)
         })
+    }
+
+    /// Notes that all rows were compared with the store.
+    pub(super) fn set_compared(&mut self) -> Result<(), Failure> {
+        self.change(|transaction| note(transaction, UNFILLED, None))
     }
 
     /// The tokens of the artifacts after one, up to another one or the end. Retired ones have none, and rows to read again have an empty one.
@@ -138,7 +192,7 @@ impl Database {
     }
 
     /// Puts artifacts in the place of what they were, all at once, unless the file has something newer. Returns how many were written.
-    pub(super) fn write(&mut self, found: &[Found], position: Option<&str>) -> Result<usize, Failure> {
+    pub(super) fn write(&mut self, found: &[Found], feed: Option<&Changes>) -> Result<usize, Failure> {
         self.change_rows(|transaction| {
             let mut written = 0;
             for (artifact, state) in found {
@@ -148,9 +202,9 @@ impl Database {
                     note(transaction, SCRUBBED, None)?;
                 }
             }
-            if position.is_some() {
-                note(transaction, POSITION, position)?;
-                note(transaction, LAST_POSITION, position)?;
+            if let Some(feed) = feed {
+                note(transaction, POSITION, feed.position())?;
+                note_feed(transaction, feed)?;
             }
             Ok(written)
         })
@@ -314,6 +368,14 @@ fn read(transaction: &Transaction<'_>, name: &str) -> rusqlite::Result<Option<St
     Ok(found.optional()?.flatten())
 }
 
+/// A node of release 0.1 names no cluster, and the file keeps the one that it knows.
+fn note_feed(transaction: &Transaction<'_>, feed: &Changes) -> rusqlite::Result<()> {
+    if feed.cluster_id().is_some() {
+        note(transaction, CLUSTER_ID, feed.cluster_id())?;
+    }
+    note(transaction, LAST_POSITION, feed.position())
+}
+
 fn note(transaction: &Transaction<'_>, name: &str, value: Option<&str>) -> rusqlite::Result<()> {
     let mut put = transaction.prepare_cached(
         "INSERT INTO plimsoll_mirror (name, value) VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = excluded.value",
@@ -348,14 +410,14 @@ fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State) -> rusqli
             transaction.execute(put, [artifact, version])?;
             retire(transaction, artifact)
         }
-        // Only the rows of another tenant have an empty version.
+        // Only rows whose versions are void have an empty one.
         State::Unknown if known.as_deref() != Some("") => Ok(false),
         State::Retired(None) | State::Unknown => retire(transaction, artifact),
     }
 }
 
 // Rows are never replaced as a whole: SQLite would remove the old one first, and with it what others have attached to it. Columns are named,
-// as users may add some of their own.
+// as users may add some of their own. A value that stays is never cleared in between, as their triggers would take it for gone.
 fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
     let Projection {
         artifact_id, transition_id, committed_version, updated_at, occurred_at, since, title, url, ..
@@ -383,53 +445,72 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
     if !projection.attributes.is_empty() || !projection.removed_refs.is_empty() {
         note(transaction, HAS_ATTRIBUTES, Some("yes"))?;
     }
-    forget_refs_and_attributes(transaction, artifact_id)?;
-    put_refs(transaction, projection)?;
-    put_attributes(transaction, projection)
+    put_refs(transaction, artifact_id, &projection.produced_refs, &projection.removed_refs)?;
+    put_attributes(transaction, artifact_id, &projection.attributes)
 }
 
-fn put_refs(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
-    let artifact_id = &projection.artifact_id;
-    let mut put = transaction.prepare_cached(
-        "INSERT INTO artifact_produced_refs (artifact_id, target_repo, idempotency_key, kind, number, url, created_at)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT DO UPDATE SET
-         kind = excluded.kind, number = excluded.number, url = excluded.url, created_at = excluded.created_at",
+/// Writes the refs of an artifact, and clears its others.
+fn put_refs(
+    transaction: &Transaction<'_>,
+    artifact: &str,
+    refs: &[ProducedRef],
+    removed: &[RefName],
+) -> rusqlite::Result<()> {
+    let mut known = transaction.prepare_cached(
+        "SELECT target_repo, idempotency_key FROM artifact_produced_refs WHERE artifact_id = ?1 AND kind IS NOT NULL",
     )?;
-    for produced in &projection.produced_refs {
-        match produced {
+    let mut gone: BTreeSet<(String, String)> =
+        known.query_map([artifact], |row| Ok((row.get(0)?, row.get(1)?)))?.collect::<Result<_, _>>()?;
+    let mut put = transaction.prepare_cached(
+        "INSERT INTO artifact_produced_refs
+         (artifact_id, target_repo, idempotency_key, kind, number, url, created_at, is_removed)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO UPDATE SET kind = excluded.kind,
+         number = excluded.number, url = excluded.url, created_at = excluded.created_at, is_removed = excluded.is_removed",
+    )?;
+    for produced in refs {
+        let (repository, key, kind, number, url, created_at) = match produced {
             ProducedRef::Pending { target_repo, idempotency_key } => {
-                let none = None::<String>;
-                put.execute(params![artifact_id, target_repo, idempotency_key, "pending", none, none, none])?;
+                (target_repo, idempotency_key, "pending", None, None, None)
             }
             ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at } => {
                 let number = i64::try_from(*number).unwrap_or(i64::MAX);
-                put.execute(params![artifact_id, target_repo, idempotency_key, "resolved", number, url, created_at])?;
+                (target_repo, idempotency_key, "resolved", Some(number), Some(url), Some(created_at))
             }
-        }
+        };
+        let is_removed = removed.iter().any(|other| other.target_repo == *repository && other.idempotency_key == *key);
+        put.execute(params![artifact, repository, key, kind, number, url, created_at, is_removed])?;
+        gone.remove(&(repository.clone(), key.clone()));
     }
-    let mut mark = transaction.prepare_cached(
-        "UPDATE artifact_produced_refs SET is_removed = 1
-         WHERE artifact_id = ?1 AND target_repo = ?2 AND idempotency_key = ?3",
-    )?;
-    for removed in &projection.removed_refs {
-        mark.execute([artifact_id, &removed.target_repo, &removed.idempotency_key])?;
+    for (repository, key) in gone {
+        put.execute(params![artifact, repository, key, Null, Null, Null, Null, false])?;
     }
     Ok(())
 }
 
-fn put_attributes(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
+/// Writes the attributes of an artifact, and clears its others.
+fn put_attributes(
+    transaction: &Transaction<'_>,
+    artifact: &str,
+    attributes: &BTreeMap<String, Json>,
+) -> rusqlite::Result<()> {
+    let mut known = transaction
+        .prepare_cached("SELECT name FROM artifact_attributes WHERE artifact_id = ?1 AND kind IS NOT NULL")?;
+    let names: Vec<String> = known.query_map([artifact], |row| row.get(0))?.collect::<Result<_, _>>()?;
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_attributes (artifact_id, name, kind, value) VALUES (?1, ?2, ?3, ?4)
          ON CONFLICT DO UPDATE SET kind = excluded.kind, value = excluded.value",
     )?;
-    for (name, value) in &projection.attributes {
+    for gone in names.iter().filter(|name| !attributes.contains_key(*name)) {
+        put.execute(params![artifact, gone, Null, Null])?;
+    }
+    for (name, value) in attributes {
         let (kind, value) = match value {
             Json::String(text) => ("string", SqlValue::Text(text.clone())),
             Json::Number(number) => ("number", number.as_i64().map_or(number.as_f64().into(), SqlValue::Integer)),
             Json::Bool(truth) => ("boolean", SqlValue::from(*truth)),
             list => ("list", SqlValue::Text(list.to_string())),
         };
-        put.execute(params![projection.artifact_id, name, kind, value])?;
+        put.execute(params![artifact, name, kind, value])?;
     }
     Ok(())
 }
@@ -450,19 +531,9 @@ fn retire(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<boo
          committed_version = NULL, updated_at = ?2 WHERE artifact_id = ?1",
         params![artifact, after],
     )?;
-    forget_refs_and_attributes(transaction, artifact)?;
+    put_refs(transaction, artifact, &[], &[])?;
+    put_attributes(transaction, artifact, &BTreeMap::new())?;
     Ok(true)
-}
-
-fn forget_refs_and_attributes(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<()> {
-    let mut forget = transaction.prepare_cached(
-        "UPDATE artifact_produced_refs SET kind = NULL, number = NULL, url = NULL, created_at = NULL, is_removed = 0
-         WHERE artifact_id = ?1",
-    )?;
-    forget.execute([artifact])?;
-    let mut forget = transaction
-        .prepare_cached("UPDATE artifact_attributes SET kind = NULL, value = NULL WHERE artifact_id = ?1")?;
-    forget.execute([artifact]).map(drop)
 }
 
 #[cfg(test)]

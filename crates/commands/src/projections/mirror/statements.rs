@@ -1,6 +1,9 @@
-//! Writes the rows of a mirror as SQL that D1 and every version of SQLite accept.
+//! Writes the rows of a mirror as SQL that D1 and SQLite from 3.24 on accept.
 //!
 //! The `sqlite3` shell cannot be used for this: from 3.50 on, it writes a line break as a call of `unistr`, which they lack.
+//!
+//! A row is updated in place, and only if it differs. `INSERT OR REPLACE` would delete it first, and with it the target's own columns and the
+//! rows that refer to it.
 
 use std::path::Path;
 
@@ -21,16 +24,43 @@ pub(super) fn print(file: &Path, printer: &mut Printer) -> Result<(), Failure> {
     // All tables are read as of one moment, even while a mirror writes.
     let transaction = connection.transaction().map_err(cannot)?;
     for table in TABLES {
-        let mut select = transaction.prepare(&format!("SELECT * FROM {table}")).map_err(cannot)?;
+        let upsert = Upsert::of(&transaction, table).map_err(cannot)?;
+        let mut select = transaction.prepare(&format!("SELECT {} FROM {table}", upsert.columns)).map_err(cannot)?;
         let columns = select.column_count();
         let mut rows = select.query([]).map_err(cannot)?;
         while let Some(row) = rows.next().map_err(cannot)? {
             let values: Result<Vec<String>, _> = (0..columns).map(|column| row.get_ref(column).map(literal)).collect();
             let values = values.map_err(cannot)?.join(",");
-            printer.raw(format!("INSERT OR REPLACE INTO {table} VALUES({values});\n").as_bytes())?;
+            let Upsert { columns, on_conflict } = &upsert;
+            printer.raw(format!("INSERT INTO {table}({columns}) VALUES({values}) {on_conflict};\n").as_bytes())?;
         }
     }
     Ok(())
+}
+
+/// The parts of a statement that are the same for all rows of a table.
+struct Upsert {
+    columns: String,
+    on_conflict: String,
+}
+
+impl Upsert {
+    fn of(connection: &Connection, table: &str) -> rusqlite::Result<Self> {
+        // Fails with the table's name if the file is no mirror.
+        connection.prepare(&format!("SELECT * FROM {table}"))?;
+        let names = |condition: &str| -> rusqlite::Result<Vec<String>> {
+            let mut names = connection.prepare(&format!("SELECT name FROM pragma_table_info(?1) WHERE {condition}"))?;
+            // Unlike a name in double quotes, one in backticks is never taken for a text.
+            names.query_map([table], |row| Ok(format!("`{}`", row.get::<_, String>(0)?.replace('`', "``"))))?.collect()
+        };
+        let (key, others) = (names("pk > 0")?.join(","), names("pk = 0")?);
+        let new = Vec::from_iter(others.iter().map(|name| format!("excluded.{name}"))).join(",");
+        let others = others.join(",");
+        Ok(Self {
+            columns: format!("{key},{others}"),
+            on_conflict: format!("ON CONFLICT({key}) DO UPDATE SET ({others})=({new}) WHERE ({others}) IS NOT ({new})"),
+        })
+    }
 }
 
 fn literal(value: ValueRef<'_>) -> String {
