@@ -33,7 +33,7 @@ TOOLS = [*COREUTILS, "bash", "cksum", "curl", "git", "gzip", "jq", "make", "sed"
 MAKEFILE = """site:
 \tmkdir site
 \tcat version > site/index.html
-\techo SECRET=1 > site/.env
+\techo SECRET= > site/.env.example
 \techo '#!/bin/sh' > site/start
 \tchmod +x site/start
 """
@@ -237,7 +237,7 @@ def test_the_pipeline_deploys_the_green_commit_while_the_first_node_is_down(proj
 
     assert (workspace / "deployed").read_text() == "green"
     assert (workspace / "site/start").stat().st_mode & 0o100, "it is still a program"
-    assert not (workspace / "site/.env").exists(), "it was excluded"
+    assert (workspace / "site/.env.example").exists(), "a template is not private"
     running = json.dumps(project.ask("environment", "production"))
     assert f"acme/web@{project.green}" in running
     assert "blake3:" in running

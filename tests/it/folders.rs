@@ -44,9 +44,10 @@ fn links_within_the_folder_are_pushed_and_pulled() {
         symlink(target, site.join(link)).unwrap();
     }
     let node = node(folder.path());
-    let pushed = push(&node, &site, &[]).json();
-    let left_out = ["by-out", "out", "up"].map(|link| site.join(link));
-    assert_eq!((&pushed["file_count"], &pushed["warnings"][0]["examples"]), (&json!(5), &json!(left_out)), "{pushed}");
+    let refused = push(&node, &site, &[]);
+    assert!(refused.code == 5 && refused.remarks.contains(": by-out, out, up."), "{refused:?}");
+    let pushed = push(&node, &site, &["--exclude", "*out", "--exclude", "up"]).json();
+    assert_eq!(pushed["file_count"], json!(5), "{pushed}");
     let pull = || cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&copy)]).json();
     assert_eq!(pull()["fetched"], json!(5));
     for (link, target) in links {
@@ -114,7 +115,7 @@ fn a_link_that_leads_out_is_not_pulled() {
         fs::create_dir(&copy).unwrap();
         // One that is there already may be on the way.
         symlink("/etc", copy.join("mine")).unwrap();
-        let refused = cli::run(&node.url, &["pull", &package, text(&copy)]);
+        let refused = cli::run(&node.url, &["pull", &package, text(&copy), "--keep-extra"]);
         assert!(refused.code == 5 && refused.remarks.contains("out of the folder"), "{refused:?}");
         assert!(fs::symlink_metadata(copy.join("link")).is_err());
     }
@@ -135,9 +136,11 @@ fn a_name_has_one_file_whatever_form_of_unicode_it_has() {
     assert_eq!(pushed["file_count"], json!(2), "{pushed}");
     let before = names(&site);
     fs::write(site.join("U\u{308}bersicht.html"), "changed").unwrap();
-    let pulled = cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&site)]).json();
+    let pulled = cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&site), "--keep-extra"]).json();
     assert_eq!((&pulled["replaced"], names(&site)), (&json!(1), before));
     assert_eq!(fs::read_to_string(site.join("U\u{308}bersicht.html")).unwrap(), "one");
+    let pulled = cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&site), "--delete-extra"]).json();
+    assert_eq!((&pulled["deleted"], &pulled["fetched"]), (&json!(1), &json!(0)));
     fs::write(site.join("Übersicht.html"), "twin").unwrap();
     let refused = push(&node, &site, &[]);
     assert!(refused.code == 2 && refused.remarks.contains("two forms of Unicode"), "{refused:?}");
@@ -162,7 +165,7 @@ fn push_warns_of_names_invalid_on_windows_and_refuses_non_utf8_names() {
     assert_eq!(push(&node, &site, &["--exclude", "caf*"]).json()["file_count"], json!(50));
     let other = folder.path().join(latin_1);
     fs::create_dir(&other).unwrap();
-    let mut push = cli::command(&node.url, &["push", "--producer", "ci", "--subject", "s"]);
+    let mut push = cli::command(&node.url, &["push", "--producer", "ci", "--subject", "s", "--allow-empty"]);
     push.arg(&other);
     let refused = cli::finish(push, "");
     assert!(refused.code == 2 && refused.remarks.contains("--name"), "{refused:?}");
@@ -184,5 +187,69 @@ fn a_refused_push_names_the_package_that_it_leaves_open() {
     let refused = push_by_hand(&node, &site);
     let open: Value = node.get("/packages").json()["items"][0].clone();
     assert!(refused.code == 5 && refused.remarks.contains(open["id"].as_str().unwrap()), "{refused:?}");
+    assert!(node.stop().success());
+}
+
+fn write_files(folder: &Path, paths: &[&str]) {
+    for path in paths {
+        fs::create_dir_all(folder.join(path).parent().unwrap()).unwrap();
+        fs::write(folder.join(path), path).unwrap();
+    }
+}
+
+#[test]
+fn private_files_are_refused_until_each_is_excluded_or_included() {
+    let folder = tempfile::tempdir().unwrap();
+    let (site, node) = (folder.path().join("site"), node(folder.path()));
+    write_files(&site, &["index.html", ".env.example", ".well-known/a", ".git/config", ".git/HEAD", "api/.env.local"]);
+    for (options, named) in [
+        (&[][..], ": .git, api/.env.local."),
+        (&["--gitignore"], ": api/.env.local."),
+        (&["--include-private", ".env*"], ": .git."),
+    ] {
+        let refused = push(&node, &site, options);
+        assert!(refused.code == 5 && refused.remarks.contains(named), "{refused:?}");
+    }
+    assert_eq!(node.get("/packages").json()["items"], json!([]));
+    assert_eq!(push(&node, &site, &["--exclude", ".git", "--exclude", ".env.local"]).json()["file_count"], 3);
+    let included = ["--include-private", ".git", "--include-private", "/api/.env.local"];
+    assert_eq!(push(&node, &site, &included).json()["file_count"], 6);
+    assert!(node.stop().success());
+}
+
+#[test]
+fn a_folder_without_files_is_pushed_only_on_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let (site, node) = (folder.path().join("site"), node(folder.path()));
+    fs::create_dir_all(site.join("assets")).unwrap();
+    let refused = push(&node, &site, &[]);
+    assert!(refused.code == 5 && refused.remarks.contains("--allow-empty"), "{refused:?}");
+    assert_eq!(push(&node, &site, &["--allow-empty"]).json()["file_count"], 0);
+    assert!(node.stop().success());
+}
+
+#[test]
+fn a_pull_refuses_keeps_or_deletes_the_files_that_are_not_in_the_package() {
+    let folder = tempfile::tempdir().unwrap();
+    let ([site, copy, outside], node) =
+        (["site", "copy", "outside"].map(|name| folder.path().join(name)), node(folder.path()));
+    write_files(&site, &["index.html", "docs/new.html"]);
+    let pushed = push(&node, &site, &[]).json();
+    let pull =
+        |more: &[&str]| cli::run(&node.url, &[&["pull", pushed["id"].as_str().unwrap(), text(&copy)], more].concat());
+    write_files(&outside, &["kept"]);
+    write_files(&copy, &["docs/old.html", "old/deep/a", ".git/HEAD"]);
+    symlink(&outside, copy.join("link")).unwrap();
+    let refused = pull(&[]);
+    assert!(refused.code == 5 && refused.remarks.contains("docs/old.html, link, old/deep/a."), "{refused:?}");
+    assert_eq!(pull(&["--delete-extra"]).code, 5, "it looks like a clone");
+    assert_eq!(names(&copy), [".git", "docs", "link", "old"]);
+    assert_eq!(pull(&["--keep-extra"]).json()["fetched"], 2);
+    fs::remove_dir_all(copy.join(".git")).unwrap();
+    assert_eq!(pull(&["--delete-extra"]).json()["deleted"], 3);
+    assert_eq!([names(&copy), names(&outside)], [vec!["docs", "index.html"], vec!["kept"]]);
+    // An interrupted pull leaves partial downloads.
+    write_files(&copy, &[&format!("docs/.plimsoll-{}", "0".repeat(64))]);
+    assert_eq!(pull(&[]).json()["fetched"], 0);
     assert!(node.stop().success());
 }

@@ -150,7 +150,7 @@ pub(crate) async fn ask(
         DataCommand::Directives(command) => directives::run(client, command, printer).await,
         DataCommand::Validation(command) => validation::run(client, command, printer).await,
         DataCommand::Push(arguments) => packages::push(client, arguments, printer).await,
-        DataCommand::Pull { package, folder } => packages::pull(client, package, folder, printer).await,
+        DataCommand::Pull(arguments) => packages::pull(client, arguments, printer).await,
         DataCommand::Packages { command: Some(command), .. } => ask_packages(client, command, printer).await,
         DataCommand::Packages { command: None, list } => packages::list(client, list, printer).await,
         DataCommand::Package { package, delete: true } => packages::delete(client, package, printer).await,

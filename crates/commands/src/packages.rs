@@ -3,9 +3,11 @@
 mod all_cores;
 mod content;
 mod exclusions;
+mod extra;
 mod folder;
 mod names;
 mod places;
+mod private;
 mod pull;
 mod push;
 mod sending;
@@ -27,8 +29,8 @@ use crate::printer::pagination::{Layout, print_pages};
 use crate::printer::table::{NOTHING, table};
 use crate::printer::{Lines, Printer};
 
-pub(crate) use pull::pull;
-pub(crate) use pull::pull_package;
+pub(crate) use extra::ExtraFiles;
+pub(crate) use pull::{PullArguments, pull, pull_package};
 pub(crate) use push::push;
 pub(crate) use push::{PushArguments, push_folder};
 

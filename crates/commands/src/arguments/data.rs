@@ -1,7 +1,5 @@
 //! The commands that send requests to a node.
 
-use std::path::PathBuf;
-
 use clap::Subcommand;
 use plimsoll_client::UnixNanos;
 
@@ -12,7 +10,7 @@ use crate::comparison::CompareArguments;
 use crate::directives::DirectiveCommand;
 use crate::environments::{DeployedArguments, EnvironmentArguments};
 use crate::options::{AckArguments, ConsistencyArguments, PageArguments};
-use crate::packages::{ManifestArguments, PackagesArguments, PushArguments};
+use crate::packages::{ManifestArguments, PackagesArguments, PullArguments, PushArguments};
 use crate::projections::arguments::{
     CursorArguments, HistoryArguments, ImportArguments, PostArguments, UndeleteArguments,
 };
@@ -37,7 +35,7 @@ pub(crate) enum DataCommand {
     ///
     /// With --wait, the command keeps waiting while nothing matches, and while no node with a quorum can be reached. The exit code is 0
     /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted, is red with --fail-on-red or is uncertain
-    /// with --strict, and 5 if several things match.
+    /// without --accept-doubts, and 5 if several things match.
     #[command(after_help = "\
 Examples:
   $ plimsoll where https://github.com/acme/web/pull/7
@@ -46,7 +44,7 @@ Examples:
   $ plimsoll where 4f1c2e9
   $ plimsoll where specs/queue-jobs.md --wait running:production --repository acme/web
   $ plimsoll where acme/web@v1.4.2
-  $ plimsoll where acme/web#7 --wait released --strict
+  $ plimsoll where acme/web#7 --wait released --accept-doubts
   $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]
     Where(WhereArguments),
     /// Show the changes that a deployment would add or remove
@@ -106,7 +104,8 @@ Examples:
     /// a link to the file are posted too. A moved file keeps its history, a deleted one gets the status removed, and templates are left
     /// out.
     ///
-    /// The command is stateless, so it is safe to run repeatedly or concurrently. The exit code is 1 if files were skipped.
+    /// The command is stateless, so it is safe to run repeatedly or concurrently. It refuses a commit that is not on the default branch, and
+    /// ids that another repository has posted. The exit code is 1 if files were skipped.
     #[command(after_help = "\
 Examples:
   $ plimsoll track 'docs/adr/*.md'
@@ -285,31 +284,27 @@ Examples:
     /// identifies its content, and reports when the package expires. After Ctrl-C, the same command continues the upload if the folder is
     /// unchanged.
     ///
-    /// All files are pushed, including hidden ones, and only an operator can delete a package before it expires. Executable files stay
+    /// Hidden files are pushed too, and only an operator can delete a package before it expires. So the command refuses private files such as
+    /// .env and .git until you exclude or include them. It also refuses links that lead out of the folder. Executable files stay
     /// executable, and symbolic links within the folder stay links. Empty folders and other permissions are left out. Warnings go to
     /// standard error, or to `warnings` of the JSON output.
     #[command(after_help = "\
 Example:
-  $ plimsoll packages push dist --name site --producer ci --subject acme/web@4f1c2e9 --exclude .env
+  $ plimsoll packages push dist --name site --producer ci --subject acme/web@4f1c2e9
   7c1e9a530d2f6f6f blake3:013c…")]
     Push(PushArguments),
     /// Pull a package into a folder
     ///
     /// Each file is checked against the manifest before it is moved into place, replacing any existing file. Files that are up to date are
-    /// not downloaded, and files that are not in the package stay. Repeat the command to resume after an interruption. Partial downloads
+    /// not downloaded. A folder that has other files is refused, unless an option says what to do with them.
+    ///
+    /// Repeat the command to resume after an interruption. Partial downloads
     /// are kept in hidden files named `.plimsoll-…`. Symbolic links that would lead out of the folder are rejected.
     #[command(after_help = "\
 Examples:
   $ plimsoll packages pull 7c1e9a530d2f6f6f site
   $ plimsoll packages pull blake3:013c… site")]
-    Pull {
-        /// The id of the package, or the digest of its manifest.
-        #[arg(value_name = "ID|DIGEST")]
-        package: String,
-        /// The folder. It is created if it is missing.
-        #[arg(value_name = "DIR")]
-        folder: PathBuf,
-    },
+    Pull(PullArguments),
     /// Push, pull and list build outputs
     ///
     /// Without a subcommand, this lists the packages.

@@ -30,7 +30,7 @@ pub(super) struct Folder {
 /// What the name of a file begins with that is being pulled. 64 hex digits follow.
 pub(super) const PART: &str = ".plimsoll-";
 
-fn is_part(name: &OsStr) -> bool {
+pub(super) fn is_part(name: &OsStr) -> bool {
     let digits = name.to_str().and_then(|name| name.strip_prefix(PART));
     digits.is_some_and(|digits| digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit()))
 }

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use plimsoll_client::{
@@ -12,6 +13,7 @@ use plimsoll_client::{
 };
 
 use super::content::digest;
+use super::extra::{self, ExtraFiles};
 use super::folder::{PART, leads_out, target_at};
 use super::names::shown;
 use super::places::{Places, cannot_write};
@@ -25,13 +27,38 @@ const NO_LINK: i32 = rustix::fs::OFlags::NOFOLLOW.bits().cast_signed();
 /// How often a broken transfer is taken up again without a byte in between.
 const TRIES_MAX: usize = 5;
 
+/// What `pull` takes.
+#[derive(Debug, Args)]
+pub(crate) struct PullArguments {
+    /// The id of the package, or the digest of its manifest.
+    #[arg(value_name = "ID|DIGEST")]
+    package: String,
+    /// The folder. It is created if it is missing.
+    #[arg(value_name = "DIR")]
+    folder: PathBuf,
+    /// Delete the files in the folder that are not in the package, such as those of an earlier one.
+    #[arg(long, conflicts_with = "keep_extra")]
+    delete_extra: bool,
+    /// Keep the files in the folder that are not in the package.
+    #[arg(long)]
+    keep_extra: bool,
+}
+
 /// Pulls a package into a folder, and tells how it went.
-pub(crate) async fn pull(client: &Client, name: &str, folder: &Path, printer: &mut Printer) -> Result<(), Failure> {
-    let Pulled { files, fetched, replaced } = pull_package(client, name, folder, printer).await?;
-    let value = serde_json::json!({"files": files, "fetched": fetched, "replaced": replaced});
+pub(crate) async fn pull(client: &Client, arguments: &PullArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let PullArguments { package, folder, delete_extra, keep_extra } = arguments;
+    let extra_files = match (delete_extra, keep_extra) {
+        (true, _) => ExtraFiles::Delete,
+        (_, true) => ExtraFiles::Keep,
+        _ => ExtraFiles::Refuse,
+    };
+    let Pulled { files, fetched, replaced, deleted } =
+        pull_package(client, package, folder, extra_files, printer).await?;
+    let value = serde_json::json!({"files": files, "fetched": fetched, "replaced": replaced, "deleted": deleted});
     printer.answer(&value, || {
         let are = if files == 1 { "file is" } else { "files are" };
-        format!("{files} {are} in {}: {} new, {replaced} replaced", shown(folder), fetched - replaced)
+        let deleted = if *delete_extra { format!(", {deleted} deleted") } else { String::new() };
+        format!("{files} {are} in {}: {} new, {replaced} replaced{deleted}", shown(folder), fetched - replaced)
     })
 }
 
@@ -43,6 +70,8 @@ pub(crate) struct Pulled {
     pub(crate) fetched: usize,
     /// Those in whose place another file was.
     replaced: usize,
+    /// The files of the folder that were not in the package, and were deleted.
+    deleted: usize,
 }
 
 /// Pulls a package into a folder.
@@ -50,15 +79,17 @@ pub(crate) async fn pull_package(
     client: &Client,
     name: &str,
     folder: &Path,
+    extra_files: ExtraFiles,
     printer: &Printer,
 ) -> Result<Pulled, Failure> {
     let package = closed(client, name).await?;
     let manifest = client.manifest(&package).await.map_err(Failure::request("read the manifest"))?;
     let entries = manifest_files(&manifest).ok_or_else(newer)?;
     let (links, files): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.media_type == SYMBOLIC_LINK);
-    let mut places = Places::new(folder);
-    let targets = targets(client, &links, &mut places).await?;
+    let targets = targets(client, &links, &mut Places::new(folder)).await?;
     fs::create_dir_all(folder).map_err(|error| cannot_write(folder, &error))?;
+    let deleted = extra::settle(folder, &entries, extra_files)?;
+    let mut places = Places::new(folder);
     let keeps_modes = has_programs(&entries);
     let mut missing = Vec::new();
     for file in files {
@@ -77,7 +108,7 @@ pub(crate) async fn pull_package(
     progress.finish_and_clear();
     // Once all files have their places: so none is written through a link of the package.
     let (made, in_place_of_others) = make_links(&links, &targets, folder, &mut places)?;
-    Ok(Pulled { files: entries.len(), fetched: missing.len() + made, replaced: replaced + in_place_of_others })
+    Ok(Pulled { files: entries.len(), fetched: missing.len() + made, replaced: replaced + in_place_of_others, deleted })
 }
 
 /// Whether a manifest says which files may be run. Those of earlier versions do not, and then modes stay as they are.

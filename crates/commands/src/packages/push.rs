@@ -14,8 +14,8 @@ use super::all_cores::on_all_cores;
 use super::exclusions::Chosen;
 use super::names::shown;
 use super::sending::{Wanted, add};
-use super::warning::{Warning, warnings};
-use super::{entry, folder, kept_until};
+use super::warning::{Warning, refuse_any, warnings};
+use super::{entry, folder, kept_until, private};
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::printer::pagination::all_items;
@@ -61,6 +61,12 @@ pub(crate) struct PushArguments {
     /// Leave out files that the .gitignore files in the folder exclude.
     #[arg(long)]
     gitignore: bool,
+    /// Push the private files that match this pattern, such as .env or .git. Can be given more than once.
+    #[arg(long, value_name = "PATTERN")]
+    include_private: Vec<String>,
+    /// Push the folder even if it has no files.
+    #[arg(long)]
+    allow_empty: bool,
 }
 
 impl PushArguments {
@@ -76,6 +82,8 @@ impl PushArguments {
             provenance: Vec::new(),
             exclude: Vec::new(),
             gitignore: false,
+            include_private: Vec::new(),
+            allow_empty: false,
         }
     }
 }
@@ -129,6 +137,7 @@ pub(crate) async fn push_folder(
     checked.map_err(|rule| Failure::Config { detail: format!("--provenance {rule}") })?;
     let chosen = Chosen { excluded: &arguments.exclude, heeds_gitignore: arguments.gitignore };
     let found = folder::files(&arguments.folder, &chosen)?;
+    check(&found, arguments)?;
     let warnings = warnings(&found);
     warnings.iter().for_each(|warning| printer.remark(warning.text()));
     let files = on_all_cores(found.files, Wanted::of)?;
@@ -154,6 +163,22 @@ pub(crate) async fn push_folder(
         return Err(Failure::Passing { detail });
     }
     Ok(Pushed { package: closed, sent, warnings })
+}
+
+/// Refuses a folder whose package would leak files, or lack some.
+fn check(found: &folder::Folder, arguments: &PushArguments) -> Result<(), Failure> {
+    private::check(found, &arguments.include_private)?;
+    refuse_any(
+        "nothing was pushed, because a package cannot have links that are absolute or lead out of the folder",
+        found.links_out.iter().map(|place| shown(place.strip_prefix(&arguments.folder).unwrap_or(place))),
+        "Replace them with copies, or leave them out with --exclude PATTERN",
+    )?;
+    if found.files.is_empty() && !arguments.allow_empty {
+        let folder = shown(&arguments.folder);
+        let detail = format!("{folder} has no files to push. For an empty package, add --allow-empty");
+        return Err(Failure::Refused { detail });
+    }
+    Ok(())
 }
 
 async fn close(

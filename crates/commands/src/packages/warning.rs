@@ -1,12 +1,10 @@
-//! Warnings about the files of a folder, before they are sent.
+//! Warnings and refusals that name files of a folder.
 
-use std::path::PathBuf;
-
-use plimsoll_client::RelativePath;
 use serde::Serialize;
 
 use super::folder::Folder;
 use super::names::{is_refused_by_windows, shown};
+use crate::failure::Failure;
 
 /// More names than this are counted, and not told.
 const EXAMPLES_MAX: usize = 10;
@@ -42,23 +40,22 @@ impl Warning {
 
 /// What is to be said of a folder.
 pub(super) fn warnings(found: &Folder) -> Vec<Warning> {
-    let private = "these files may be private; leave them out with --exclude or --gitignore, because only an operator can delete a package";
-    let places = |places: &[PathBuf]| places.iter().map(|place| shown(place)).collect::<Vec<_>>();
-    let those =
-        |is_so: fn(&RelativePath) -> bool| found.files.keys().filter(move |path| is_so(path)).map(ToString::to_string);
+    let for_windows = found.files.keys().filter(|path| is_refused_by_windows(path)).map(ToString::to_string);
     let warnings = [
-        Warning::about("left out, because these links lead out of the folder", places(&found.links_out)),
-        Warning::about("left out, because these are not regular files", places(&found.special)),
-        Warning::about("Windows does not support these names, or changes them", those(is_refused_by_windows)),
-        Warning::about(private, those(is_private)),
+        Warning::about("left out, because these are not regular files", found.special.iter().map(|place| shown(place))),
+        Warning::about("Windows does not support these names, or changes them", for_windows),
     ];
     warnings.into_iter().flatten().collect()
 }
 
-/// Whether a file is one that people do not mean to hand on: the history of the folder, or its secrets.
-fn is_private(path: &RelativePath) -> bool {
-    let name = path.as_str().rsplit('/').next().unwrap_or_default();
-    path.as_str().split('/').any(|part| part == ".git") || name == ".env" || name.starts_with(".env.")
+/// Fails if there are any names. `detail` is the reason, and `advice` says what to do.
+pub(super) fn refuse_any(
+    detail: &'static str,
+    names: impl IntoIterator<Item = String>,
+    advice: &str,
+) -> Result<(), Failure> {
+    let refusal = |found: Warning| Failure::Refused { detail: format!("{}. {advice}", found.text()) };
+    Warning::about(detail, names).map(refusal).map_or(Ok(()), Err)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::{Stage, TRACE, Tour, together};
 use crate::dev::order::Condition;
 use crate::failure::Failure;
-use crate::packages::{PushArguments, pull_package, push_folder};
+use crate::packages::{ExtraFiles, PushArguments, pull_package, push_folder};
 use crate::printer::{Format, Printer};
 
 /// How many files the folder has.
@@ -35,7 +35,7 @@ impl Stage<'_> {
 
         self.control.set_condition(first, Condition::Stopped).await?;
         let killed = Instant::now();
-        let files = pull_package(&self.sites[other].client, &digest, &pulled, &silent).await?.files;
+        let files = pull_package(&self.sites[other].client, &digest, &pulled, ExtraFiles::Refuse, &silent).await?.files;
         let after = killed.elapsed().as_millis();
         let (first_region, other) = (self.sites[first].region.clone(), self.sites[other].region.clone());
         let value = json!({

@@ -1,0 +1,80 @@
+//! The files that people do not mean to hand on: the history of a folder, and its secrets.
+
+use std::collections::BTreeSet;
+
+use ignore::gitignore::GitignoreBuilder;
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::folder::Folder;
+use super::warning::refuse_any;
+use crate::failure::Failure;
+
+/// Everything in a folder with such a name is private.
+const FOLDERS: [&str; 4] = [".git", ".hg", ".svn", ".ssh"];
+
+const FILES: [&str; 7] = [".git-credentials", ".netrc", ".pgpass", ".pypirc", "id_ecdsa", "id_ed25519", "id_rsa"];
+
+/// With one of these words in its name, a `.env` file is a template.
+const TEMPLATE_WORDS: [&str; 7] = ["dist", "example", "sample", "schema", "template", "tmpl", "tpl"];
+
+/// Refuses the private files that no pattern of `--include-private` matches.
+pub(super) fn check(found: &Folder, included: &[String]) -> Result<(), Failure> {
+    let invalid = |error: ignore::Error| Failure::Config { detail: format!("--include-private: {error}") };
+    let mut patterns = GitignoreBuilder::new("");
+    for pattern in included {
+        patterns.add_line(None, &pattern.nfc().collect::<String>()).map_err(invalid)?;
+    }
+    let patterns = patterns.build().map_err(invalid)?;
+    let refused = found.files.keys().filter_map(|path| {
+        private_part(path.as_str()).filter(|_| !patterns.matched_path_or_any_parents(path.as_str(), false).is_ignore())
+    });
+    refuse_any(
+        "nothing was pushed, because these files may be private",
+        BTreeSet::from_iter(refused).into_iter().map(str::to_owned),
+        "Leave them out with --exclude PATTERN or --gitignore. If every reader may have them, add --include-private PATTERN",
+    )
+}
+
+/// The private folder that a file is in, or else its whole path if the file itself is private.
+pub(super) fn private_part(path: &str) -> Option<&str> {
+    let mut end = 0;
+    for name in path.split('/') {
+        end += name.len();
+        if FOLDERS.iter().any(|folder| name.eq_ignore_ascii_case(folder)) {
+            return Some(&path[..end]);
+        }
+        end += '/'.len_utf8();
+    }
+    let name = path.rsplit('/').next()?.to_ascii_lowercase();
+    (FILES.contains(&name.as_str()) || is_environment(&name)).then_some(path)
+}
+
+fn is_environment(name: &str) -> bool {
+    let Some(rest) = name.strip_prefix(".env") else { return false };
+    let is_template = rest.split(['.', '-', '_']).any(|word| TEMPLATE_WORDS.contains(&word));
+    !rest.starts_with(char::is_alphanumeric) && !is_template
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_and_histories_are_private_in_any_folder() {
+        for path in [".env", "api/.env.production", ".ENV", ".env~", ".env-local", "sub/.git", "keys/id_rsa", ".netrc"]
+        {
+            assert_eq!(private_part(path), Some(path));
+        }
+        assert_eq!(private_part("größe/.git/objects/ab"), Some("größe/.git"));
+    }
+
+    #[test]
+    fn templates_and_other_hidden_files_are_not_private() {
+        let templates = [".env.example", "api/.env.local.sample", ".env.dist", ".env-template"];
+        let others =
+            [".gitignore", ".github/ci.yml", ".well-known/a", ".nojekyll", ".environment", "id_rsa.pub", "env.js"];
+        for path in templates.into_iter().chain(others) {
+            assert_eq!(private_part(path), None, "{path}");
+        }
+    }
+}
