@@ -4,10 +4,12 @@
 //! The node recognises the repeats and orders by time, so runs may come in any order, or at once.
 //!
 //! 1. [`Timelines`] replays the commits: the changes of each artifact's status, through moves.
+//!    [`ownership()`] tells whether an artifact in the store is from another repository.
 //! 2. [`transitions`] gives each change its id and its time.
 //! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
 //! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
-//! 5. [`moved_refs()`] copies the refs that a document has under its former names, and [`moved_attributes()`] what people have set there.
+//! 5. [`moved_refs()`] copies the refs that a document has under its former names, and [`moved_status()`] and [`moved_attributes()`] what
+//!    people have set there.
 
 mod commits;
 mod former_names;
@@ -16,8 +18,10 @@ mod links;
 mod metadata;
 mod moved_attributes;
 mod moved_refs;
+mod moved_status;
 mod moves;
 mod naming;
+mod ownership;
 mod plan;
 mod stored;
 #[cfg(test)]
@@ -28,10 +32,12 @@ pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
 pub use self::former_names::FormerName;
 pub use self::links::Links;
 pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
-pub use self::moved_attributes::{moved_attributes, status_left_behind};
+pub use self::moved_attributes::moved_attributes;
 pub use self::moved_refs::{MovedRefs, moved_refs};
+pub use self::moved_status::moved_status;
 pub use self::naming::Naming;
-pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
+pub use self::ownership::{Ownership, ownership};
+pub use self::plan::{Cause, Difference, Force, Settlement, settle, statuses_lost_before_clone, transitions};
 pub use self::stored::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };

@@ -4,6 +4,7 @@
 
 mod moves;
 mod origin;
+mod remote;
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use plimsoll_conventions::tracking::{BlobId, FileChange, FileCommit};
 use tokio::sync::mpsc;
 
-pub use self::origin::Origin;
+pub use self::origin::{CiJob, Origin, Standing};
 use crate::command::GitCommand;
 use crate::repository::ScmError;
 
@@ -102,6 +103,15 @@ impl FileLog {
         Ok(!self.git("rev-list").args(options).args([pathspec]).run().await?.is_empty())
     }
 
+    /// The commits of the clone that begin with any of these digits, also those that no branch leads to.
+    ///
+    /// # Errors
+    /// The repository is damaged.
+    pub async fn commits_among(&self, digits: impl IntoIterator<Item = &String>) -> Result<Vec<String>, ScmError> {
+        let asking = self.git("cat-file").args(["--batch-check=%(objectname) %(objecttype)"]).input(digits);
+        Ok(asking.run().await?.lines().filter_map(|line| line.strip_suffix(" commit")).map(str::to_owned).collect())
+    }
+
     /// Calls `each` for each blob, with up to `bytes_max` of its start.
     ///
     /// # Errors
@@ -129,6 +139,11 @@ impl FileLog {
 
     fn git(&self, subcommand: &'static str) -> GitCommand {
         GitCommand::new(subcommand).around(&self.folder)
+    }
+
+    /// `None` if git says no.
+    async fn answer(&self, subcommand: &'static str, arguments: &[&str]) -> Option<String> {
+        self.git(subcommand).args(arguments).run().await.ok().map(|output| output.trim().to_owned())
     }
 
     /// NUL ends each field: the line of a commit, or `:MODE MODE BLOB BLOB LETTER` and then a path.

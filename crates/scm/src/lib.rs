@@ -28,7 +28,7 @@ mod upstream;
 pub use checkout::Checkout;
 pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
-pub use file_log::{FileLog, Origin};
+pub use file_log::{CiJob, FileLog, Origin, Standing};
 pub use local_clone::{LocalClone, clone_at, commit_at};
 pub use location::{check_location, host_of};
 pub use mirror::Git;

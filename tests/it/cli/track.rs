@@ -1,10 +1,12 @@
 //! `plimsoll track`, with real git and a real node.
 
 mod attributes;
+mod branches;
 mod documents;
 mod project;
 mod refusals;
 mod repairs;
+mod repositories;
 mod shown_history;
 mod specs;
 

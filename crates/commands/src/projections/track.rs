@@ -3,6 +3,8 @@
 //! The rules are in [`plimsoll_conventions::tracking`]. Here, [`repository`] reads git, [`store`] asks the node, and [`report`] tells the user.
 
 mod arguments;
+mod ci_job;
+mod foreign;
 mod report;
 mod repository;
 mod store;
@@ -31,17 +33,26 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     report.files(timelines);
     let client = &client.with_ack(arguments.replication.ack);
     let store = Store { client, progress: report.progress(), undone: BTreeSet::new() };
-    let mut run = Run { arguments, repository: &repository, store, stored: BTreeMap::new(), report, new: 0 };
+    let mut run = Run {
+        arguments,
+        repository: &repository,
+        store,
+        stored: BTreeMap::new(),
+        foreign: BTreeSet::new(),
+        report,
+        new: 0,
+    };
+    run.read_and_check_ownership().await?;
     run.post_history().await?;
     run.read_back().await?;
     let differences = run.settle().await?;
+    run.post_moved_statuses().await?;
     run.read_erasures().await?;
     let titles = run.post_titles().await?;
     run.name_unusable_values();
     let attributes = run.post_attributes().await?;
     run.post_moved_attributes().await?;
     run.post_moved_refs().await?;
-    run.name_statuses_left_behind();
     run.name_stale_statuses();
     run.name_leftovers();
     run.report.undone(&run.store.undone);
@@ -51,7 +62,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
         transitions: documents().map(Timeline::count_changes).sum(),
         new: run.new,
         titles,
-        attributes: (!arguments.attributes.is_empty() || !arguments.split.is_empty()).then_some(attributes),
+        attributes: (!arguments.wanted_fields()?.is_empty()).then_some(attributes),
         undone: NonZeroUsize::new(run.store.undone.len()),
         without_status: timelines.without_status.len() + timelines.lost_status.len(),
         skipped: timelines.skipped.len(),
@@ -67,6 +78,8 @@ struct Run<'a> {
     store: Store<'a>,
     /// What was read from the node, by artifact. A dry run adds its transitions here instead of posting them.
     stored: BTreeMap<String, Stored>,
+    /// The ids of templates and of files without a status that are documents of another repository in the store.
+    foreign: BTreeSet<String>,
     report: Report<'a>,
     new: usize,
 }
@@ -89,16 +102,39 @@ impl<'a> Run<'a> {
         ids.into_iter().map(String::as_str).collect()
     }
 
+    /// Reads the store, and refuses to write to the documents of another repository.
+    async fn read_and_check_ownership(&mut self) -> Result<(), Failure> {
+        self.stored = self.store.read(self.all_ids()).await?;
+        if self.arguments.force {
+            return Ok(());
+        }
+        // Only their hidden transitions name commits.
+        let undeleted = self.all_ids().into_iter().filter(|id| self.stored[*id].is_undeleted()).collect();
+        self.read_retirements(undeleted).await?;
+        let foreign = foreign::find(self.repository, &self.stored).await;
+        let mut taken = self.timelines().iter().filter_map(|timeline| foreign.get_key_value(&timeline.artifact));
+        if let Some((id, sign)) = taken.next() {
+            return Err(foreign::refusal(id, sign, taken.count()));
+        }
+        self.foreign = foreign.into_keys().collect();
+        self.forget_foreign();
+        Ok(())
+    }
+
+    /// The documents of another repository get no transition, and no advice to delete them.
+    fn forget_foreign(&mut self) {
+        self.stored.extend(self.foreign.iter().map(|id| (id.clone(), Stored::default())));
+    }
+
     async fn post_history(&mut self) -> Result<(), Failure> {
-        let read_first = if self.arguments.dry_run {
-            self.all_ids()
-        } else {
-            let dependent = self.timelines().iter().filter(|timeline| timeline.depends_on_store());
-            dependent.map(|timeline| timeline.artifact.as_str()).collect()
-        };
-        self.stored = self.store.read(read_first).await?;
         let plan = |timeline: &Timeline| tracking::transitions(timeline, self.stored.get(&timeline.artifact));
-        let transitions: Vec<StatusTransition> = self.timelines().iter().flat_map(plan).collect();
+        let mut transitions: Vec<StatusTransition> = self.timelines().iter().flat_map(plan).collect();
+        let timelines = &self.repository.timelines;
+        let lost = tracking::statuses_lost_before_clone(timelines, &self.stored);
+        for (path, _) in timelines.without_status.iter().filter(|(_, id)| lost.iter().any(|one| one.artifact == **id)) {
+            self.report.lost_status(path);
+        }
+        transitions.extend(lost);
         self.post(&transitions).await
     }
 
@@ -106,6 +142,7 @@ impl<'a> Run<'a> {
     async fn read_back(&mut self) -> Result<(), Failure> {
         if !self.arguments.dry_run {
             self.stored = self.store.read(self.all_ids()).await?;
+            self.forget_foreign();
             self.confirm_stored().await?;
         }
         let links = self.repository.links.as_ref();
@@ -185,8 +222,15 @@ impl<'a> Run<'a> {
         transitions.retain(|transition| !self.store.is_undone(&transition.artifact, &transition.id));
         for transition in &transitions {
             self.report.new_title(transition);
+            self.remember(transition);
         }
         Ok(transitions.len())
+    }
+
+    /// A value that this run has posted may have displaced one that was set by hand, which a later step then copies.
+    fn remember(&mut self, posted: &MetadataTransition) {
+        let history = &mut self.stored.entry(posted.artifact.clone()).or_default().visible.metadata;
+        history.insert(history.partition_point(|other| other.time > posted.time), posted.clone());
     }
 
     fn name_unusable_values(&mut self) {
@@ -213,7 +257,7 @@ impl<'a> Run<'a> {
         self.post_each_attribute(transitions, Report::new_attributes).await
     }
 
-    /// Gives moved documents the attributes that people have set under their former names.
+    /// Gives moved documents the titles and attributes that people have set under their former names.
     async fn post_moved_attributes(&mut self) -> Result<(), Failure> {
         let line = &self.repository.line;
         let lacks_some = |timeline: &&Timeline| !tracking::moved_attributes(timeline, &self.stored, line).is_empty();
@@ -248,6 +292,7 @@ impl<'a> Run<'a> {
                 if !self.store.is_undone(&accepted.artifact, &accepted.id) {
                     changed += accepted.attributes.len();
                     tell(&mut self.report, &accepted);
+                    self.remember(&accepted);
                 }
             }
         };
@@ -294,19 +339,21 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Statuses come from git, so one that was set by hand does not follow a move.
-    fn name_statuses_left_behind(&mut self) {
-        for timeline in self.timelines().iter().filter(|timeline| !timeline.is_gone()) {
-            if let Some(status) = tracking::status_left_behind(timeline, &self.stored) {
-                self.report.status_left_behind(&timeline.artifact, status);
-            }
+    /// Gives moved documents the statuses that people have set under their former names.
+    async fn post_moved_statuses(&mut self) -> Result<(), Failure> {
+        let copy = |timeline| tracking::moved_status(timeline, &self.stored, &self.repository.line);
+        let copies: Vec<StatusTransition> = self.timelines().iter().filter_map(copy).collect();
+        self.post(&copies).await?;
+        for copy in copies.iter().filter(|copy| !self.store.is_undone(&copy.artifact, &copy.id)) {
+            self.report.moved_status(copy);
         }
+        Ok(())
     }
 
     /// Names the files in which this run finds no status, although an earlier run has posted one.
     fn name_stale_statuses(&mut self) {
         let Timelines { without_status, gone_without_status, .. } = &self.repository.timelines;
-        let is_stale = |id: &str| self.stored[id].is_tracked() && !self.stored[id].is_removed();
+        let is_stale = |id: &str| self.stored[id].is_tracked() && !self.stored[id].is_removed_or_unknown();
         for (path, _) in without_status.iter().filter(|(_, id)| is_stale(id)) {
             self.report.lost_status(path);
         }

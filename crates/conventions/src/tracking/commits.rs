@@ -47,7 +47,7 @@ impl Line {
     }
 
     /// The commit that begins with these digits.
-    pub(super) fn find(&self, digits: &str) -> Option<&str> {
+    pub fn find(&self, digits: &str) -> Option<&str> {
         let commit = self.commits.get(self.commits.partition_point(|commit| commit.as_str() < digits))?;
         commit.starts_with(digits).then_some(commit)
     }

@@ -15,6 +15,9 @@ use super::stored::StatusTransition;
 /// Enough for a reader of a history to find the commit.
 const COMMIT_DIGITS: usize = 12;
 
+/// The copy of a status that was set by hand must count as another writer's, so it has none of the prefixes of `command_ids`.
+pub(super) const MOVED_STATUS_PREFIX: &str = "moved-status-";
+
 /// 128 bits.
 const DIGEST_DIGITS: usize = 32;
 
@@ -74,6 +77,14 @@ pub(super) fn of_moved_mark(artifact: &str, key: &RefKey, mark: RefMark, time: U
 
 pub(super) fn of_moved_attribute(artifact: &str, name: &str, value: &Value, time: UnixNanos) -> String {
     format!("{MOVED_REF_PREFIX}{}", digest(&[artifact, name, &value.to_string(), &time.to_text()]))
+}
+
+pub(super) fn of_moved_title(artifact: &str, title: &Value, time: UnixNanos) -> String {
+    format!("{MOVED_REF_PREFIX}{}", digest(&[artifact, &title.to_string(), &time.to_text()]))
+}
+
+pub(super) fn of_moved_status(artifact: &str, status: &str, time: UnixNanos) -> String {
+    format!("{MOVED_STATUS_PREFIX}{}", digest(&[artifact, status, &time.to_text()]))
 }
 
 /// The winner counts, because the copy repeats its status.

@@ -51,7 +51,7 @@ impl Links {
     /// For the remote of a clone, without its credentials. `None` if its host does not tell the kind of forge.
     pub fn at_forge(remote: &str, branch: Option<&str>) -> Option<Self> {
         let (origin, path) = web_address(remote)?;
-        let (_, pages) = FORGES.iter().find(|(name, _)| origin.contains(name))?;
+        let pages = pages_at(&origin)?;
         let repository = format!("{origin}/{path}/");
         Some(match branch {
             Some(branch) => Self {
@@ -65,16 +65,14 @@ impl Links {
         })
     }
 
-    /// For a clone that does not know the default branch. It leaves the links to other branches alone.
-    #[must_use]
-    pub fn replacing_only_its_branch(self) -> Self {
-        let start = self.template.trim_end_matches(PATH).to_owned();
-        Self { replaces: Replaces::Below(start), ..self }
-    }
-
     /// `None` if it would be too long.
     pub(super) fn url_of(&self, path: &[u8]) -> Option<DocumentUrl> {
         DocumentUrl::parse(self.template.replace(PATH, &percent_encode(path, ENCODED).to_string())).ok()
+    }
+
+    /// Whether the template gives such URLs.
+    pub(super) fn could_give(&self, url: &str) -> bool {
+        self.template.split(PATH).next().is_some_and(|start| url.starts_with(start))
     }
 
     pub(super) fn may_replace(&self, url: &str) -> bool {
@@ -84,6 +82,27 @@ impl Links {
             Replaces::Nothing => false,
         }
     }
+}
+
+fn pages_at(origin: &str) -> Option<&'static str> {
+    FORGES.iter().find(|(name, _)| origin.contains(name)).map(|(_, pages)| *pages)
+}
+
+/// Whether a link leads to a file in the repository of a remote. `None` if the two addresses do not tell.
+pub(super) fn is_in_repository(link: &str, remote: &str) -> Option<bool> {
+    let (link, remote) = (link.to_lowercase(), remote.to_lowercase());
+    let ((link_origin, file), (origin, repository)) = (web_address(&link)?, web_address(&remote)?);
+    let pages = pages_at(&origin).and(pages_at(&link_origin))?.trim_end_matches("/branch");
+    if !file.contains(&format!("/{pages}/")) {
+        return None;
+    }
+    let host = |origin: &str| origin.split(':').nth(1).map(str::to_owned);
+    if host(&link_origin) == host(&origin) && file.starts_with(&format!("{repository}/{pages}/")) {
+        return Some(true);
+    }
+    // One forge can have several host names, and its pages can be below a folder that its ssh addresses lack.
+    let owner_and_name = repository.rmatch_indices('/').nth(1).map_or(repository, |(at, _)| &repository[at + 1..]);
+    (!format!("/{file}").contains(&format!("/{owner_and_name}/{pages}/"))).then_some(false)
 }
 
 /// Scheme and host of a remote's pages, and the path of the repository there.
@@ -147,12 +166,25 @@ mod tests {
     }
 
     #[test]
-    fn a_branch_that_may_be_a_side_branch_replaces_only_its_own_links() {
-        let links = Links::at_forge("https://github.com/a/b", Some("wip")).unwrap();
-        let (of_main, of_wip) = ("https://github.com/a/b/blob/main/1.md", "https://github.com/a/b/blob/wip/1.txt");
-        assert!(links.may_replace(of_main));
-        let links = links.replacing_only_its_branch();
-        assert!(!links.may_replace(of_main) && links.may_replace(of_wip));
+    fn a_link_names_one_repository_however_its_remote_is_spelled() {
+        let link = "https://github.com/Acme/web/blob/main/adr/1.md";
+        for (remote, expected) in [
+            ("git@github.com:acme/Web.git", Some(true)),
+            ("ssh://git@ssh.github.com:443/acme/web", Some(true)),
+            ("http://ci:secret@github.com/acme/web.git/", Some(true)),
+            ("https://github.com/acme/web-shop", Some(false)),
+            ("https://github.com/fork/web", Some(false)),
+            ("https://github.com/my-acme/web", Some(false)),
+            ("https://gitlab.com/acme/api", Some(false)),
+            ("https://github.internal/acme/web", None),
+            ("https://cache.example/mirrors/17", None),
+            ("/srv/web", None),
+        ] {
+            assert_eq!(is_in_repository(link, remote), expected, "{remote}");
+        }
+        let below_a_folder = "https://gitlab.example/git/acme/web/-/blob/main/1.md";
+        assert_eq!(is_in_repository(below_a_folder, "git@gitlab.example:acme/web"), None);
+        assert_eq!(is_in_repository("https://acme.github.io/web/1.md", "git@github.com:acme/web"), None);
     }
 
     #[test]

@@ -106,15 +106,14 @@ pub fn attribute_transitions(
     };
     let mut by_place: BTreeMap<(UnixNanos, &str), BTreeMap<String, Value>> = BTreeMap::new();
     for (name, Attribute { reading, changed_by, was_present, .. }) in &file.attributes {
-        let Ok(value) = reading else { continue };
         let contest = Contest { edit: changed_by, stored, line, force };
         let register = Register::Attribute(name.as_str());
-        // A field that the file has never had does not remove the value of another writer.
+        // A field that the file has never had, or that cannot be posted, does not remove the value of another writer.
         let is_tracked = contest.origin(register).is_some_and(|origin| command_ids::is_of_track(&origin.id));
-        if !was_present && !is_tracked {
+        if (!was_present || reading.is_err()) && !is_tracked {
             continue;
         }
-        let value = value.as_ref().map_or(Value::Null, AttributeValue::to_json);
+        let value = reading.iter().flatten().next().map_or(Value::Null, AttributeValue::to_json);
         if let Some(time) = contest.time_to_win(&value, register, changed_by) {
             by_place.entry((time, &changed_by.revision.commit)).or_default().insert(name.to_string(), value);
         }
@@ -130,7 +129,7 @@ pub fn attribute_transitions(
 /// title, URL or attribute that is missing.
 pub fn needs_hidden_history(timeline: &Timeline, stored: &Stored, links: Option<&Links>) -> bool {
     let Some(oldest) = stored.visible.statuses.last() else { return false };
-    if stored.visible.statuses.iter().any(|transition| command_ids::is_of_undelete(&transition.id)) {
+    if stored.is_undeleted() {
         return true;
     }
     let lacks = |register: Register<'_>| register.latest(&stored.visible).is_none();

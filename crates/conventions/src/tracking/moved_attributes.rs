@@ -1,4 +1,4 @@
-//! Copies the attributes that people have set from the former names of a moved document to its present one.
+//! Copies the title and the attributes that people have set from the former names of a moved document to its present one.
 //!
 //! A copy has the time of its original, so it loses to what was set under the present name later.
 
@@ -6,93 +6,96 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use plimsoll_domain::command_ids;
-use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::Value;
 
 use super::commits::Line;
-use super::former_names::FormerName;
 use super::ids;
 use super::moved_refs::{hidden_after_move, takeover_after_checkout};
 use super::plan::NANOSECOND;
-use super::stored::{MetadataTransition, Stored};
+use super::stored::{History, MetadataTransition, Stored};
 use super::timeline::{Attribute, File, Timeline};
 
 /// The dates of commits have whole seconds.
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 
-/// One transition's value for one attribute.
-#[derive(Clone, Copy)]
-struct Write<'a> {
-    value: &'a Value,
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Key<'a> {
+    Title,
+    Attribute(&'a str),
+}
+
+/// One transition's value for one key.
+struct Write {
+    value: Value,
     time: UnixNanos,
     is_of_track: bool,
 }
 
-/// The writes to each attribute, the latest first.
-type Writes<'a> = BTreeMap<&'a str, Vec<Write<'a>>>;
+/// The writes to each key, the latest first.
+type Writes<'a> = BTreeMap<Key<'a>, Vec<Write>>;
 
 /// `store` has the artifact and its former names.
 pub fn moved_attributes(timeline: &Timeline, store: &BTreeMap<String, Stored>, line: &Line) -> Vec<MetadataTransition> {
     let stored = store.get(&timeline.artifact).filter(|stored| stored.winner().is_some());
     let (Some(stored), Some(last_name)) = (stored, timeline.former_names.first()) else { return Vec::new() };
-    let of_name = |name| Some(transitions_of_document(name, store.get(&name.artifact)?, line));
-    let former = writes_in(timeline.former_names.iter().filter_map(of_name).flatten());
+    let former = transitions_of_document(timeline, store, line, |history| &history.metadata, |one| one.time);
+    let former = writes_in(former.into_iter());
     let present = writes_in(stored.visible.metadata.iter());
     let mut copies = Vec::new();
-    for (name, writes) in former {
-        let standing = present.get(name).map(|writes| writes[0]);
+    for (key, writes) in former {
+        let standing = present.get(&key).map(|writes| &writes[0]);
         let Some(original) = latest_change(&writes) else { continue };
-        let is_newer_than_file = match timeline.file.as_ref().and_then(|file| field_in(file, name)) {
+        let is_newer_than_file = match timeline.file.as_ref().and_then(|file| field_in(file, key)) {
             Some(field) => field.written_at < Some(original.time),
-            // Only another run reads this field.
+            // It is the title, or only another run reads this field.
             None => standing.is_none_or(|standing| is_posted_anew(standing, &writes, last_name.left_at)),
         };
         let time = time_of_copy(original, standing, is_newer_than_file);
         let Some(time) = time.and_then(|time| after_deletion(time, stored, last_name.left_at)) else { continue };
-        let value = original.value;
-        copies.push(MetadataTransition {
-            artifact: timeline.artifact.clone(),
-            id: ids::of_moved_attribute(&timeline.artifact, name, value, time),
-            attributes: BTreeMap::from([(name.to_owned(), value.clone())]),
-            time,
-            ..MetadataTransition::default()
-        });
+        copies.push(copy(&timeline.artifact, key, &original.value, time));
     }
     copies
 }
 
-/// The status that someone has given the document under its last name, if the document would still have it without the move.
-pub fn status_left_behind<'a>(timeline: &Timeline, store: &'a BTreeMap<String, Stored>) -> Option<&'a str> {
-    let winner = store.get(&timeline.artifact)?.winner()?;
-    let name = timeline.former_names.first().filter(|name| name.until.is_none())?;
-    let statuses = &store.get(&name.artifact)?.visible.statuses;
-    let last = statuses.iter().find(|transition| transition.status != REMOVED)?;
-    (!last.is_tracked() && last.time > winner.time && last.status != winner.status).then_some(&last.status)
+fn copy(artifact: &str, key: Key<'_>, value: &Value, time: UnixNanos) -> MetadataTransition {
+    let empty = MetadataTransition { artifact: artifact.to_owned(), time, ..MetadataTransition::default() };
+    match key {
+        Key::Title => MetadataTransition {
+            id: ids::of_moved_title(artifact, value, time),
+            title: value.as_str().map(str::to_owned),
+            ..empty
+        },
+        Key::Attribute(name) => MetadataTransition {
+            id: ids::of_moved_attribute(artifact, name, value, time),
+            attributes: BTreeMap::from([(name.to_owned(), value.clone())]),
+            ..empty
+        },
+    }
 }
 
 /// `track` posts each field anew after a move. That is no change, unless the value in the file has changed too.
-fn latest_change<'a>(writes: &[Write<'a>]) -> Option<Write<'a>> {
-    let is_change = |(index, write): &(usize, &Write<'_>)| {
+fn latest_change(writes: &[Write]) -> Option<&Write> {
+    let is_change = |(index, write): &(usize, &Write)| {
         let before = writes[index + 1..].iter().find(|earlier| earlier.is_of_track);
         !write.is_of_track || before.is_none_or(|before| before.value != write.value)
     };
-    writes.iter().enumerate().find(is_change).map(|(_, write)| *write)
+    writes.iter().enumerate().find(is_change).map(|(_, write)| write)
 }
 
-fn field_in<'a>(file: &'a File, name: &str) -> Option<&'a Attribute> {
-    file.attributes.iter().find(|(other, _)| other.as_str() == name).map(|(_, field)| field)
+fn field_in<'a>(file: &'a File, key: Key<'_>) -> Option<&'a Attribute> {
+    file.attributes.iter().find(|(name, _)| Key::Attribute(name.as_str()) == key).map(|(_, field)| field)
 }
 
 /// Whether a write only repeats, at the time of the move, what `track` had posted under a former name.
-fn is_posted_anew(write: Write<'_>, former: &[Write<'_>], moved_at: UnixNanos) -> bool {
+fn is_posted_anew(write: &Write, former: &[Write], moved_at: UnixNanos) -> bool {
     let in_file_before = former.iter().find(|write| write.is_of_track);
     write.time < moved_at.after(SECOND) && in_file_before.is_none_or(|before| before.value == write.value)
 }
 
 /// `None` if `original` is not to be copied. `standing` is the latest write under the present name.
-fn time_of_copy(original: Write<'_>, standing: Option<Write<'_>>, is_newer_than_file: bool) -> Option<UnixNanos> {
-    if original.is_of_track || original.value == standing.map_or(&Value::Null, |standing| standing.value) {
+fn time_of_copy(original: &Write, standing: Option<&Write>, is_newer_than_file: bool) -> Option<UnixNanos> {
+    if original.is_of_track || original.value == *standing.map_or(&Value::Null, |standing| &standing.value) {
         return None;
     }
     match standing {
@@ -113,19 +116,31 @@ fn after_deletion(time: UnixNanos, stored: &Stored, moved_at: UnixNanos) -> Opti
     }
 }
 
-/// The transitions from the time when the name was this document's.
-fn transitions_of_document<'a>(name: &FormerName, former: &'a Stored, line: &Line) -> Vec<&'a MetadataTransition> {
-    let until = name.until.or_else(|| takeover_after_checkout(name, former, line));
-    let hidden = hidden_after_move(former, name).into_iter().flat_map(|hidden| &hidden.metadata);
-    let is_own = |time| name.from.is_none_or(|from| from <= time) && until.is_none_or(|until| time < until);
-    former.visible.metadata.iter().chain(hidden).filter(|transition| is_own(transition.time)).collect()
+/// The transitions of one kind under all former names, from the time when each name was this document's.
+pub(super) fn transitions_of_document<'a, Transition>(
+    timeline: &Timeline,
+    store: &'a BTreeMap<String, Stored>,
+    line: &Line,
+    kind: fn(&History) -> &Vec<Transition>,
+    time_of: fn(&Transition) -> UnixNanos,
+) -> Vec<&'a Transition> {
+    let mut transitions = Vec::new();
+    for name in &timeline.former_names {
+        let Some(former) = store.get(&name.artifact) else { continue };
+        let until = name.until.or_else(|| takeover_after_checkout(name, former, line));
+        let is_own = |time| name.from.is_none_or(|from| from <= time) && until.is_none_or(|until| time < until);
+        let histories = [&former.visible].into_iter().chain(hidden_after_move(former, name));
+        transitions.extend(histories.flat_map(kind).filter(|transition| is_own(time_of(transition))));
+    }
+    transitions
 }
 
 fn writes_in<'a>(transitions: impl Iterator<Item = &'a MetadataTransition>) -> Writes<'a> {
     let mut writes = Writes::new();
-    for MetadataTransition { id, attributes, time, .. } in transitions {
-        for (name, value) in attributes {
-            writes.entry(name).or_default().push(Write {
+    for MetadataTransition { id, title, attributes, time, .. } in transitions {
+        let title = title.as_deref().map(|title| (Key::Title, Value::from(title)));
+        for (key, value) in attributes.iter().map(|(name, value)| (Key::Attribute(name), value.clone())).chain(title) {
+            writes.entry(key).or_default().push(Write {
                 value,
                 time: *time,
                 is_of_track: command_ids::is_of_track(id),

@@ -3,12 +3,13 @@
 use plimsoll_domain::command_ids;
 use plimsoll_domain::timestamp::UnixNanos;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::commits::Line;
 use super::ids::{self, Reason};
 use super::stored::{StatusTransition, Stored};
-use super::timeline::{Change, Date, Timeline};
+use super::timeline::{Change, Date, Timeline, Timelines, UNKNOWN};
 
 pub(super) const NANOSECOND: Duration = Duration::from_nanos(1);
 
@@ -44,7 +45,7 @@ pub enum Cause {
     OtherWriter(StatusTransition),
 }
 
-/// The transitions to post, in order. `stored` is needed if the timeline [depends on it](Timeline::depends_on_store).
+/// The transitions to post, in order. Without `stored`, none is left out for what the node has.
 pub fn transitions(timeline: &Timeline, stored: Option<&Stored>) -> Vec<StatusTransition> {
     if stored.is_some_and(|stored| is_left_alone(timeline, stored)) {
         return Vec::new();
@@ -79,6 +80,18 @@ pub fn transitions(timeline: &Timeline, stored: Option<&Stored>) -> Vec<StatusTr
         transitions.retain(|transition| transition.id == last);
     }
     transitions
+}
+
+/// A shallow clone does not see that a file once had a status, but the store does. `store` has the files without a status.
+pub fn statuses_lost_before_clone(timelines: &Timelines, store: &BTreeMap<String, Stored>) -> Vec<StatusTransition> {
+    let Some(revision) = &timelines.cut_off else { return Vec::new() };
+    let lost = |artifact: &String| {
+        let stored = store.get(artifact).filter(|stored| stored.is_tracked() && !stored.is_removed())?;
+        let id = ids::of_status(artifact, &revision.commit, UNKNOWN, Reason::Change);
+        let (artifact, status) = (artifact.clone(), UNKNOWN.to_owned());
+        Some(StatusTransition { artifact, id, status, time: revision.time() }).filter(|first| is_news(first, stored))
+    };
+    timelines.without_status.values().filter_map(lost).collect()
 }
 
 /// A former name does not become an artifact, and a deleted file does not bring back a retired one.

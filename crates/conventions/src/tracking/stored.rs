@@ -7,6 +7,9 @@ use plimsoll_domain::projection::{Field, REMOVED, RefKey, RefMark, Resolution};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::Value;
 
+use super::ids::MOVED_STATUS_PREFIX;
+use super::timeline::UNKNOWN;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StatusTransition {
     pub artifact: String,
@@ -115,6 +118,15 @@ impl Stored {
         self.winner().is_some_and(|winner| winner.status == REMOVED)
     }
 
+    /// Whether the status says that the file is gone, or has lost its status.
+    pub fn is_removed_or_unknown(&self) -> bool {
+        self.winner().is_some_and(|winner| [REMOVED, UNKNOWN].contains(&winner.status.as_str()))
+    }
+
+    pub fn is_undeleted(&self) -> bool {
+        self.visible.statuses.iter().any(|transition| command_ids::is_of_undelete(&transition.id))
+    }
+
     pub fn has_pending_ref(&self) -> bool {
         fold_refs(&self.visible.refs).values().any(Option::is_none)
     }
@@ -126,7 +138,9 @@ impl Stored {
     /// The visible transitions that `track` has posted.
     pub fn own(&self) -> History {
         let mut own = self.visible.clone();
-        own.statuses.retain(|transition| command_ids::is_of_track(&transition.id));
+        own.statuses.retain(|transition| {
+            command_ids::is_of_track(&transition.id) || transition.id.starts_with(MOVED_STATUS_PREFIX)
+        });
         own.metadata.retain(|transition| {
             command_ids::is_of_track(&transition.id) || command_ids::is_of_moved_ref(&transition.id)
         });

@@ -280,7 +280,15 @@ fn a_file_that_exists_is_never_left_removed() {
     let run = whole(&[(1, "a=draft"), (2, "a-"), (3, "a= b=")]);
     let Timelines { lost_status, without_status, .. } = run.timelines();
     assert_eq!([lost_status, without_status.into_keys().collect()], [["a.md"], ["b.md"]]);
-    assert_eq!(Store::after(&[run]).shown(), "a=draft@3");
+    assert_eq!(Store::after(&[run]).shown(), "a=unknown@3");
+}
+
+#[test]
+fn a_lost_status_is_unknown_until_it_comes_back_whatever_the_order_of_the_runs() {
+    let steps = [(1, "a=final"), (2, "a="), (3, "a=final")];
+    assert_eq!(Store::after(&[whole(&steps[..1]), whole(&steps[..2])]).shown(), "a=unknown@2");
+    assert_eq!(Store::after(&[whole(&steps[..2]), whole(&steps)]).shown(), "a=final@3");
+    assert_eq!(Store::after(&[whole(&steps), whole(&steps[..2])]).shown(), "a=final@3");
 }
 
 #[test]

@@ -13,6 +13,9 @@ use super::moves::{Versions, moves_of};
 use super::naming::Naming;
 use crate::documents::{Document, Format, Reading, title_at};
 
+/// The status of a document that had one, and has none now.
+pub(super) const UNKNOWN: &str = "unknown";
+
 /// What each version of a file says.
 pub type Documents = BTreeMap<(BlobId, Format), Document>;
 
@@ -31,6 +34,8 @@ pub struct Timelines {
     pub lost_status: Vec<String>,
     /// The files of the newest commit that cannot be artifacts.
     pub skipped: Vec<Skipped>,
+    /// The first commit of a shallow clone.
+    pub(super) cut_off: Option<Revision>,
 }
 
 /// The statuses that one artifact has had.
@@ -173,11 +178,6 @@ impl Timeline {
         attributes.map(|(name, attribute)| (name, &attribute.reading))
     }
 
-    /// Whether the transitions to post depend on what the node has.
-    pub const fn depends_on_store(&self) -> bool {
-        self.is_shallow || self.is_former_name || self.is_gone()
-    }
-
     pub(super) fn last(&self) -> &Change {
         self.changes.last().expect("a timeline has a change")
     }
@@ -195,6 +195,7 @@ impl Timelines {
             versions: Versions::new(),
             moves: MoveLog::default(),
         };
+        let mut timelines = Self::default();
         let mut last_past = UnixNanos::default();
         for commit in commits {
             let time = UnixNanos::default().after(Duration::from_secs(commit.committed_at_s));
@@ -204,9 +205,12 @@ impl Timelines {
             } else {
                 Date::Future { after: last_past }
             };
-            replay.apply(commit, &Revision { commit: commit.id.clone(), date, is_cut_off: commit.is_cut_off });
+            let revision = Revision { commit: commit.id.clone(), date, is_cut_off: commit.is_cut_off };
+            replay.apply(commit, &revision);
+            if revision.is_cut_off {
+                timelines.cut_off = Some(revision);
+            }
         }
-        let mut timelines = Self::default();
         for (name, files) in replay.names {
             match name {
                 Name::Document(stem) => {
@@ -391,7 +395,7 @@ impl Files<'_> {
         }
     }
 
-    /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
+    /// Returns the status that the artifact should have, or `None` if it has never had one.
     fn note_file(&mut self, path: &[u8], document: Document, revision: &Revision) -> Option<String> {
         let Document { mut status, has_default_status, title, is_index, attributes: readings, .. } = document;
         let title = title_at(path, title);
@@ -412,7 +416,6 @@ impl Files<'_> {
         }
         let edit = Edit::after(self.last_version().map(File::named_by), revision);
         let before = self.file.as_ref();
-        let is_back = before.is_none();
         let same_path = before.filter(|before| before.path == path);
         let same_title = before.filter(|before| before.title == title);
         self.file = Some(File {
@@ -431,11 +434,7 @@ impl Files<'_> {
                 }
                 Some(status.into())
             }
-            // A file that exists is not removed.
-            None if is_back => {
-                self.changes.iter().rfind(|change| change.status != REMOVED).map(|change| change.status.clone())
-            }
-            None => None,
+            None => self.changes.last().map(|_| UNKNOWN.to_owned()),
         }
     }
 

@@ -1,61 +1,161 @@
-//! Where a clone is from, and how the commit that is read stands to the default branch there.
+//! Where a clone is from, and whether the commit that is read is on the default branch there.
+//!
+//! The checkout of a CI job is often detached, and lacks `origin/HEAD` or even `origin/main`. So the name of the default branch comes from
+//! the first of these that has it: the job, `origin/HEAD`, the remote itself, and the usual names.
 
 use super::FileLog;
 
-/// What a clone knows about its remote. The default is a repository without one.
-#[derive(Debug, Default)]
+/// The names of default branches, the likeliest first.
+const USUAL_NAMES: [&str; 4] = ["main", "master", "trunk", "develop"];
+
+/// What a CI system says about the job that is running.
+#[derive(Debug)]
+pub struct CiJob {
+    pub commit: String,
+    /// The branch that has the commit. `None` for a pull request or a tag.
+    pub branch: Option<String>,
+    pub default_branch: Option<String>,
+}
+
+/// What a clone knows about its remote.
+#[derive(Debug)]
 pub struct Origin {
     /// As it is configured, so perhaps with credentials.
     pub url: Option<String>,
     /// The branch at the remote that the files are on, as far as the clone can tell.
     pub branch: Option<String>,
-    /// Whether that may be a side branch: the clone does not know the default branch, and the user has named none.
-    pub is_branch_guessed: bool,
-    /// The remote's default branch, if `HEAD` is not part of it: it is on another branch that is not merged, or has diverged.
-    pub differs_from: Option<String>,
+    pub standing: Standing,
+}
+
+/// How the commit that is read stands to the default branch.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// It is on the first-parent line of the default branch, or the user has named it.
+    Meant,
+    /// It is not on this default branch, such as `origin/main`.
+    Off(String),
+    /// Nothing tells which branch is the default one.
+    Unknown,
 }
 
 impl FileLog {
     /// `revision` is what the user has named in place of `HEAD`, if anything.
-    pub async fn origin(&self, revision: Option<&str>) -> Origin {
-        let remotes = self.answer("remote", &[]).await.unwrap_or_default();
-        let remote = remotes.lines().find(|name| *name == "origin").or_else(|| remotes.lines().next());
-        let Some(remote) = remote else { return Origin::default() };
-        let url = self.answer("config", &["--get", &format!("remote.{remote}.url")]).await;
-        let at_remote = format!("refs/remotes/{remote}/");
+    pub async fn origin(&self, revision: Option<&str>, job: Option<&CiJob>) -> Origin {
+        // A job can also check out other commits, and other repositories.
+        let job = job.filter(|job| job.commit == self.head);
+        let remote = self.remote().await;
+        let (mut url, mut fetched, mut default) = (None, Vec::new(), job.and_then(|job| job.default_branch.clone()));
+        let at_remote = format!("refs/remotes/{}/", remote.as_deref().unwrap_or("origin"));
         let branch_of = |full: Option<String>| {
             let full = full?;
             full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix(&at_remote)).map(str::to_owned)
         };
+        if let Some(remote) = &remote {
+            url = self.answer("config", &["--get", &format!("remote.{remote}.url")]).await;
+            fetched = self.branches(&at_remote).await;
+            default = default.or(branch_of(self.answer("symbolic-ref", &["-q", &format!("{at_remote}HEAD")]).await));
+        }
         let naming = ["--symbolic-full-name", "--verify", "--quiet", "--end-of-options", revision.unwrap_or("HEAD")];
         let named = branch_of(self.answer("rev-parse", &naming).await);
-        let default_ref = self.answer("symbolic-ref", &["--quiet", &format!("{at_remote}HEAD")]).await;
-        let Some((default_ref, default)) = default_ref.clone().zip(branch_of(default_ref)) else {
-            let fetched = self.answer("for-each-ref", &["--format=%(refname)", &at_remote]).await.unwrap_or_default();
-            // Without any branch of the remote, as in a bare clone, there is nothing to tell an unpushed branch by.
-            let may_be_pushed =
-                |name: &String| fetched.is_empty() || fetched.lines().any(|full| full == format!("{at_remote}{name}"));
-            let branch = if revision.is_some() { named } else { named.filter(may_be_pushed) };
-            return Origin { url, branch, is_branch_guessed: revision.is_none(), differs_from: None };
-        };
-        if revision.is_some() {
-            return Origin { url, branch: named.or(Some(default)), is_branch_guessed: false, differs_from: None };
+        // In a bare repository, HEAD names the default branch.
+        if revision.is_some() || self.answer("rev-parse", &["--is-bare-repository"]).await.as_deref() == Some("true") {
+            return Origin { url, branch: named.or(default), standing: Standing::Meant };
         }
-        let is_merged = self.is_ancestor(&self.head, &default_ref).await;
-        let may_be_ahead = named.is_none_or(|named| named == default);
-        // A shallow clone may lack the commits between the two.
-        let is_part =
-            is_merged || (may_be_ahead && (self.is_shallow || self.is_ancestor(&default_ref, &self.head).await));
-        let differs_from = (!is_part).then(|| format!("{remote}/{default}"));
-        Origin { url, branch: Some(default), is_branch_guessed: false, differs_from }
+        let local = self.branches("refs/heads/").await;
+        let clone = Branches { log: self, of_job: job.and_then(|job| job.branch.as_deref()) };
+        let has_fetched = self.answer("rev-parse", &["--verify", "--quiet", "FETCH_HEAD"]).await.is_some();
+        // A remote that was added, but never fetched or pushed to, says nothing about the local branches.
+        let (branch, standing) = match remote.filter(|_| has_fetched || !fetched.is_empty() || local.is_empty()) {
+            Some(remote) => match clone.at_remote(&remote, default, &fetched, named.as_deref()).await {
+                (None, _) if fetched.is_empty() && clone.usual_among(&local).is_some() => {
+                    clone.here(None, &local).await
+                }
+                found => found,
+            },
+            None => clone.here(default, &local).await,
+        };
+        Origin { url, branch: branch.or(named), standing }
     }
 
-    async fn is_ancestor(&self, older: &str, newer: &str) -> bool {
-        self.answer("merge-base", &["--is-ancestor", older, newer]).await.is_some()
+    pub(super) async fn remote(&self) -> Option<String> {
+        let remotes = self.answer("remote", &[]).await?;
+        remotes.lines().find(|name| *name == "origin").or_else(|| remotes.lines().next()).map(str::to_owned)
     }
 
-    /// `None` if git says no.
-    async fn answer(&self, subcommand: &'static str, arguments: &[&str]) -> Option<String> {
-        self.git(subcommand).args(arguments).run().await.ok().map(|output| output.trim().to_owned())
+    /// The names of the refs that begin with `prefix`, without it.
+    async fn branches(&self, prefix: &str) -> Vec<String> {
+        let listed = self.answer("for-each-ref", &["--format=%(refname)", prefix]).await.unwrap_or_default();
+        listed.lines().filter_map(|full| full.strip_prefix(prefix)).map(str::to_owned).collect()
+    }
+
+    /// Whether the commit that is read is on the first-parent line of `tip`. `None` if the clone lacks `tip`.
+    async fn is_on_line_of(&self, tip: &str) -> Option<bool> {
+        // The walk stops at the parents of the commit.
+        let line =
+            self.answer("rev-list", &["--first-parent", tip, "--not", &format!("{}^@", self.head), "--"]).await?;
+        Some(line.lines().any(|commit| commit == self.head))
+    }
+}
+
+/// Finds the default branch. Each method returns its name, and how the commit stands to it.
+struct Branches<'a> {
+    log: &'a FileLog,
+    /// The branch that has the commit, according to the CI job.
+    of_job: Option<&'a str>,
+}
+
+impl Branches<'_> {
+    async fn here(&self, default: Option<String>, local: &[String]) -> (Option<String>, Standing) {
+        if let Some(default) = default.or_else(|| self.usual_among(local)) {
+            let is_on = self.has_commit("refs/heads/", &default).await;
+            return (Some(default.clone()), if is_on { Standing::Meant } else { Standing::Off(default) });
+        }
+        for branch in local {
+            if !self.has_commit("refs/heads/", branch).await {
+                return (None, Standing::Unknown);
+            }
+        }
+        (None, Standing::Meant)
+    }
+
+    /// The remote is asked only if the clone does not prove that the commit is on its default branch.
+    async fn at_remote(
+        &self,
+        remote: &str,
+        default: Option<String>,
+        fetched: &[String],
+        checked_out: Option<&str>,
+    ) -> (Option<String>, Standing) {
+        let prefix = format!("refs/remotes/{remote}/");
+        if let Some(name) = &default
+            && self.has_commit(&prefix, name).await
+        {
+            return (default, Standing::Meant);
+        }
+        let (name, tip) = self.log.head_at(remote).await.unzip();
+        let Some(name) = name.or(default).or_else(|| self.usual_among(fetched)) else {
+            return (None, Standing::Unknown);
+        };
+        let mut is_on = self.has_commit(&prefix, &name).await;
+        if let Some(tip) = tip.filter(|_| !is_on) {
+            is_on = match self.log.is_on_line_of(&tip).await {
+                Some(true) => true,
+                Some(false) if !self.log.is_shallow => false,
+                _ if checked_out.is_some_and(|branch| branch != name) => false,
+                // The branch may have moved on, by commits that the clone lacks.
+                _ => self.log.line_at(remote, &name).await.is_some_and(|line| line.contains(&self.log.head)),
+            };
+        }
+        let standing = if is_on { Standing::Meant } else { Standing::Off(format!("{remote}/{name}")) };
+        (Some(name), standing)
+    }
+
+    async fn has_commit(&self, prefix: &str, branch: &str) -> bool {
+        self.of_job == Some(branch) || self.log.is_on_line_of(&format!("{prefix}{branch}")).await == Some(true)
+    }
+
+    fn usual_among(&self, branches: &[String]) -> Option<String> {
+        let exists = |name: &&str| self.of_job == Some(name) || branches.iter().any(|branch| branch == name);
+        USUAL_NAMES.into_iter().find(exists).map(str::to_owned)
     }
 }

@@ -174,13 +174,16 @@ fn attributes_are_brought_up_to_date_when_a_retired_artifact_comes_back() {
 }
 
 #[test]
-fn unknown_names_and_unusable_values_are_reported_and_change_nothing() {
+fn unknown_names_and_unusable_values_are_reported_and_leave_no_stale_value() {
     let project = tracked_project("owner: ann");
     commit(&project, "owner: {name: bob}\ntags: [api]");
     let done = project.track(&TRACK);
     assert_eq!(remarks(&done, "skipped_attribute", "name"), ["owner"]);
     assert_eq!(remarks(&done, "unknown_attribute", "common"), [r#"["name","owner","tags"]"#]);
-    assert_eq!(stored(&project, "a"), json!({"owner": "ann"}));
+    assert_eq!(stored(&project, "a"), Value::Null);
+    assert_eq!(run(&project.node.url, &["set", "a", "--attribute", "owner=eve"]).code, 0);
+    project.track_all(&TRACK);
+    assert_eq!(stored(&project, "a"), json!({"owner": "eve"}));
     let too_many = Vec::from_iter((0..65).map(|number| format!("n{number}"))).join(",");
     for names in ["owner=ann", "a,,b", &too_many] {
         assert_eq!(project.track(&["*.md", "--attributes", names]).code, 2, "{names}");
@@ -231,16 +234,23 @@ fn the_status_of_a_person_survives_a_repeat_a_link_and_a_shallow_job() {
 }
 
 #[test]
-fn values_that_look_like_lists_are_split_only_on_request() {
+fn values_that_look_like_lists_are_split_unless_the_user_objects() {
     let project = Project::new();
     project.write("b.md", "Status: draft\nLabels: api\n");
     commit(&project, "labels: web (old, new), api");
     assert_eq!(remarks(&project.track(&TRACK), "looks_like_list", "name"), ["labels"]);
-    assert_eq!(stored(&project, "a"), json!({"labels": "web (old, new), api"}));
-    assert_eq!(track(&project, &["--split", "Labels"]), 2);
     assert_eq!(stored(&project, "a"), json!({"labels": ["web (old, new)", "api"]}));
     assert_eq!(stored(&project, "b"), json!({"labels": ["api"]}));
     assert_eq!(project.track(&["*.md", "--split", "labels"]).remarks, "");
+    assert_eq!(track(&project, &["--no-split", "Labels"]), 2);
+    assert_eq!(stored(&project, "a"), json!({"labels": "web (old, new), api"}));
+    assert_eq!(project.track(&["*.md", "--split", "labels", "--no-split", "labels"]).code, 2);
+}
+
+#[test]
+fn a_comma_alone_makes_no_list() {
+    let project = tracked_project("owner: Doe, Jane");
+    assert_eq!(stored(&project, "a"), json!({"owner": "Doe, Jane"}));
 }
 
 #[test]

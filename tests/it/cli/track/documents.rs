@@ -124,25 +124,23 @@ fn the_run_says_which_field_it_reads_and_what_it_does_not_find() {
     assert_eq!([remarks(&rfcs, "field", "field"), remarks(&rfcs, "unmatched", "pathspec")], [["stage"], ["rfc/*.md"]]);
     assert_eq!(remarks(&project.track(&["plans"]), "no_field", "likeliest"), ["phase"]);
     assert_eq!(remarks(&project.track(&["lost.md"]), "lost_status", "path"), ["lost.md"]);
-    assert_eq!(project.statuses(), ["lost=Draft", "rfcs/1=accepted"]);
+    assert_eq!(project.statuses(), ["lost=unknown", "rfcs/1=accepted"]);
 }
 
 #[test]
-fn a_run_on_a_branch_that_is_not_merged_warns_unless_it_names_that_branch() {
+fn a_shallow_job_finds_that_a_status_is_lost_and_that_it_is_back() {
     let project = Project::new();
-    project.commit(&[("a.md", "Draft")]);
-    let clone = project.clone_with("--quiet");
-    let git = |arguments: &[&str]| project.git(&[&["-C", plimsoll_tests::cli::text(&clone)], arguments].concat());
-    let warns = |options: &[&str]| {
-        remarks(&project.track_in(&clone, &[&["a.md"], options].concat()), "other_branch", "default_branch")
-    };
-    git(&["commit", "--allow-empty", "--message", "Not pushed yet"]);
-    assert_eq!(warns(&[]), [""; 0]);
-    git(&["switch", "--create", "idea"]);
-    assert_eq!(warns(&[]), ["origin/main"]);
-    assert_eq!(warns(&["--branch", "idea"]), [""; 0]);
-    git(&["reset", "--hard", "origin/main"]);
-    assert_eq!(warns(&[]), [""; 0]);
+    let job = || project.track_in(&project.clone_with("--depth=1"), &["*.md"]);
+    project.write("never.md", "# Notes\n");
+    project.commit(&[("a.md", "accepted")]);
+    job();
+    project.write("a.md", "# A header that was broken\n");
+    project.commit(&[]);
+    assert_eq!(remarks(&job(), "lost_status", "path"), ["a.md"]);
+    assert_eq!(project.statuses(), ["a=unknown"]);
+    project.commit(&[("a.md", "accepted")]);
+    job();
+    assert_eq!(project.history("a", "status"), ["accepted", "unknown", "accepted"]);
 }
 
 #[test]
@@ -196,19 +194,65 @@ fn a_default_status_is_for_documents_that_have_none() {
     project.write("b.md", "# A header that was broken\n");
     project.commit(&[]);
     assert_eq!(remarks(&project.track(&[".", "--default-status", "proposed"]), "lost_status", "path"), ["b.md"]);
-    assert_eq!(project.history("b", "status"), ["done"]);
+    assert_eq!(project.history("b", "status"), ["done", "unknown"]);
+}
+
+/// `a.md` is a draft about queues, for which a person has set another status and title before the next commit.
+fn project_with_values_set_by_hand() -> Project {
+    let project = Project::new();
+    project.write("a.md", &adr("Queues", "draft"));
+    project.commit(&[]);
+    project.track_all(&["*.md"]);
+    let set = ["set", "a", "approved", "--title", "Mine", "--at", "2020-01-01T00:00:30Z"];
+    assert_eq!(run(&project.node.url, &set).code, 0);
+    project
+}
+
+fn status_and_title(project: &Project, artifact: &str) -> [Value; 2] {
+    let shown = get(project, artifact);
+    [shown["status"].clone(), shown["title"].clone()]
 }
 
 #[test]
-fn a_status_that_was_set_by_hand_is_named_after_a_move_until_someone_sets_it_again() {
-    let project = Project::new();
-    project.commit(&[("a.md", "draft")]);
+fn a_status_and_a_title_that_were_set_by_hand_follow_each_move() {
+    for depth in ["--quiet", "--depth=2"] {
+        let project = project_with_values_set_by_hand();
+        for (from, to) in [("a", "b"), ("b", "c"), ("c", "a")] {
+            project.git(&["mv", &format!("{from}.md"), &format!("{to}.md")]);
+            project.commit(&[]);
+            let clone = project.clone_with(depth);
+            let moved = project.track_in(&clone, &["*.md"]);
+            assert_eq!(status_and_title(&project, to), ["approved", "Mine"], "{depth} {to}: {moved:?}");
+            assert_eq!(remarks(&moved, "moved_status", "status"), ["approved"]);
+            assert_eq!(get(&project, from)["status"], "removed");
+            let again = project.track_in(&clone, &["*.md"]);
+            assert!(again.json()["new"] == 0 && !again.remarks.contains("moved_"), "{again:?}");
+        }
+    }
+}
+
+#[test]
+fn values_that_were_set_by_hand_follow_several_moves_at_once_until_a_commit_changes_them() {
+    let project = project_with_values_set_by_hand();
+    for (from, to) in [("a.md", "b.md"), ("b.md", "c.md")] {
+        project.git(&["mv", from, to]);
+        project.commit(&[]);
+    }
     project.track_all(&["*.md"]);
-    assert_eq!(run(&project.node.url, &["set", "a", "approved"]).code, 0);
-    project.git(&["mv", "a.md", "b.md"]);
+    assert_eq!(status_and_title(&project, "c"), ["approved", "Mine"]);
+    assert_eq!(get(&project, "c")["since"], "2020-01-01T00:00:30.000000000+00:00");
+    project.write("c.md", &adr("Jobs", "final"));
     project.commit(&[]);
-    let left_behind = || remarks(&project.track(&["*.md"]), "status_left_behind", "status");
-    assert_eq!(left_behind(), ["approved"]);
-    assert_eq!(run(&project.node.url, &["set", "--", "b", "approved"]).code, 0);
-    assert!(left_behind().is_empty());
+    project.track_all(&["*.md"]);
+    assert_eq!(status_and_title(&project, "c"), ["final", "Jobs"]);
+}
+
+#[test]
+fn a_move_that_changes_status_and_title_overrides_those_that_were_set_by_hand() {
+    let project = project_with_values_set_by_hand();
+    project.git(&["mv", "a.md", "b.md"]);
+    project.write("b.md", &adr("Queues", "final").replacen("Queues", "Queues for jobs", 1));
+    project.commit(&[]);
+    project.track_all(&["*.md"]);
+    assert_eq!(status_and_title(&project, "b"), ["final", "Queues for jobs"]);
 }

@@ -37,6 +37,10 @@ impl Project {
         self.git_at(START_S + 60 * self.commits.get(), arguments);
     }
 
+    pub(super) fn git_in(&self, folder: &Path, line: &str) {
+        self.git(&Vec::from_iter(["-C", text(folder)].into_iter().chain(line.split(' '))));
+    }
+
     fn git_at(&self, time_s: u64, arguments: &[&str]) {
         let mut git = Command::new("git");
         git.args(["-c", "user.name=test", "-c", "user.email=test@example.com"]).args(arguments);
@@ -76,6 +80,8 @@ impl Project {
     pub(super) fn command(&self, folder: &Path, arguments: &[&str]) -> Command {
         let mut command = command(&self.node.url, &[&["track"], arguments].concat());
         command.current_dir(folder).env("GIT_CEILING_DIRECTORIES", self.folder.path());
+        // Remotes with the names of real forges must not be asked.
+        command.env("GIT_ALLOW_PROTOCOL", "file");
         command
     }
 

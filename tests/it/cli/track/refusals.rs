@@ -23,7 +23,8 @@ fn problem(status: u16, name: &str, field: &str) -> Value {
     json!({"type": format!("urn:plimsoll:problem:{name}"), "title": name, "status": status, "detail": name, "field": field})
 }
 
-/// Returns the URL of a server that answers a batch with `refusal`, and reads as a release without `occurred_at` does.
+/// Returns the URL of a server that answers a batch with `refusal`, and reads as a release without `occurred_at` does, unless the
+/// refusal is that of an upgraded node.
 fn refusing_node(refusal: Value) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
@@ -34,6 +35,7 @@ fn refusing_node(refusal: Value) -> String {
             let request = lines.next().unwrap_or_default();
             let (status, body) = match request.split(' ').nth(1).unwrap_or_default() {
                 "/projections/transitions/batch" => (200, json!({"status": refusal["status"], "body": refusal})),
+                _ if refusal["status"] == 503 => (404, problem(404, "not-projected", "")),
                 path if path.contains("retired=") => (400, problem(400, "bad-request", "retired")),
                 _ => (404, problem(404, "no-such-route", "")),
             };

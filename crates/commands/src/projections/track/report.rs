@@ -98,10 +98,9 @@ impl<'a> Report<'a> {
         });
     }
 
-    pub(super) fn off_the_default_branch(&mut self, default_branch: &str) {
+    pub(super) fn off_the_default_branch(&mut self, default_branch: Option<&str>, reason: &str) {
         self.printer.remark_or(&json!({"kind": "other_branch", "default_branch": default_branch}), || {
-            let option = shell_word(default_branch);
-            format!("plimsoll: warning: HEAD is not on {default_branch}, and everybody sees its statuses. To track only what is merged, add --branch {option}")
+            format!("plimsoll: without --dry-run, this is refused, because {reason}")
         });
     }
 
@@ -131,21 +130,23 @@ impl<'a> Report<'a> {
     pub(super) fn looks_like_list(&mut self, name: &str, example: &str) {
         self.printer.remark_or(&json!({"kind": "looks_like_list", "name": name, "example": example}), || {
             let option = shell_word(name);
-            format!("plimsoll: {name:?} has values such as {example:?}, which filters match only as a whole. To post them as lists, add --split {option}")
+            format!("Posting {name:?} as lists, because it has values such as {example:?}. --no-split {option} keeps them whole.")
         });
     }
 
-    pub(super) fn status_left_behind(&mut self, artifact: &str, status: &str) {
-        let value = json!({"kind": "status_left_behind", "artifact_id": artifact, "status": status});
-        self.printer.remark_or(&value, || {
-            let command = format!("plimsoll set -- {} {}", shell_word(artifact), shell_word(status));
-            format!(
-                "{artifact}: someone had set the status {status:?} under its former name. To keep it, run: {command}"
-            )
-        });
+    pub(super) fn moved_status(&mut self, StatusTransition { artifact, id, status, .. }: &StatusTransition) {
+        let value = json!({"kind": "moved_status", "artifact_id": artifact, "transition_id": id, "status": status});
+        self.printer.remark_or(&value, || format!("{artifact}: gets the status {status:?} from its former name"));
     }
 
-    pub(super) fn moved_attribute(&mut self, MetadataTransition { artifact, id, attributes, .. }: &MetadataTransition) {
+    pub(super) fn moved_attribute(&mut self, copy: &MetadataTransition) {
+        let MetadataTransition { artifact, id, title, attributes, .. } = copy;
+        if let Some(title) = title {
+            let value = json!({"kind": "moved_title", "artifact_id": artifact, "transition_id": id, "title": title});
+            return self
+                .printer
+                .remark_or(&value, || format!("{artifact}: gets the title {title:?} from its former name"));
+        }
         let value =
             json!({"kind": "moved_attribute", "artifact_id": artifact, "transition_id": id, "attributes": attributes});
         let names = Vec::from_iter(attributes.keys().map(|name| format!("{name:?}"))).join(", ");
@@ -230,7 +231,7 @@ impl<'a> Report<'a> {
 
     pub(super) fn lost_status(&mut self, path: &str) {
         let value = json!({"kind": "lost_status", "path": path});
-        self.printer.remark_or(&value, || format!("{path}: has lost its status, and keeps the last one in the store"));
+        self.printer.remark_or(&value, || format!("{path}: has lost its status"));
     }
 
     pub(super) fn files(&mut self, Timelines { templates, without_status, lost_status, skipped, .. }: &Timelines) {

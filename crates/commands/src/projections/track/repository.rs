@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_conventions::documents::{
-    Document, Field, FieldSurvey, Format, READ_BYTES_MAX, WantedFields, example_of_list,
+    Document, Field, FieldSurvey, Format, READ_BYTES_MAX, Shape, WantedFields, example_of_list,
 };
 use plimsoll_conventions::tracking::{
     BlobId, Documents, FileCommit, Line, Links, Naming, Timeline, Timelines, current_files,
@@ -12,11 +12,11 @@ use plimsoll_conventions::tracking::{
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeName, AttributeValue};
 use plimsoll_node::platform::system_time;
-use plimsoll_scm::{FileLog, Origin, ScmError};
+use plimsoll_scm::{FileLog, ScmError, Standing};
 
 use super::arguments::TrackArguments;
 use super::report::{Progress, Report};
-use super::task_lists;
+use super::{ci_job, task_lists};
 use crate::failure::Failure;
 use crate::printer::shell_word;
 
@@ -28,11 +28,14 @@ pub(super) struct Repository {
     pub(super) line: Line,
     /// `None` if the address of its files is not known.
     pub(super) links: Option<Links>,
+    /// The URL of the remote, perhaps with credentials.
+    pub(super) remote: Option<String>,
+    pub(super) log: FileLog,
 }
 
 impl Repository {
     pub(super) async fn read(arguments: &TrackArguments, report: &mut Report<'_>) -> Result<Self, Failure> {
-        let wanted = arguments.wanted_fields()?;
+        let mut wanted = arguments.wanted_fields()?;
         let folder = arguments.repository.display().to_string();
         let cannot =
             |error: ScmError| Failure::Config { detail: format!("cannot read the repository at {folder:?}: {error}") };
@@ -42,6 +45,8 @@ impl Repository {
         let progress = report.progress();
         progress.begin("reading the log", 0);
         let log = FileLog::open(&arguments.repository, branch).await.map_err(cannot)?;
+        let origin = log.origin(arguments.branch.as_deref(), ci_job::from_environment().as_ref()).await;
+        check_standing(&origin.standing, arguments, report)?;
         if log.is_shallow() {
             report.shallow();
         }
@@ -64,13 +69,19 @@ impl Repository {
             report.field(field);
         }
         let field = arguments.field.clone().or(found_field).unwrap_or_else(Field::status);
-        let documents = reader.documents(&field, &wanted, arguments.default_status.as_ref()).await.map_err(cannot)?;
-        let timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
+        let default_status = arguments.default_status.as_ref();
+        let mut documents = reader.documents(&field, &wanted, default_status).await.map_err(cannot)?;
+        let mut timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
+        let lists = find_lists(&timelines, arguments, report);
+        if !lists.is_empty() {
+            wanted.extend(lists.into_iter().map(|name| (name, Shape::List)));
+            documents = reader.documents(&field, &wanted, default_status).await.map_err(cannot)?;
+            timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
+        }
         let has_own_status = |document: &Document| document.status.is_some() && !document.has_default_status;
         if timelines.artifacts.is_empty() || !documents.values().any(has_own_status) {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
         }
-        name_lists(&timelines, report);
         reader.name_unknown_fields(wanted.into_keys().collect(), &field, &timelines, report).await.map_err(cannot)?;
         // This is only advice, so a clone that lacks those files does not fail the run.
         if !timelines.artifacts.iter().any(Timeline::has_status)
@@ -79,33 +90,48 @@ impl Repository {
         {
             report.task_lists(&pathspec);
         }
-        let origin = reader.log.origin(arguments.branch.as_deref()).await;
-        if let Some(default_branch) = &origin.differs_from {
-            report.off_the_default_branch(default_branch);
-        }
-        let links = arguments.link.clone().or_else(|| links_at(&origin));
-        Ok(Self { timelines, line: Line::new(line), links })
+        let links = arguments.link.clone().or_else(|| Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref()));
+        Ok(Self { timelines, line: Line::new(line), links, remote: origin.url, log: reader.log })
     }
 }
 
-/// Reports the fields that are posted as one text, although their values look like lists.
-fn name_lists(timelines: &Timelines, report: &mut Report<'_>) {
+/// Refuses a commit that may not be merged. A dry run publishes nothing, so it can preview a pull request.
+fn check_standing(standing: &Standing, arguments: &TrackArguments, report: &mut Report<'_>) -> Result<(), Failure> {
+    let (default_branch, reason) = match standing {
+        Standing::Meant => return Ok(()),
+        Standing::Off(branch) => {
+            let option = shell_word(branch);
+            let advice =
+                format!("Merge and push your commits first, or track only what is merged with --branch {option}");
+            (Some(branch.as_str()), format!("HEAD is not on the default branch {branch}. {advice}"))
+        }
+        Standing::Unknown => (None, "the clone does not tell its default branch. Name that with --branch".to_owned()),
+    };
+    if arguments.dry_run {
+        report.off_the_default_branch(default_branch, &reason);
+        return Ok(());
+    }
+    Err(Failure::Refused {
+        detail: format!("nothing was posted, because {reason}. To publish HEAD anyway, add --branch HEAD"),
+    })
+}
+
+/// Finds and reports the fields that were read as one text, although their values look like lists.
+fn find_lists(timelines: &Timelines, arguments: &TrackArguments, report: &mut Report<'_>) -> Vec<AttributeName> {
     let mut texts = BTreeMap::<&AttributeName, Vec<&str>>::new();
     for (name, reading) in timelines.artifacts.iter().flat_map(Timeline::attributes) {
         if let Ok(Some(AttributeValue::Text(text))) = reading {
             texts.entry(name).or_default().push(text);
         }
     }
-    for (name, texts) in texts {
+    let mut lists = Vec::new();
+    for (name, texts) in texts.into_iter().filter(|(name, _)| !arguments.no_split.contains(name)) {
         if let Some(example) = example_of_list(texts.into_iter()) {
             report.looks_like_list(name.as_str(), example);
+            lists.push(name.clone());
         }
     }
-}
-
-fn links_at(origin: &Origin) -> Option<Links> {
-    let links = Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref())?;
-    Some(if origin.is_branch_guessed { links.replacing_only_its_branch() } else { links })
+    lists
 }
 
 struct Reader<'a> {

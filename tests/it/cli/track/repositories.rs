@@ -1,0 +1,127 @@
+//! Two repositories that have files with the same names.
+
+use std::path::Path;
+
+use plimsoll_tests::cli::{Run, run};
+
+use super::project::{Project, START_S};
+
+/// A first repository that has posted `a.md`, and a second one with a later `a.md` of its own. `remotes` has the URL of each.
+fn two(remotes: &[&str]) -> (Project, Project) {
+    let (first, second) = (Project::new(), Project::new());
+    for (project, url) in [&first, &second].into_iter().zip(remotes) {
+        project.git(&["remote", "add", "origin", url]);
+    }
+    first.commit(&[("a.md", "accepted")]);
+    first.track_all(&["*.md"]);
+    second.commit_at(START_S + 1, &[("own.md", "draft")]);
+    second.commit(&[("a.md", "rejected")]);
+    (first, second)
+}
+
+#[track_caller]
+fn assert_refused(run: &Run) {
+    let names_all = ["another repository", "--prefix", "--force"].iter().all(|text| run.remarks.contains(text));
+    assert!(run.code == 5 && names_all, "{run:?}");
+}
+
+#[test]
+fn a_second_repository_neither_changes_nor_removes_the_documents_of_the_first() {
+    for remotes in [
+        &["https://github.com/acme/web.git", "git@github.com:acme/api"][..],
+        &["https://git.example/acme/web", "https://git.example/acme/api"],
+        &["https://github.com/acme/web.git"],
+        &[],
+    ] {
+        let (first, second) = two(remotes);
+        let track = |options: &[&str]| first.track_in(&second.root(), &[&["*.md"], options].concat());
+        assert_refused(&track(&[]));
+        assert_refused(&track(&["--dry-run"]));
+        for change in ["mv a.md b.md", "rm b.md"] {
+            second.git_in(&second.root(), change);
+            second.commit(&[]);
+            assert_refused(&track(&[]));
+        }
+        assert_eq!(first.statuses(), ["a=accepted"], "{remotes:?}");
+        assert_eq!(track(&["--prefix", "api/"]).code, 0);
+    }
+}
+
+#[test]
+fn a_shallow_clone_of_a_second_repository_is_refused_with_or_without_its_remote() {
+    let (first, second) = two(&[]);
+    let clone = second.clone_with("--depth=1");
+    assert_refused(&first.track_in(&clone, &["*.md"]));
+    second.git_in(&clone, "remote set-url origin /nowhere");
+    assert_refused(&first.track_in(&clone, &["*.md"]));
+}
+
+#[test]
+fn a_document_that_was_undeleted_still_belongs_to_its_repository() {
+    let (first, second) = two(&[]);
+    for command in ["delete", "undelete"] {
+        assert_eq!(run(&first.node.url, &[command, "a"]).code, 0);
+    }
+    assert_refused(&first.track_in(&second.root(), &["*.md"]));
+    first.track_all(&["*.md"]);
+}
+
+#[test]
+fn a_file_without_a_status_does_not_touch_the_document_of_another_repository() {
+    let (first, second) = (Project::new(), Project::new());
+    first.commit(&[("a.md", "accepted")]);
+    first.track_all(&["*.md"]);
+    second.write("a.md", "# Notes\n");
+    second.commit_at(START_S + 1, &[("b.md", "draft")]);
+    for folder in [second.root(), second.clone_with("--depth=1")] {
+        let done = first.track_in(&folder, &["*.md"]);
+        assert!(done.code == 0 && !done.remarks.contains("delete"), "{done:?}");
+    }
+    assert_eq!(first.statuses(), ["a=accepted", "b=draft"]);
+}
+
+#[test]
+fn all_clones_of_one_repository_may_post() {
+    let project = Project::new();
+    project.commit(&[("a.md", "draft")]);
+    let old = project.clone_with("--quiet");
+    let job = |url: &str| {
+        project.write("a.md", &format!("# Queues\n\nStatus: draft\n\n{url}\n"));
+        project.commit(&[]);
+        let clone = project.clone_with("--depth=1");
+        project.git_in(&clone, &format!("remote set-url origin {url}"));
+        clone
+    };
+    let passes = |folder: &Path| {
+        let done = project.track_in(folder, &["*.md"]);
+        assert_eq!(done.code, 0, "{done:?}");
+    };
+    passes(&job("https://git.example/acme/web"));
+    passes(&job("git@git.example:acme/web.git"));
+    // It has none of the commits that were posted, but its remote has.
+    passes(&old);
+    for url in ["https://github.com/acme/web", "git@github.com:Acme/web.git", "ssh://git@github.com/acme/web/"] {
+        passes(&job(url));
+    }
+    passes(&project.root());
+}
+
+#[test]
+fn a_renamed_repository_or_a_fork_takes_over_with_one_forced_run() {
+    let project = Project::new();
+    project.git(&["remote", "add", "origin", "https://github.com/acme/web"]);
+    project.commit(&[("a.md", "draft"), ("gone.md", "draft")]);
+    project.track_all(&["*.md"]);
+    project.git(&["rm", "gone.md"]);
+    project.commit(&[("a.md", "final")]);
+    project.git(&["remote", "set-url", "origin", "https://github.com/acme/shop"]);
+    assert_refused(&project.track(&["*.md"]));
+    assert_refused(&project.track(&["gone.md"]));
+    project.track_all(&["*.md", "--force"]);
+    project.track_all(&["*.md"]);
+    assert_eq!(project.statuses(), ["a=final", "gone=removed"]);
+    // A mirror may link to the original.
+    for _ in 0..2 {
+        project.track_all(&["*.md", "--prefix", "mirror/", "--link", "https://github.com/acme/web/blob/main/{path}"]);
+    }
+}
