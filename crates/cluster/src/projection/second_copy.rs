@@ -113,8 +113,9 @@ pub(crate) fn has_neighbour(context: &Context) -> bool {
     context.roster.view(|peers| peers.values().any(|peer| is_neighbour(context, peer)))
 }
 
+/// A member whose address another node has taken does not count. It may be this node itself, before it lost its disk.
 fn is_neighbour(context: &Context, peer: &Peer) -> bool {
-    !peer.entry.gone && peer.entry.member.region == context.options.region
+    !peer.entry.gone && !peer.is_replaced && peer.entry.member.region == context.options.region
 }
 
 /// A member that stops closes its connections, so it delays no write. The round trip excludes a distant member before its first

@@ -209,3 +209,16 @@ async fn the_report_ends_when_the_last_neighbour_is_forgotten() {
     assert_eq!(members[0].cluster.answering_alone_for(), None);
     stop_all(members).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_does_not_count_the_member_that_it_has_replaced() {
+    let net = Net::default();
+    let mut members = ready(&net, &["us", "eu"]).await;
+    members.pop().unwrap().stop().await;
+    members.push(net.start(Spec { identity: 9, ..Spec::new(2, "eu") }).await);
+    sleep(Duration::from_mins(1)).await;
+    assert_eq!(members[1].cluster.members().len(), 2, "it knows the first node, and its own former self");
+    members[1].assert_alone_at_once("t").await;
+    assert_eq!(members[1].cluster.answering_alone_for(), None);
+    stop_all(members).await;
+}

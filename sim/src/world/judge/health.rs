@@ -14,6 +14,12 @@ use crate::workload::now;
 /// A tunnel is given up after 30 s, and a member's report comes every few seconds.
 const QUIET_WITHIN: Duration = Duration::from_secs(60);
 
+/// Part of the report of a node whose neighbours do not confirm its writes in time.
+const ANSWERING_ALONE: &str = "writes with one copy";
+
+/// One way. A round trip and a sync must fit into the 100 ms that a node gives its neighbour.
+const QUICK_LINK_MAX: Duration = Duration::from_millis(25);
+
 const PAUSE: Duration = Duration::from_secs(1);
 
 impl Judge {
@@ -44,8 +50,18 @@ impl Judge {
         let members = members.filter(|member| running.contains(&text(member, "node_id")));
         let unhealthy = members.filter(|member| !is_healthy(member, &status));
         let mut problems = Vec::from_iter(unhealthy.map(|member| format!("n{node} reports a problem with {member}")));
-        problems.extend(status["trouble"].as_str().map(|trouble| format!("n{node} reports: {trouble}")));
+        let is_true = |trouble: &&str| trouble.contains(ANSWERING_ALONE) && self.may_lack_quick_neighbour(node);
+        let trouble = status["trouble"].as_str().filter(|trouble| !is_true(trouble));
+        problems.extend(trouble.map(|trouble| format!("n{node} reports: {trouble}")));
         Ok(problems)
+    }
+
+    /// Whether the scenario gives a node neighbours that stay dead or slow when all faults are repaired.
+    fn may_lack_quick_neighbour(&self, node: u8) -> bool {
+        let scenario = &self.plan.scenario;
+        let (region, link) = (scenario.region_of(node), scenario.links.within);
+        let is_slow = link.latency + link.jitter > QUICK_LINK_MAX || link.loss > 0.0 || link.bandwidth.is_some();
+        if region.nodes == 1 { region.dead > 0 } else { is_slow }
     }
 }
 

@@ -15,6 +15,9 @@ pub(crate) const PROMPT_TIME_MAX: Duration = Duration::from_millis(100);
 /// A member is slow after this many slow confirmations in a row. One stalled sync must not cost the next write its second copy.
 const SLOW_IN_A_ROW_MAX: u32 = 3;
 
+/// A slow member is tried again after this time without a write. Otherwise an idle node would never learn that the member has recovered.
+const SLOW_FOR: Duration = Duration::from_secs(30);
+
 /// How long a member is not waited for after it has failed to confirm a write in time.
 const PAUSE: Duration = Duration::from_secs(10);
 
@@ -32,6 +35,7 @@ pub(crate) struct Confirmations {
     /// The end of the page that is being timed, and when it was sent. With one page at a time, a single stall is one slow confirmation.
     timed: Option<(u64, Instant)>,
     slow_in_a_row: u32,
+    slow_until: Option<Instant>,
     is_caught_up: bool,
     paused_until: Option<Instant>,
 }
@@ -52,7 +56,7 @@ impl Confirmations {
 
     /// Whether the next write can expect a quick confirmation.
     pub(crate) fn is_prompt(&self, now: Instant) -> bool {
-        self.is_caught_up && self.slow_in_a_row < SLOW_IN_A_ROW_MAX && self.paused_until.is_none_or(|end| now >= end)
+        self.is_caught_up && [self.slow_until, self.paused_until].into_iter().flatten().all(|end| now >= end)
     }
 
     /// Records that a feed begins after a sequence, while the log ends at `end`. Feeds also begin anew whenever a third member comes or goes,
@@ -92,16 +96,20 @@ impl Confirmations {
         match self.timed.take_if(|(up_to, _)| *up_to <= sequence) {
             Some((_, sent)) if now - sent <= PROMPT_TIME_MAX => {
                 self.slow_in_a_row = 0;
+                self.slow_until = None;
                 self.is_caught_up = true;
             }
-            Some(_) => self.slow_in_a_row = self.slow_in_a_row.saturating_add(1),
+            Some(_) => {
+                self.slow_in_a_row = self.slow_in_a_row.saturating_add(1);
+                self.slow_until = (self.slow_in_a_row >= SLOW_IN_A_ROW_MAX).then_some(now + SLOW_FOR);
+            }
             None => {}
         }
     }
 
     /// Records that the wait of a write has timed out. The member is waited for again after the pause, if it has caught up by then.
     pub(crate) fn give_up(&mut self, now: Instant) {
-        self.is_caught_up = false;
+        self.is_caught_up &= self.has(self.sent_up_to);
         self.paused_until = Some(now + PAUSE);
     }
 }
@@ -138,6 +146,17 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_member_is_tried_again_after_a_time_without_writes() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        let prompt = Vec::from_iter((1..=3).map(|sequence| confirm(&mut member, sequence, now, SLOW)));
+        assert_eq!(prompt, [true, true, false]);
+        let later = now + SLOW + SLOW_FOR;
+        assert!(member.is_prompt(later));
+        assert!(!confirm(&mut member, 4, later, SLOW), "one slow confirmation shows that it has not recovered");
+    }
+
+    #[test]
     fn one_stall_is_one_slow_confirmation_however_many_pages_wait() {
         let now = Instant::now();
         let mut member = caught_up(now);
@@ -163,10 +182,20 @@ mod tests {
     fn after_a_timeout_a_member_needs_both_the_pause_and_a_confirmation() {
         let now = Instant::now();
         let mut member = caught_up(now);
+        member.record_page(1, 1, now);
         member.give_up(now);
         assert!(!member.is_prompt(now + PAUSE * 2));
         assert!(!confirm(&mut member, 1, now, QUICK));
         assert!(member.is_prompt(now + PAUSE));
+    }
+
+    /// A retry can time out for a fact of a third node.
+    #[test]
+    fn after_a_timeout_a_member_that_owes_no_confirmation_needs_only_the_pause() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        member.give_up(now);
+        assert!(!member.is_prompt(now) && member.is_prompt(now + PAUSE));
     }
 
     #[test]
