@@ -63,8 +63,10 @@ pub(crate) async fn follow(visit: Visit) -> Response {
     event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
 }
 
+/// If the token has only moved to another tenant, the stream stops without `end`, so that the browser opens a new one.
 async fn last_page(visit: Arc<Visit>) -> String {
-    format!("{}event: end\ndata:\n\n", page_event(&visit.render().await))
+    let page = page_event(&visit.render().await);
+    if visit.api.caller().is_ok() { page } else { page + "event: end\ndata:\n\n" }
 }
 
 /// As a JSON string, the page is one line.

@@ -14,6 +14,7 @@ use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::Token;
 use plimsoll_node_kernel::http::access::Caller;
 use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_node_kernel::http::freshness;
 use plimsoll_node_kernel::http::idle_connections::Activity;
 use plimsoll_node_kernel::http::response_memory::{Recipient, WhenFull};
 use plimsoll_wire::problem::Problem;
@@ -144,6 +145,12 @@ impl Visit {
     /// from different nodes.
     pub(crate) async fn is_behind_browser(&self) -> bool {
         let Some(shown) = self.query.get("shown").and_then(|text| Token::parse(text).ok()) else { return false };
+        let app = &self.api.console.app;
+        let age = app.clock.time().since(shown.updated_at());
+        // Such a version will never come: a restore has lost it, or it is from another tenant or cluster.
+        if freshness::of_node(app).staleness.is_some_and(|staleness| staleness < age) {
+            return false;
+        }
         // A visitor whose token was removed gets the form to sign in.
         self.api.caller().is_ok() && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
     }
