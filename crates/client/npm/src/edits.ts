@@ -99,7 +99,7 @@ export class Edits {
     const stored = id === undefined ? undefined : this.#storage.find(id);
     const edit = newEdit(post, clickedAt, id);
     // The storage has no values of an edit that has ended.
-    if (stored !== undefined) return { ...stored, post: edit.post };
+    if (stored !== undefined) return stored.state === "pending" ? stored : { ...stored, post: edit.post };
     if (Date.now() - clickedAt < CLICK_MS_MAX) {
       const { earliestMs } = this.#clock;
       const seen = this.#posts.seenBefore(edit);

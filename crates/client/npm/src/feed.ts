@@ -211,6 +211,8 @@ export class Feed implements FeedProgress {
     };
     const onPosition = (position: string): void => {
       this.#resumeAt = position;
+      // During an upgrade, positions begin to name the rights in the middle of a stream.
+      this.#rights ??= rightsOf(position);
     };
     while (!signal.aborted) {
       const options = {

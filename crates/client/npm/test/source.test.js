@@ -60,6 +60,31 @@ test("a live list reloads when its token gets other prefixes or another tenant",
   await until("it has the other tenant", () => ids() === "");
 });
 
+test("a live list reloads when another store takes the address", async (t) => {
+  const { node } = await start(t);
+  const ids = openPage(t, node, TOKEN).list("");
+  await until("the list is read", () => ids() === "api/orders,web/login");
+  await node.kill();
+  await node.forget();
+  await node.start(null);
+  await new Plimsoll({ endpoints: node.url, token: TOKEN }).post("/projections/transitions", transition("other"));
+  await until("it has only the new store's artifact", () => ids() === "other");
+});
+
+test("a live list without a token reloads when other prefixes become public", async (t) => {
+  const { node } = await start(t);
+  const publish = async (prefix) => {
+    await node.kill();
+    node.settings = ["--anon-projections", `acme:${prefix}`];
+    await node.start();
+  };
+  await publish("web/");
+  const ids = openPage(t, node, undefined).list("");
+  await until("the list is read", () => ids() === "web/login");
+  await publish("api/");
+  await until("it has the other prefix", () => ids() === "api/orders");
+});
+
 test("a page that widens its prefix keeps its position", async (t) => {
   const { node } = await start(t);
   const page = openPage(t, node, TOKEN);
