@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use http::header::ACCEPT;
 use http::{HeaderMap, HeaderValue, Method};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{Change, FeedHeartbeat};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
@@ -78,6 +79,9 @@ const RETURN_TIMEOUT: Duration = Duration::from_secs(2);
 /// A connection that lived this long, or brought an event, ends an outage: the next one has the whole retry policy.
 const STEADY: Duration = Duration::from_secs(15);
 
+/// More than the clocks of members usually differ.
+const CLOCK_MARGIN: Duration = Duration::from_secs(1);
+
 impl Client {
     /// Follows the change feed after `position`. Without one, it starts at the present state of the first node that
     /// sends its position: see [`Changes::position`].
@@ -107,6 +111,7 @@ impl Client {
             reported: FeedStatus::Disconnected,
             heartbeat_ms: None,
             cluster_id: None,
+            complete_until: None,
             check_at: Instant::now(),
             return_at: Instant::now(),
             return_pause: RETURN_PAUSE_MIN,
@@ -133,6 +138,7 @@ pub struct Changes {
     /// The heartbeat that was last announced. It also applies to a new connection, until that has sent its first position.
     heartbeat_ms: Option<u64>,
     cluster_id: Option<String>,
+    complete_until: Option<UnixNanos>,
     check_at: Instant,
     /// The earliest time for a return to the preferred endpoint.
     return_at: Instant,
@@ -188,6 +194,12 @@ impl Changes {
     #[must_use]
     pub fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
+    }
+
+    /// The reads of [`Changes::reader`] have every change from before this time that any member has. `None` if the node cannot tell.
+    #[must_use]
+    pub const fn complete_until(&self) -> Option<UnixNanos> {
+        self.complete_until
     }
 
     /// A client whose reads have at least what the followed node had at [`Changes::position`]. What they lack comes as a change.
@@ -371,6 +383,7 @@ impl Changes {
             let heartbeat: FeedHeartbeat = serde_json::from_str(data).unwrap_or_default();
             self.heartbeat_ms = heartbeat.heartbeat_ms;
             self.cluster_id.clone_from(&heartbeat.cluster_id);
+            self.complete_until = complete_until(&heartbeat);
             stream.freshness.note_heartbeat(heartbeat);
         }
         let is_first_position = !stream.has_position && event.id.is_some();
@@ -488,6 +501,11 @@ impl Changes {
         let is_nobodys = endpoints.all(|endpoint| self.feed.strangers.contains(endpoint));
         (!is_nobodys).then_some(Reach::Anywhere)
     }
+}
+
+fn complete_until(heartbeat: &FeedHeartbeat) -> Option<UnixNanos> {
+    let staleness = Duration::from_millis(heartbeat.freshness.as_ref()?.staleness_ms?);
+    Some(UnixNanos::parse(heartbeat.time.as_deref()?)?.before(staleness + CLOCK_MARGIN))
 }
 
 /// What a step brings.

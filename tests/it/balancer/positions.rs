@@ -75,7 +75,7 @@ fn isolate(nodes: &DistantNodes, number: u8) {
 }
 
 #[test]
-fn the_mirror_keeps_what_a_node_has_not_received_and_refuses_another_cluster() {
+fn the_mirror_keeps_what_a_node_has_not_received_until_it_is_lost_and_refuses_another_cluster() {
     let (nodes, others) = (DistantNodes::start_all(2, &[]), DistantNodes::start_all(1, &[]));
     post(&nodes, 2, "changed", None);
     closed_position(&nodes, 1);
@@ -84,8 +84,15 @@ fn the_mirror_keeps_what_a_node_has_not_received_and_refuses_another_cluster() {
     post(&nodes, 1, "changed", None);
     let file = nodes.folder().join("mirror.db");
     let once = |url: String| run(&url, &["mirror", "--once", "--sqlite", text(&file)]);
-    assert_eq!([nodes.url(1), nodes.url(2)].map(|url| once(url).json()["changed"].clone()), [2, 0]);
+    // The nodes may be stale by now, which changes only the exit code.
+    let changed = |number| serde_json::from_str::<Value>(&once(nodes.url(number)).answers).unwrap()["changed"].clone();
+    assert_eq!([1, 2].map(changed), [2, 0]);
     assert_eq!(once(others.url(1)).code, 5);
+
+    let forget = format!("/cluster/members/{}", nodes.status(1)["node_id"].as_str().unwrap());
+    nodes.kill(1);
+    until("the member is forgotten", || nodes.client(2).send("DELETE", &forget, &[], &[]).unwrap().status == 204);
+    until("the writes that only it had are dropped", || changed(2) == 2);
 }
 
 #[test]

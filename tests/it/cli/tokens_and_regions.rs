@@ -82,7 +82,8 @@ fn a_mirror_does_not_mix_tenants_when_its_token_file_changes() {
     let artifacts = || database.query_row(query, [], |row| row.get::<_, String>(0)).unwrap_or_default();
     until("the file has the first tenant", || artifacts() == "of-acme");
     rotate(folder.path(), OTHER_TOKEN);
-    until("the file has only the second tenant", || artifacts() == "of-other");
+    until("the mirror has ended", || mirror.has_ended());
+    assert_eq!((mirror.wait().code(), artifacts().as_str()), (Some(5), "of-acme"));
 }
 
 #[test]

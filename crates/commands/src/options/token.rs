@@ -61,8 +61,8 @@ impl Token {
         }
     }
 
-    /// A text that is the same for two tokens only if they open the same tenant. No route names the tenant, so this is an API token
-    /// itself, or the lasting claims of a JWT. Store only a digest of it.
+    /// A text that is the same for two tokens only if they open the same tenant. It is an API token itself, or the lasting claims of a
+    /// JWT. Store only a digest of it.
     pub(crate) fn identity(&self) -> Result<String, TokenFileError> {
         let secret = self.current()?.unwrap_or_default();
         Ok(lasting_claims(&secret).unwrap_or(secret))

@@ -52,6 +52,9 @@ const TROUBLE_PAUSE: Duration = Duration::from_secs(1);
 /// How often an idle mirror asks what its token can read, and looks whether a scrub is due.
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How long it waits for the answer. The feed reports a node that does not answer.
+const TOKEN_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// What `mirror` takes.
 #[derive(Debug, Args)]
 pub(crate) struct MirrorArguments {
@@ -88,13 +91,12 @@ pub(crate) async fn mirror(
         return statements::print(file, printer);
     }
     let mut database = Database::open(file)?;
-    let access = database.origin()?.access;
+    let needs_comparing = database.origin()?.access.is_none() || arguments.replace_rows;
     let mut mirror = Mirror {
         database,
         scrubber: Scrubber::new(printer.notices()),
         token,
-        needs_comparing: access.is_none() || arguments.replace_rows,
-        access,
+        needs_comparing,
         replaces_rows: arguments.replace_rows,
         trouble: None,
     };
@@ -134,8 +136,6 @@ struct Mirror<'a> {
     database: Database,
     scrubber: Scrubber,
     token: &'a Token,
-    /// What the rows were read with.
-    access: Option<Access>,
     /// Whether `--replace-rows` is still to be carried out. It does not cover a later change of the source.
     replaces_rows: bool,
     /// Why the file is not being updated, as the user was last told.
@@ -176,11 +176,9 @@ impl Mirror<'_> {
         let mut was_portable = position.as_deref().is_some_and(is_portable);
         let mut changes = client.changes(position);
         warnings.begin(&mut changes).await.map_err(failed())?;
-        if self.trouble.take().is_some() {
-            printer.remark("plimsoll: the file is being updated again");
-        }
         let mut artifacts = BTreeSet::new();
         loop {
+            let source = Source::of(&changes);
             let position = changes.position().map(str::to_owned);
             let is_now_portable = position.as_deref().is_some_and(is_portable);
             // Until positions were portable, a read behind a load balancer could miss what an event had told.
@@ -189,10 +187,14 @@ impl Mirror<'_> {
                 self.database.set_position(position.as_deref())?;
                 self.scrubber.scrub_if_due(&mut self.database)?;
                 print_changed("is up to date", changed, printer)?;
-            } else {
-                let found = warnings.while_reading(self.read(&Source::of(&changes), artifacts)).await?;
-                self.database.write(&found, Some(&changes))?;
+            // Even without a change, the position must not pass those that a feed with other rights has left out.
+            } else if !artifacts.is_empty() || self.try_to_confirm(&source).await? {
+                let found = warnings.while_reading(self.read(&source, artifacts)).await?;
+                self.database.write_and_advance(&found, &changes)?;
                 self.scrubber.scrub_if_due(&mut self.database)?;
+            }
+            if self.trouble.take().is_some() {
+                printer.remark("plimsoll: the file is being updated again");
             }
             (self.needs_comparing, was_portable) = (false, is_now_portable);
             let first = match timeout(SETTLED_AFTER, warnings.next(&mut changes)).await {
@@ -201,7 +203,7 @@ impl Mirror<'_> {
                 Err(_) if changes.position() == position.as_deref() => tokio::select! {
                     biased;
                     first = warnings.next(&mut changes) => first,
-                    Err(failure) = self.idle(client) => return Err(failure),
+                    Err(failure) = self.idle(&source) => return Err(failure),
                 },
                 // The position has moved without a change.
                 Err(_) => {
@@ -214,23 +216,30 @@ impl Mirror<'_> {
     }
 
     /// Scrubs the file when that is due, and watches the token: an open feed keeps the token with which it began.
-    async fn idle(&mut self, client: &Client) -> Result<Infallible, Failure> {
+    async fn idle(&mut self, source: &Source) -> Result<Infallible, Failure> {
         loop {
             self.scrubber.scrub_if_due(&mut self.database)?;
-            // The feed reports a node that does not answer.
-            if let Ok(Ok(access)) = timeout(TOKEN_CHECK_INTERVAL, Access::ask(client)).await {
-                self.confirm(&access)?;
-            }
+            self.try_to_confirm(source).await?;
             sleep(TOKEN_CHECK_INTERVAL).await;
         }
     }
 
-    fn confirm(&mut self, access: &Access) -> Result<(), Failure> {
-        if self.access.as_ref() == Some(access) {
+    /// Returns whether a node has answered.
+    async fn try_to_confirm(&mut self, source: &Source) -> Result<bool, Failure> {
+        match timeout(TOKEN_CHECK_TIMEOUT, Access::ask(&source.client)).await {
+            Ok(Ok(access)) => self.confirm(source, &access).map(|()| true),
+            _ => Ok(false),
+        }
+    }
+
+    /// Fails if the source is not the one that the file has recorded. Another run with `--replace-rows` may have changed the file, too.
+    fn confirm(&mut self, source: &Source, access: &Access) -> Result<(), Failure> {
+        let origin = self.database.origin()?;
+        if origin.access.as_ref() == Some(access) && origin.other_cluster(source.cluster_id.as_deref()).is_none() {
             return Ok(());
         }
         self.needs_comparing = true;
-        Err(Failure::Passing { detail: "the tenant or the prefixes of the token have changed".to_owned() })
+        Err(Failure::Passing { detail: "the cluster, the tenant or the prefixes of the token have changed".to_owned() })
     }
 
     /// Reads artifacts, and then makes sure that the token has still meant the file's tenant.
@@ -238,11 +247,12 @@ impl Mirror<'_> {
         if artifacts.is_empty() {
             return Ok(Vec::new());
         }
-        let is_readable = |artifact: &String| self.access.as_ref().is_some_and(|access| access.covers(artifact));
+        let access = self.database.origin()?.access;
+        let is_readable = |artifact: &String| access.as_ref().is_some_and(|access| access.covers(artifact));
         let (readable, others): (BTreeSet<_>, _) = artifacts.into_iter().partition(is_readable);
         let mut found = source.read(readable).await?;
         found.extend(others.into_iter().map(|artifact| (artifact, State::Unknown)));
-        self.confirm(&Access::ask(&source.client).await?)?;
+        self.confirm(source, &Access::ask(&source.client).await?)?;
         Ok(found)
     }
 
@@ -252,7 +262,7 @@ impl Mirror<'_> {
         let candidate = Candidate { client, changes, access: &access, token: self.token };
         let versions = if self.replaces_rows { Versions::Void } else { candidate.check(&mut self.database).await? };
         self.database.begin_comparison(&access, changes, versions)?;
-        (self.access, self.replaces_rows) = (Some(access), false);
+        self.replaces_rows = false;
         Ok(())
     }
 
@@ -275,7 +285,7 @@ impl Mirror<'_> {
             let gone = known.into_iter().filter(|(_, token)| token.is_some()).map(|(artifact, _)| artifact);
             differing.extend(gone);
             let found = self.read(&source, differing).await?;
-            changed += self.database.write(&found, None)?;
+            changed += self.database.write(&found, changes)?;
             if page.next.is_none() {
                 self.database.set_compared()?;
                 return Ok(changed);
@@ -306,6 +316,7 @@ struct Source {
     client: Client,
     /// Whether the reads wait for a position. Only then may an unknown artifact be on its way.
     is_portable: bool,
+    cluster_id: Option<String>,
 }
 
 impl Source {
@@ -315,7 +326,7 @@ impl Source {
         let only_node = changes.position().filter(|_| !is_portable).and_then(|position| position.split_once('-'));
         let reader = changes.reader();
         let client = only_node.and_then(|(node, _)| reader.at_node(node).ok()).unwrap_or(reader);
-        Self { client, is_portable }
+        Self { client, is_portable, cluster_id: changes.cluster_id().map(str::to_owned) }
     }
 
     async fn read(&self, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {

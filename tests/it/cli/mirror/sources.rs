@@ -1,6 +1,7 @@
 //! Readers whose source is no longer the same.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 
 use plimsoll_tests::cli::{Background, Run, command, run, text};
@@ -14,6 +15,7 @@ use crate::cli::post;
 
 const READER: &str = "secret-of-the-reader";
 const NEW_READER: &str = "secret-of-the-next-reader";
+const VIEWER: &str = "secret-of-a-user-of-the-console";
 const STRANGER: &str = "secret-of-another-tenant";
 
 /// A node with the artifacts `api/orders` and `web/login`, whose readers can see the second.
@@ -26,8 +28,8 @@ fn write_settings(folder: &TempDir, tenant: &str, prefixes: &[&str]) -> PathBuf 
     let token = |tenant: &str, secret: &str| format!("[[tokens]]\ntenant = '{tenant}'\nsecret = '{secret}'\n");
     let reader = |secret| format!("{}scopes = ['projections:read']\nprefixes = {prefixes:?}\n", token(tenant, secret));
     let file = folder.path().join("plimsoll.toml");
-    fs::write(&file, [token("acme", TOKEN), token("other", STRANGER), reader(READER), reader(NEW_READER)].concat())
-        .unwrap();
+    let unlimited = [token("acme", TOKEN), token("other", STRANGER), token(tenant, VIEWER)].concat();
+    fs::write(&file, [unlimited, reader(READER), reader(NEW_READER)].concat()).unwrap();
     file
 }
 
@@ -131,12 +133,43 @@ fn a_file_of_an_earlier_release_is_judged_by_its_token_position_and_versions() {
     let (site, elsewhere) = (Site::start(), Site::start());
     assert_eq!(site.once(&site, READER, &[]).code, 0);
     site.make_file_old();
-    site.assert_refused(&site, STRANGER, "another token");
+    site.assert_refused(&site, STRANGER, "another tenant");
     site.assert_refused(&elsewhere, READER, "another cluster");
     assert_eq!(site.once(&site, NEW_READER, &[]).json()["changed"], 0);
     site.make_file_old();
     post(&site.node, &transition("web/login", "next", "merged", &[]));
     assert_eq!(site.once(&site, READER, &[]).json()["changed"], 1);
+    site.make_file_old();
+    site.grant("other", &["web/"]);
+    site.assert_refused(&site, READER, "another tenant");
+}
+
+#[test]
+fn a_running_mirror_stops_when_another_run_has_replaced_the_rows() {
+    let (site, elsewhere) = (Site::start(), Site::start());
+    let mut mirror = site.follow(&[]);
+    assert_eq!(site.once(&elsewhere, READER, &["--replace-rows"]).code, 0);
+    post(&site.node, &transition("web/new", "new", "draft", &[]));
+    until("it has ended", || mirror.has_ended());
+    assert_eq!((mirror.wait().code(), site.mirrored().as_str()), (Some(5), "web/login"));
+}
+
+#[test]
+fn an_open_console_page_does_not_wait_for_a_lost_version_and_goes_on_with_another_tenant() {
+    let (elsewhere, site) = (Site::start(), Site::start());
+    post(&elsewhere.node, &transition("web/lost", "lost", "draft", &[]));
+    let version = elsewhere.get(TOKEN, "/projections/web%2Flost").1["committed_version"].clone();
+    let form = format!("token={VIEWER}");
+    let signed_in = site.node.send("POST", "/console/sign-in", &[("authorization", "")], form.as_bytes());
+    let request = ureq::get(format!("{}/console/artifact", site.node.url))
+        .query_pairs([("id", "web/lost"), ("shown", version.as_str().unwrap())])
+        .header("cookie", signed_in.header("set-cookie").split(';').next().unwrap())
+        .header("accept", "text/event-stream");
+    let lines = BufReader::new(request.call().unwrap().into_body().into_reader()).lines();
+    let mut events = lines.map(Result::unwrap).filter(|line| line.starts_with("event: "));
+    assert_eq!(events.next().as_deref(), Some("event: page"));
+    site.grant("other", &["web/"]);
+    assert!(events.all(|event| event != "event: end"), "the browser would not open a new stream");
 }
 
 #[test]

@@ -36,7 +36,7 @@ const CLUSTER_ID: &str = "cluster_id";
 /// Those that the token could read, as a JSON array.
 const PREFIXES: &str = "prefixes";
 
-/// Only release 0.1 writes it.
+/// Has a value if release 0.1 was the last to write the file. That release does not update the tenant, the cluster and the prefixes.
 const READER: &str = "reader";
 
 /// Unlike `POSITION`, it stays when the file has to be compared.
@@ -106,19 +106,23 @@ impl Database {
 
     pub(super) fn origin(&mut self) -> Result<Origin, Failure> {
         self.within(TransactionBehavior::Deferred, |transaction| {
-            let prefixes = read(transaction, PREFIXES)?.and_then(|text| serde_json::from_str(&text).ok());
+            let reader = read(transaction, READER)?;
+            let recorded = |name| if reader.is_some() { Ok(None) } else { read(transaction, name) };
+            let prefixes = recorded(PREFIXES)?.and_then(|text| serde_json::from_str(&text).ok());
             Ok(Origin {
-                access: read(transaction, TENANT)?.zip(prefixes).map(|(tenant, prefixes)| Access { tenant, prefixes }),
-                cluster_id: read(transaction, CLUSTER_ID)?,
+                access: recorded(TENANT)?.zip(prefixes).map(|(tenant, prefixes)| Access { tenant, prefixes }),
+                cluster_id: recorded(CLUSTER_ID)?,
                 last_position: read(transaction, LAST_POSITION)?,
-                reader: read(transaction, READER)?,
+                reader,
             })
         })
     }
 
-    pub(super) fn has_statuses(&mut self) -> Result<bool, Failure> {
+    /// Any artifact that has a status.
+    pub(super) fn any_artifact(&mut self) -> Result<Option<String>, Failure> {
         self.within(TransactionBehavior::Deferred, |transaction| {
-            transaction.prepare("SELECT 1 FROM artifact_projections WHERE status IS NOT NULL")?.exists([])
+            let query = "SELECT artifact_id FROM artifact_projections WHERE status IS NOT NULL";
+            transaction.query_row(query, [], |row| row.get(0)).optional()
         })
     }
 
@@ -159,6 +163,7 @@ impl Database {
                 )?;
                 note(transaction, CLUSTER_ID, None)?;
             }
+            note(transaction, READER, None)?;
             note(transaction, TENANT, Some(&access.tenant))?;
             note(transaction, PREFIXES, Some(&Json::from(access.prefixes.clone()).to_string()))?;
             note(transaction, POSITION, None)?;
@@ -192,21 +197,16 @@ impl Database {
     }
 
     /// Puts artifacts in the place of what they were, all at once, unless the file has something newer. Returns how many were written.
-    pub(super) fn write(&mut self, found: &[Found], feed: Option<&Changes>) -> Result<usize, Failure> {
+    pub(super) fn write(&mut self, found: &[Found], feed: &Changes) -> Result<usize, Failure> {
+        self.change_rows(|transaction| apply_all(transaction, found, feed))
+    }
+
+    /// The same, and moves the file to the position of the feed.
+    pub(super) fn write_and_advance(&mut self, found: &[Found], feed: &Changes) -> Result<(), Failure> {
         self.change_rows(|transaction| {
-            let mut written = 0;
-            for (artifact, state) in found {
-                let before = erasable_values(transaction, artifact)?;
-                written += usize::from(apply(transaction, artifact, state)?);
-                if has_lost_any(transaction, artifact, &before)? {
-                    note(transaction, SCRUBBED, None)?;
-                }
-            }
-            if let Some(feed) = feed {
-                note(transaction, POSITION, feed.position())?;
-                note_feed(transaction, feed)?;
-            }
-            Ok(written)
+            apply_all(transaction, found, feed)?;
+            note(transaction, POSITION, feed.position())?;
+            note_feed(transaction, feed)
         })
     }
 
@@ -393,14 +393,31 @@ fn without_control(status: &str) -> String {
     status.chars().map(escaped).collect()
 }
 
+fn apply_all(transaction: &Transaction<'_>, found: &[Found], feed: &Changes) -> rusqlite::Result<usize> {
+    let complete_until = feed.complete_until().map(UnixNanos::to_text).unwrap_or_default();
+    let mut written = 0;
+    for (artifact, state) in found {
+        let before = erasable_values(transaction, artifact)?;
+        written += usize::from(apply(transaction, artifact, state, &complete_until)?);
+        if has_lost_any(transaction, artifact, &before)? {
+            note(transaction, SCRUBBED, None)?;
+        }
+    }
+    Ok(written)
+}
+
 /// Writes what a node has said of an artifact, unless that node is behind the file. Returns whether a row was written.
-fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State) -> rusqlite::Result<bool> {
+///
+/// A version begins with its time. If the node lacks one from before `complete_until`, it is not behind: the cluster has lost that write.
+fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State, complete_until: &str) -> rusqlite::Result<bool> {
     let mut versions = transaction.prepare_cached(
         "SELECT coalesce((SELECT committed_version FROM artifact_projections WHERE artifact_id = ?1),
                          (SELECT version FROM plimsoll_mirror_retired WHERE artifact_id = ?1))",
     )?;
     let known: Option<String> = versions.query_row([artifact], |row| row.get(0))?;
-    let is_outdated = |version: &str| known.as_ref().is_some_and(|known| is_older(version, known));
+    // A void version is empty.
+    let on_its_way = known.filter(|known| known.as_str() > complete_until);
+    let is_outdated = |version: &str| on_its_way.as_ref().is_some_and(|known| is_older(version, known));
     match state {
         State::Projected(projection) if is_outdated(&projection.committed_version) => Ok(false),
         State::Retired(Some(version)) if is_outdated(version) => Ok(false),
@@ -410,8 +427,7 @@ fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State) -> rusqli
             transaction.execute(put, [artifact, version])?;
             retire(transaction, artifact)
         }
-        // Only rows whose versions are void have an empty one.
-        State::Unknown if known.as_deref() != Some("") => Ok(false),
+        State::Unknown if on_its_way.is_some() => Ok(false),
         State::Retired(None) | State::Unknown => retire(transaction, artifact),
     }
 }

@@ -43,6 +43,13 @@ pub(super) struct Origin {
     pub(super) reader: Option<String>,
 }
 
+impl Origin {
+    /// The ids of the file's cluster and of a node's, if both are known and they differ.
+    pub(super) fn other_cluster<'a>(&'a self, of_node: Option<&'a str>) -> Option<(&'a str, &'a str)> {
+        self.cluster_id.as_deref().zip(of_node).filter(|(known, found)| known != found)
+    }
+}
+
 /// What the versions in a file are worth at a source.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Versions {
@@ -65,36 +72,52 @@ impl Candidate<'_> {
     /// Refuses a source that would take away statuses which the file has from elsewhere.
     pub(super) async fn check(&self, database: &mut Database) -> Result<Versions, Failure> {
         let origin = database.origin()?;
-        let cluster_ids = origin.cluster_id.as_deref().zip(self.changes.cluster_id());
-        let has_statuses = database.has_statuses()?;
-        let needs_evidence = has_statuses && (origin.access.is_none() || cluster_ids.is_none());
-        let shares_version = needs_evidence && self.shares_a_version(database).await?;
-        let has_history = self.accepts(origin.last_position).await?;
+        let has_history = self.accepts(origin.last_position.as_deref()).await?;
+        let Some(artifact) = database.any_artifact()? else {
+            // The file has only the versions of deletions to lose.
+            let is_same = has_history && origin.access.as_ref() == Some(self.access);
+            return Ok(if is_same { Versions::Comparable } else { Versions::Void });
+        };
         let tenant = &self.access.tenant;
-        let other_source = match (&origin.access, cluster_ids) {
-            (Some(known), _) if known.tenant != *tenant => {
-                Some(format!("the statuses of the tenant {}, but the token belongs to {tenant}", known.tenant))
-            }
-            (_, Some((known, found))) if known != found => Some(format!(
+        if let Some(known) = origin.access.as_ref().map(|known| &known.tenant).filter(|known| *known != tenant) {
+            let statuses = format!("the statuses of the tenant {known}, but the token belongs to {tenant}");
+            return Err(refusal(database, &statuses));
+        }
+        // A node that accepts the position has the same data, even if it has joined others and taken their id.
+        if !has_history && let Some((known, found)) = origin.other_cluster(self.changes.cluster_id()) {
+            let statuses = format!(
                 "the statuses of the cluster {known}, but the node belongs to {found}: another cluster, or one that was restored or \
                  started on an empty data directory"
-            )),
-            (None, _) if !shares_version && origin.reader != Some(self.reader()?) => {
-                Some(format!("statuses that were read with another token, and the tenant {tenant} has none of them"))
+            );
+            return Err(refusal(database, &statuses));
+        }
+        if let Some(outside) = database.first_row_outside(self.access)? {
+            let statuses =
+                format!("statuses outside the prefixes that the token can read, such as that of {outside:?}");
+            return Err(refusal(database, &statuses));
+        }
+        let knows_cluster = has_history || (origin.cluster_id.is_some() && self.changes.cluster_id().is_some());
+        let needs_evidence = origin.access.is_none() || !knows_cluster;
+        if needs_evidence && !self.shares_a_version(database).await? {
+            if !knows_cluster {
+                return Err(refusal(database, "statuses from another cluster, it seems: the node has none of them"));
             }
-            (_, None) if !shares_version && !has_history => {
-                Some("statuses from another cluster, it seems: the node has none of them".to_owned())
+            // Each artifact may have changed since the last run.
+            if origin.reader != Some(self.reader()?) || !self.knows(&artifact).await? {
+                let statuses = format!("statuses of another tenant, it seems: the tenant {tenant} has none of them");
+                return Err(refusal(database, &statuses));
             }
-            _ => None,
-        };
-        match (other_source, database.first_row_outside(self.access)?) {
-            (Some(statuses), _) if has_statuses => Err(refusal(database, &statuses)),
-            (_, Some(artifact)) => Err(refusal(
-                database,
-                &format!("statuses outside the prefixes that the token can read, such as that of {artifact:?}"),
-            )),
-            (None, None) if has_history && (origin.access.is_some() || shares_version) => Ok(Versions::Comparable),
-            _ => Ok(Versions::Void),
+            return Ok(Versions::Void);
+        }
+        Ok(if has_history { Versions::Comparable } else { Versions::Void })
+    }
+
+    /// Whether the tenant has an artifact, or has deleted it.
+    async fn knows(&self, artifact: &str) -> Result<bool, Failure> {
+        match self.changes.reader().projection(artifact).await {
+            Ok(_) => Ok(true),
+            Err(error) if error.kind() == Some(Kind::NotProjected) => Ok(error.retired_version().is_some()),
+            Err(error) => Err(Failure::request(format!("read {artifact:?}"))(error)),
         }
     }
 
@@ -118,7 +141,9 @@ impl Candidate<'_> {
     }
 
     /// Whether the node could resume at a position. If not, it may have lost changes, as on an earlier copy of its disk.
-    async fn accepts(&self, position: Option<String>) -> Result<bool, Failure> {
+    async fn accepts(&self, position: Option<&str>) -> Result<bool, Failure> {
+        // What follows a dot binds the position to the rights of its token, and those may have grown.
+        let position = position.and_then(|position| position.split('.').next()).map(str::to_owned);
         let followed = self.client.narrowed(|url| Some(url) == self.changes.url());
         let Some((position, client)) = position.zip(followed) else { return Ok(false) };
         match client.changes(Some(position)).begin().await {
