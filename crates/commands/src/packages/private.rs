@@ -10,9 +10,10 @@ use super::warning::refuse_any;
 use crate::failure::Failure;
 
 /// Everything in a folder with such a name is private.
-const FOLDERS: [&str; 4] = [".git", ".hg", ".svn", ".ssh"];
+const FOLDERS: [&str; 8] = [".aws", ".env", ".envs", ".git", ".gnupg", ".hg", ".ssh", ".svn"];
 
-const FILES: [&str; 7] = [".git-credentials", ".netrc", ".pgpass", ".pypirc", "id_ecdsa", "id_ed25519", "id_rsa"];
+const FILES: [&str; 8] =
+    [".envrc", ".git-credentials", ".netrc", ".pgpass", ".pypirc", "id_ecdsa", "id_ed25519", "id_rsa"];
 
 /// With one of these words in its name, a `.env` file is a template.
 const TEMPLATE_WORDS: [&str; 7] = ["dist", "example", "sample", "schema", "template", "tmpl", "tpl"];
@@ -49,10 +50,11 @@ pub(super) fn private_part(path: &str) -> Option<&str> {
     (FILES.contains(&name.as_str()) || is_environment(&name)).then_some(path)
 }
 
+/// Such as `.env.production` or `production.env`.
 fn is_environment(name: &str) -> bool {
-    let Some(rest) = name.strip_prefix(".env") else { return false };
-    let is_template = rest.split(['.', '-', '_']).any(|word| TEMPLATE_WORDS.contains(&word));
-    !rest.starts_with(char::is_alphanumeric) && !is_template
+    let after = name.strip_prefix(".env").filter(|after| !after.starts_with(char::is_alphanumeric));
+    let rest = after.or_else(|| name.strip_suffix(".env"));
+    rest.is_some_and(|rest| !rest.split(['.', '-', '_']).any(|word| TEMPLATE_WORDS.contains(&word)))
 }
 
 #[cfg(test)]
@@ -65,12 +67,16 @@ mod tests {
         {
             assert_eq!(private_part(path), Some(path));
         }
+        for path in ["production.env", ".envrc"] {
+            assert_eq!(private_part(path), Some(path));
+        }
+        assert_eq!(private_part(".env/production"), Some(".env"));
         assert_eq!(private_part("größe/.git/objects/ab"), Some("größe/.git"));
     }
 
     #[test]
     fn templates_and_other_hidden_files_are_not_private() {
-        let templates = [".env.example", "api/.env.local.sample", ".env.dist", ".env-template"];
+        let templates = [".env.example", "api/.env.local.sample", ".env.dist", ".env-template", "example.env"];
         let others =
             [".gitignore", ".github/ci.yml", ".well-known/a", ".nojekyll", ".environment", "id_rsa.pub", "env.js"];
         for path in templates.into_iter().chain(others) {
