@@ -48,7 +48,11 @@ pub fn ownership(
         _ => {}
     }
     let hidden = stored.retired.iter().map(|retired| &retired.hidden);
-    let commits: BTreeSet<&str> = hidden.chain([&stored.visible]).flat_map(commits_in).collect();
+    let has_other_link = links.is_some() && other_link.is_some();
+    // A fork has the early commits of its original, so only the latest status tells it from a repository with a new `--link`.
+    let counted = if has_other_link { 1 } else { usize::MAX };
+    let commits: BTreeSet<&str> =
+        [&stored.visible].into_iter().chain(hidden).flat_map(commits_in).take(counted).collect();
     if commits.is_empty() || commits.iter().any(|digits| line.find(digits).is_some()) {
         return Ownership::Own;
     }
@@ -57,10 +61,11 @@ pub fn ownership(
     let has_other_title = title.zip(title_in_git).is_some_and(|(title, in_git)| title != in_git.as_str());
     Ownership::Unproven {
         commits: commits.into_iter().map(str::to_owned).collect(),
-        looks_different: has_other_title || (links.is_some() && other_link.is_some()),
+        looks_different: has_other_title || has_other_link,
     }
 }
 
+/// Those of the statuses come first, beginning with the latest.
 fn commits_in(history: &History) -> impl Iterator<Item = &str> {
     let ids = history.statuses.iter().map(|one| &one.id).chain(history.metadata.iter().map(|one| &one.id));
     // Any writer can choose an id that begins like those of `track`.

@@ -38,13 +38,21 @@ pub enum Standing {
     Unknown,
 }
 
+/// What git has noted about the last fetch.
+struct Fetch {
+    /// Without credentials.
+    url: String,
+    /// The branch whose newest commit was the one that is read.
+    branch: Option<String>,
+}
+
 impl FileLog {
     /// `revision` is what the user has named in place of `HEAD`, if anything.
     pub async fn origin(&self, revision: Option<&str>, job: Option<&CiJob>) -> Origin {
         // A job can also check out other commits, and other repositories.
         let job = job.filter(|job| job.commit == self.head);
         let remote = self.remote().await;
-        let (mut url, mut fetched, mut default) = (None, Vec::new(), job.and_then(|job| job.default_branch.clone()));
+        let (mut url, mut default) = (None, job.and_then(|job| job.default_branch.clone()));
         let at_remote = format!("refs/remotes/{}/", remote.as_deref().unwrap_or("origin"));
         let branch_of = |full: Option<String>| {
             let full = full?;
@@ -52,7 +60,6 @@ impl FileLog {
         };
         if let Some(remote) = &remote {
             url = self.answer("config", &["--get", &format!("remote.{remote}.url")]).await;
-            fetched = self.branches(&at_remote).await;
             default = default.or(branch_of(self.answer("symbolic-ref", &["-q", &format!("{at_remote}HEAD")]).await));
         }
         let naming = ["--symbolic-full-name", "--verify", "--quiet", "--end-of-options", revision.unwrap_or("HEAD")];
@@ -61,12 +68,22 @@ impl FileLog {
         if revision.is_some() || self.answer("rev-parse", &["--is-bare-repository"]).await.as_deref() == Some("true") {
             return Origin { url, branch: named.or(default), standing: Standing::Meant };
         }
-        let local = self.branches("refs/heads/").await;
-        let clone = Branches { log: self, of_job: job.and_then(|job| job.branch.as_deref()) };
-        let has_fetched = self.answer("rev-parse", &["--verify", "--quiet", "FETCH_HEAD"]).await.is_some();
-        // A remote that was added, but never fetched or pushed to, says nothing about the local branches.
-        let (branch, standing) = match remote.filter(|_| has_fetched || !fetched.is_empty() || local.is_empty()) {
-            Some(remote) => match clone.at_remote(&remote, default, &fetched, named.as_deref()).await {
+        let (local, fetched) = (self.branches("refs/heads/").await, self.branches(&at_remote).await);
+        let last_fetch = self.last_fetch().await;
+        let mut of_job = job.and_then(|job| job.branch.as_deref());
+        let source = match (remote.as_deref(), &last_fetch) {
+            // A remote that was added, but never fetched or pushed to, says nothing about the local branches.
+            (Some(remote), _) => (last_fetch.is_some() || !fetched.is_empty() || local.is_empty()).then_some(remote),
+            // A job can fetch from a URL without adding a remote.
+            (None, Some(fetch)) if local.is_empty() => {
+                of_job = of_job.or(fetch.branch.as_deref());
+                Some(fetch.url.as_str())
+            }
+            (None, _) => None,
+        };
+        let clone = Branches { log: self, of_job, remote: remote.as_deref().unwrap_or("origin") };
+        let (branch, standing) = match source {
+            Some(source) => match clone.at_remote(source, default, &fetched, named.as_deref()).await {
                 (None, _) if fetched.is_empty() && clone.usual_among(&local).is_some() => {
                     clone.here(None, &local).await
                 }
@@ -80,6 +97,17 @@ impl FileLog {
     pub(super) async fn remote(&self) -> Option<String> {
         let remotes = self.answer("remote", &[]).await?;
         remotes.lines().find(|name| *name == "origin").or_else(|| remotes.lines().next()).map(str::to_owned)
+    }
+
+    /// Reads `FETCH_HEAD`, which has lines such as `COMMIT<tab><tab>branch 'main' of URL`.
+    async fn last_fetch(&self) -> Option<Fetch> {
+        let file = self.answer("rev-parse", &["--path-format=absolute", "--git-path", "FETCH_HEAD"]).await?;
+        let text = tokio::fs::read_to_string(file).await.ok()?;
+        let own = text.lines().find(|line| line.starts_with(&self.head));
+        let source = own.or_else(|| text.lines().next())?.rsplit('\t').next()?;
+        let (name, url) = source.split_once("' of ").unwrap_or(("", source));
+        let branch = own.and(name.strip_prefix("branch '")).map(str::to_owned);
+        Some(Fetch { url: url.to_owned(), branch })
     }
 
     /// The names of the refs that begin with `prefix`, without it.
@@ -100,8 +128,10 @@ impl FileLog {
 /// Finds the default branch. Each method returns its name, and how the commit stands to it.
 struct Branches<'a> {
     log: &'a FileLog,
-    /// The branch that has the commit, according to the CI job.
+    /// The branch that has the commit, according to the CI job or its fetch.
     of_job: Option<&'a str>,
+    /// The name below which the clone has the branches of the remote.
+    remote: &'a str,
 }
 
 impl Branches<'_> {
@@ -118,21 +148,22 @@ impl Branches<'_> {
         (None, Standing::Meant)
     }
 
-    /// The remote is asked only if the clone does not prove that the commit is on its default branch.
+    /// The remote is asked only if the clone does not prove that the commit is on its default branch. `source` is its name or URL.
     async fn at_remote(
         &self,
-        remote: &str,
+        source: &str,
         default: Option<String>,
         fetched: &[String],
         checked_out: Option<&str>,
     ) -> (Option<String>, Standing) {
+        let remote = self.remote;
         let prefix = format!("refs/remotes/{remote}/");
         if let Some(name) = &default
             && self.has_commit(&prefix, name).await
         {
             return (default, Standing::Meant);
         }
-        let (name, tip) = self.log.head_at(remote).await.unzip();
+        let (name, tip) = self.log.head_at(source).await.unzip();
         let Some(name) = name.or(default).or_else(|| self.usual_among(fetched)) else {
             return (None, Standing::Unknown);
         };
@@ -141,9 +172,9 @@ impl Branches<'_> {
             is_on = match self.log.is_on_line_of(&tip).await {
                 Some(true) => true,
                 Some(false) if !self.log.is_shallow => false,
-                _ if checked_out.is_some_and(|branch| branch != name) => false,
+                None if !self.log.is_shallow && checked_out.is_some_and(|branch| branch != name) => false,
                 // The branch may have moved on, by commits that the clone lacks.
-                _ => self.log.line_at(remote, &name).await.is_some_and(|line| line.contains(&self.log.head)),
+                _ => self.log.line_at(source, &name).await.is_some_and(|line| line.contains(&self.log.head)),
             };
         }
         let standing = if is_on { Standing::Meant } else { Standing::Off(format!("{remote}/{name}")) };

@@ -46,7 +46,8 @@ fn checkout(project: &Project, fetch: &str, target: &str) -> PathBuf {
 
 fn track_with(project: &Project, folder: &Path, variables: &[(&str, &str)]) -> Run {
     let mut command = project.command(folder, &["a.md"]);
-    command.envs(variables.iter().copied());
+    // This test may itself run in a CI job.
+    command.env_remove("CI_COMMIT_SHA").env_remove("GITHUB_SHA").envs(variables.iter().copied());
     finish(command, "")
 }
 
@@ -98,6 +99,7 @@ fn a_checkout_without_variables_asks_its_remote() {
         ("--depth=1 +stable:refs/remotes/origin/stable", "-B stable origin/stable"),
         (&format!("--depth=1 {}", commit_of(&project, "stable")), "FETCH_HEAD"),
         (&format!("--depth=1 {merged}"), &merged),
+        (&format!("--depth=1 {merged}"), "-B build FETCH_HEAD"),
         (&format!("--depth=1 +{merged}:refs/pipelines/7 +stable:refs/remotes/origin/stable"), &merged),
     ] {
         let done = track_with(&project, &checkout(&project, fetch, target), &[]);
@@ -118,6 +120,27 @@ fn a_checkout_without_variables_asks_its_remote() {
 }
 
 #[test]
+fn a_checkout_without_a_remote_asks_the_repository_that_it_has_fetched_from() {
+    let project = forge();
+    let merged = commit_of(&project, "merged");
+    for (fetch, target, code) in [
+        ("stable", "FETCH_HEAD", 0),
+        (&*format!("--depth=1 {merged}"), "FETCH_HEAD", 0),
+        ("--depth=1 idea", "FETCH_HEAD", 5),
+        ("refs/pull/1/merge", "FETCH_HEAD", 5),
+        ("+refs/heads/*:refs/remotes/origin/*", "--detach origin/idea", 5),
+    ] {
+        let folder = tempfile::tempdir_in(project.folder.path()).unwrap().keep();
+        project.git_in(&folder, "init");
+        project.git_in(&folder, &format!("fetch file://{} {fetch}", text(&project.root())));
+        project.git_in(&folder, &format!("checkout {target}"));
+        let done = track_with(&project, &folder, &[]);
+        assert_eq!(done.code, code, "{fetch}: {done:?}");
+    }
+    assert_eq!(project.statuses(), ["a=proposed"]);
+}
+
+#[test]
 fn a_job_that_cannot_reach_its_remote_goes_by_the_variables_of_its_ci_system() {
     let project = forge();
     let event = project.folder.path().join("event.json");
@@ -128,14 +151,16 @@ fn a_job_that_cannot_reach_its_remote_goes_by_the_variables_of_its_ci_system() {
         let (commit, branch) = (commit_of(&project, of_job), full_ref.strip_prefix("refs/heads/").unwrap_or_default());
         let github = [("GITHUB_SHA", &*commit), ("GITHUB_REF", full_ref), ("GITHUB_EVENT_PATH", text(&event))];
         let gitlab = [("CI_COMMIT_SHA", &*commit), ("CI_COMMIT_BRANCH", branch), ("CI_DEFAULT_BRANCH", "stable")];
-        [github, gitlab].map(|variables| track_with(&project, &folder, &variables).code)
+        let is_primary = if branch == "stable" { "true" } else { "" };
+        let jenkins = [("GIT_COMMIT", &*commit), ("BRANCH_NAME", branch), ("BRANCH_IS_PRIMARY", is_primary)];
+        [github, gitlab, jenkins].map(|variables| track_with(&project, &folder, &variables).code)
     };
-    assert_eq!(jobs("merged", "merged", "refs/heads/stable"), [0, 0]);
-    assert_eq!(jobs("idea", "idea", "refs/heads/idea"), [5, 5]);
-    assert_eq!(jobs("refs/pull/1/merge", "refs/pull/1/merge", "refs/pull/1/merge"), [5, 5]);
-    assert_eq!(jobs("idea", "idea", "refs/tags/stable"), [5, 5]);
+    assert_eq!(jobs("merged", "merged", "refs/heads/stable"), [0; 3]);
+    assert_eq!(jobs("idea", "idea", "refs/heads/idea"), [5; 3]);
+    assert_eq!(jobs("refs/pull/1/merge", "refs/pull/1/merge", "refs/pull/1/merge"), [5; 3]);
+    assert_eq!(jobs("idea", "idea", "refs/tags/stable"), [5; 3]);
     // As with `pull_request_target`, the job is for the default branch, but checks out a pull request.
-    assert_eq!(jobs("idea", "stable", "refs/heads/stable"), [5, 5]);
+    assert_eq!(jobs("idea", "stable", "refs/heads/stable"), [5; 3]);
     assert_eq!(project.statuses(), ["a=proposed"]);
 }
 

@@ -128,6 +128,21 @@ fn the_run_says_which_field_it_reads_and_what_it_does_not_find() {
 }
 
 #[test]
+fn a_misspelled_field_replaces_no_status() {
+    let project = Project::new();
+    project.commit(&[("a.md", "accepted")]);
+    project.track_all(&["*.md"]);
+    project.commit(&[]);
+    for folder in [project.root(), project.clone_with("--depth=1")] {
+        for more in [&[][..], &["--default-status", "proposed"]] {
+            let refused = project.track_in(&folder, &[&["*.md", "--field", "stauts"], more].concat());
+            assert!(refused.code == 5 && refused.remarks.contains("Correct --field"), "{refused:?}");
+        }
+    }
+    assert_eq!(project.history("a", "status"), ["accepted"]);
+}
+
+#[test]
 fn a_shallow_job_finds_that_a_status_is_lost_and_that_it_is_back() {
     let project = Project::new();
     let job = || project.track_in(&project.clone_with("--depth=1"), &["*.md"]);

@@ -107,6 +107,19 @@ fn all_clones_of_one_repository_may_post() {
 }
 
 #[test]
+fn a_fork_with_its_own_links_is_refused_although_it_shares_commits() {
+    let project = Project::new();
+    project.commit(&[("a.md", "draft")]);
+    let fork = project.clone_with("--quiet");
+    project.git_in(&fork, "remote remove origin");
+    project.commit(&[("a.md", "accepted")]);
+    for link in ["https://old.example/web/{path}", "https://git.example/web/{path}"] {
+        project.track_all(&["*.md", "--link", link]);
+    }
+    assert_refused(&project.track_in(&fork, &["*.md", "--link", "https://git.example/api/{path}"]));
+}
+
+#[test]
 fn a_renamed_repository_or_a_fork_takes_over_with_one_forced_run() {
     let project = Project::new();
     project.git(&["remote", "add", "origin", "https://github.com/acme/web"]);

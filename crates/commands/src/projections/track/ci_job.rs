@@ -1,4 +1,4 @@
-//! What GitLab CI and GitHub Actions tell a job about its commit. Gitea and Forgejo set the variables of GitHub.
+//! What GitLab CI, GitHub Actions and Jenkins tell a job about its commit. Gitea and Forgejo set the variables of GitHub.
 
 use std::{env, fs};
 
@@ -6,7 +6,7 @@ use plimsoll_scm::CiJob;
 use serde_json::Value;
 
 pub(super) fn from_environment() -> Option<CiJob> {
-    at_gitlab().or_else(at_github)
+    at_gitlab().or_else(at_github).or_else(at_jenkins)
 }
 
 fn at_gitlab() -> Option<CiJob> {
@@ -27,6 +27,12 @@ fn at_github() -> Option<CiJob> {
         branch: variable("GITHUB_REF").and_then(|full| full.strip_prefix("refs/heads/").map(str::to_owned)),
         default_branch: default_branch(),
     })
+}
+
+/// Jenkins names the default branch only in the jobs for that branch.
+fn at_jenkins() -> Option<CiJob> {
+    let branch = variable("BRANCH_NAME").filter(|_| variable("BRANCH_IS_PRIMARY").as_deref() == Some("true"))?;
+    Some(CiJob { commit: variable("GIT_COMMIT")?, branch: Some(branch.clone()), default_branch: Some(branch) })
 }
 
 fn variable(name: &str) -> Option<String> {

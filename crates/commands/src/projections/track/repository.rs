@@ -79,8 +79,16 @@ impl Repository {
             timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
         }
         let has_own_status = |document: &Document| document.status.is_some() && !document.has_default_status;
-        if timelines.artifacts.is_empty() || !documents.values().any(has_own_status) {
+        let is_field_used = documents.values().any(has_own_status);
+        if timelines.artifacts.is_empty() || !is_field_used {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
+        }
+        // With a default status or in a shallow clone, a misspelled field would replace every status.
+        let has_documents = !(timelines.artifacts.is_empty() && timelines.without_status.is_empty());
+        if arguments.field.is_some() && has_documents && !is_field_used {
+            let detail =
+                format!("nothing was posted, because no document has \"{field}\". Correct --field, or leave it out");
+            return Err(Failure::Refused { detail });
         }
         reader.name_unknown_fields(wanted.into_keys().collect(), &field, &timelines, report).await.map_err(cannot)?;
         // This is only advice, so a clone that lacks those files does not fail the run.
