@@ -1,6 +1,7 @@
 //! `plimsoll list`.
 
 mod arguments;
+mod filter_warnings;
 
 use std::cell::RefCell;
 
@@ -8,7 +9,6 @@ use plimsoll_client::wire::http::v1::{FilterWarning, ProjectionPage, ProjectionS
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, ListOrder, PageQuery};
 use plimsoll_domain::projection::{AttributeName, status_group};
-use serde_json::json;
 
 pub(crate) use self::arguments::ListArguments;
 use super::read::value_text;
@@ -16,7 +16,7 @@ use super::{past, staleness};
 use crate::failure::{EARLIER_RELEASE, Failure};
 use crate::printer::pagination::{all_items, print_pages_with_columns};
 use crate::printer::table::{NOTHING, shortened, table, to_the_second};
-use crate::printer::{Format, Lines, Printer, counted, shell_option, shell_word};
+use crate::printer::{Format, Lines, Printer, counted, shell_word};
 
 /// On a terminal, one long value must not push the other columns off the screen.
 const VALUE_COLUMNS_MAX: usize = 40;
@@ -45,6 +45,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let fetch_page = async |page: &_| {
         let mut page =
             reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error))?;
+        filter_warnings::refuse_mistakes(&page.warnings, arguments)?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
         warnings.borrow_mut().append(&mut page.warnings);
         Ok::<_, Failure>(page)
@@ -67,7 +68,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let cells = |summary: &ProjectionSummary| row(summary, &arguments.show, columns_max);
     print_pages_with_columns(&arguments.pages, fetch, |page| (page.items, page.next), header, cells, printer).await?;
     past::warn_if_unknown(&unknown.take(), printer)?;
-    warn_about_filters(&warnings.take(), printer)?;
+    filter_warnings::print(&warnings.take(), printer)?;
     if let ([status], Format::Text) = (arguments.status.as_slice(), printer.format()) {
         printer.flush()?;
         name_other_spellings(client, arguments, status, printer).await;
@@ -116,15 +117,13 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
     if !arguments.group.is_empty() || !arguments.except_group.is_empty() {
         groups.warnings = warnings_of_list(client, arguments).await?;
     }
+    filter_warnings::refuse_mistakes(&groups.warnings, arguments)?;
+    check_complete(groups.complete, arguments, printer)?;
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
     let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
     printer.answer(&groups, || Lines::of(&table(rows)))?;
     past::warn_if_unknown(&groups.unknown.unwrap_or_default(), printer)?;
-    warn_about_filters(&groups.warnings, printer)?;
-    if !groups.complete {
-        printer.flush()?;
-        printer.remark("Only the first 250,000 artifacts are counted: narrow the --prefix.");
-    }
+    filter_warnings::print(&groups.warnings, printer)?;
     // The counts come without staleness headers.
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
@@ -142,6 +141,8 @@ async fn count_by(
 ) -> Result<(), Failure> {
     let values = client.attribute_values(name.as_str(), &arguments.query()).await;
     let values = values.map_err(|error| failure("count the artifacts", error))?;
+    filter_warnings::refuse_mistakes(&values.warnings, arguments)?;
+    check_complete(values.complete, arguments, printer)?;
     let mut rows = vec![["COUNT".to_owned(), name.as_str().to_uppercase()]];
     rows.extend(values.items.iter().map(|item| [item.count.to_string(), item.value.clone()]));
     printer.answer(&values, || Lines::of(&table(rows)))?;
@@ -152,34 +153,22 @@ async fn count_by(
     if values.distinct > values.items.len() as u64 {
         printer.remark(format!("These are the {} most frequent of {} values.", values.items.len(), values.distinct));
     }
-    if !values.complete {
-        printer.remark("There are too many artifacts or values to count them all: narrow the --prefix.");
-    }
     past::warn_if_unknown(&values.unknown.unwrap_or_default(), printer)?;
-    warn_about_filters(&values.warnings, printer)?;
+    filter_warnings::print(&values.warnings, printer)?;
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
 
-fn warn_about_filters(warnings: &[FilterWarning], printer: &mut Printer) -> Result<(), Failure> {
-    for warning in warnings {
-        printer.flush()?;
-        printer.remark_or(&json!({"warning": warning}), || {
-            let options = Vec::from_iter(warning.suggestion.iter().map(|parameter| option_for(parameter)));
-            let question =
-                if options.is_empty() { String::new() } else { format!(" Did you mean {}?", options.join(" ")) };
-            format!("plimsoll: warning: {}{question}", warning.detail)
-        });
+/// Counts that are too low look like exact ones.
+fn check_complete(is_complete: bool, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
+    const TOO_MANY: &str = "there are too many artifacts or values to count them all";
+    if is_complete {
+        return Ok(());
     }
+    if !arguments.allow_incomplete {
+        return Err(Failure::Refused { detail: format!("{TOO_MANY}. Narrow the --prefix, or add --allow-incomplete") });
+    }
+    printer.remark(format!("plimsoll: warning: {TOO_MANY}"));
     Ok(())
-}
-
-/// `--except-attribute owner=ann` for `except_attribute=owner=ann`.
-fn option_for(parameter: &str) -> String {
-    match parameter.split_once('=').unwrap_or((parameter, "")) {
-        ("order", value) => shell_option("sort", value),
-        ("name", value) => shell_option("count-by", value),
-        (name, value) => shell_option(&name.replace('_', "-"), value),
-    }
 }
 
 fn failure(tried: &str, error: Error) -> Failure {

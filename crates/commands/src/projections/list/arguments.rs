@@ -39,6 +39,9 @@ pub(crate) struct ListArguments {
     /// Only artifacts that have no value for this attribute. You can repeat the option.
     #[arg(long, value_name = "NAME", value_parser = AttributeName::parse)]
     without_attribute: Vec<AttributeName>,
+    /// Apply the filters as they are written, even if one looks like a mistake, such as owner!=ann, or owner=Bob where artifacts have bob.
+    #[arg(long)]
+    pub(super) literal: bool,
     /// Add a column for each of these attributes, such as owner,priority.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = |text: &str| AttributeName::parse(text.trim()))]
     pub(super) show: Vec<AttributeName>,
@@ -55,6 +58,9 @@ pub(crate) struct ListArguments {
     #[arg(long, value_name = "NAME", value_parser = AttributeName::parse)]
     #[arg(conflicts_with_all = ["count", "show", "sort", "position", "limit", "page"])]
     pub(super) count_by: Option<AttributeName>,
+    /// Show the counts even if there are too many artifacts or values to count them all.
+    #[arg(long)]
+    pub(super) allow_incomplete: bool,
     /// Include all changes up to this feed position, which `watch` prints when it starts. This leaves no gap between the list and the feed.
     #[arg(long, value_name = "POSITION")]
     pub(super) position: Option<String>,
