@@ -2,9 +2,11 @@
 
 mod attributes;
 mod destinations;
+mod missing_writes;
 mod outside;
 pub(crate) mod repairs;
 mod retention;
+mod withdrawals;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};

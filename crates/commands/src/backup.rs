@@ -2,9 +2,11 @@
 //!
 //! - `storage` keeps named bytes in a `folder`, an `archive` or a `bucket`; `repository` keeps objects and manifests there.
 //! - `saving` reads a node into a repository by `copying`, and `restoring` a repository into a data directory.
-//! - `earlier` has the backups that a new one finds there, and `lease` keeps two runs apart.
+//! - `earlier` has the backups that a new one finds there, `missing_writes` refuses a node that is behind them, and `lease` keeps two
+//!   runs apart.
 //! - `retention` decides how many backups are kept, and `pruning` removes the others.
 //! - `comparison` tells what a node has that a backup lacks. `tokens` does so for managed API tokens, and `repairs` for erasures and undo marks.
+//! - `withdrawals` has the later erasures and revocations that a restore applies.
 
 mod archive;
 mod bucket;
@@ -14,6 +16,7 @@ mod earlier;
 mod folder;
 mod lease;
 mod listed;
+mod missing_writes;
 mod pruning;
 mod repairs;
 mod repository;
@@ -22,14 +25,16 @@ mod retention;
 mod saving;
 mod storage;
 mod tokens;
+mod withdrawals;
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Args;
 use plimsoll_node::EngineKind;
 
+use self::retention::Keep;
 use self::storage::Location;
+use self::withdrawals::{Revived, Withdrawals};
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::Printer;
@@ -43,9 +48,18 @@ pub(crate) struct BackupArguments {
     /// A bucket needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL are
     /// optional.
     destination: Location,
-    /// How many backups of this cluster to keep in the folder or bucket. The default is the number that it was last given, or else 7.
-    #[arg(long, value_name = "COUNT")]
-    keep: Option<NonZeroUsize>,
+    /// How many backups of this cluster to keep in the folder or bucket, now and in later runs. `remembered` is the number that it was
+    /// last given, or else 7.
+    #[arg(long, value_name = "COUNT", default_value = "remembered")]
+    keep: Keep,
+    /// Remove all older backups of this cluster once the new one is complete, for example after an erasure. Later runs keep as many
+    /// backups as before.
+    #[arg(long)]
+    remove_older: bool,
+    /// Back up the node even if it lacks writes that the previous backup has. A file is replaced. In a folder or bucket, this run
+    /// removes no backup.
+    #[arg(long, conflicts_with = "remove_older")]
+    accept_missing_writes: bool,
     /// Make a full backup instead of an incremental one. Use this to repair damage found by `restore --check`, or when no earlier backup at
     /// the destination is readable.
     #[arg(long)]
@@ -73,13 +87,23 @@ pub(crate) struct RestoreArguments {
     /// Verify every hash in the backup without restoring it.
     #[arg(long, conflicts_with = "if_empty")]
     check: bool,
-    /// Report data, erasures, tokens and revocations on these nodes that are missing from the backup. Requires the cluster key or an API
-    /// token with the backup scope.
+    /// Report data, erasures, tokens and revocations on these nodes that are missing from the backup. The restore applies their erasures
+    /// and revocations. Requires the cluster key or an API token with the backup scope.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     compare: Vec<String>,
     /// Leave out the files of packages that are damaged or missing in the backup, instead of failing.
     #[arg(long, conflicts_with_all = ["list", "check"])]
     skip_damaged_files: bool,
+    /// Bring back the values that were erased after the backup. By default, the restore applies the erasures that newer backups record.
+    #[arg(long, conflicts_with = "list")]
+    revive_erased_values: bool,
+    /// Make the API tokens valid again that were revoked after the backup. By default, the restore applies the revocations that newer
+    /// backups record.
+    #[arg(long, conflicts_with = "list")]
+    revive_revoked_tokens: bool,
+    /// Continue if a newer backup cannot be read. The erasures and revocations that only its unreadable parts record are lost.
+    #[arg(long, conflicts_with = "list")]
+    skip_unreadable_backups: bool,
     /// Restore for a drill. The restored node runs alone, and makes no pushes, webhook calls, builds or uploads.
     #[arg(long, conflicts_with_all = ["list", "check"])]
     drill: bool,
@@ -97,8 +121,13 @@ fn backup_name(text: &str) -> Result<String, &'static str> {
 }
 
 pub(crate) fn backup(arguments: &BackupArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
-    let BackupArguments { destination, keep, full } = arguments;
-    let options = saving::Options { keep: *keep, is_full: *full };
+    let BackupArguments { destination, keep, remove_older, accept_missing_writes, full } = arguments;
+    let options = saving::Options {
+        keep: keep.given(),
+        removes_older: *remove_older,
+        accepts_missing_writes: *accept_missing_writes,
+        is_full: *full,
+    };
     block_on(saving::save(destination, options, global, printer))
 }
 
@@ -112,6 +141,9 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
         check,
         compare,
         skip_damaged_files,
+        revive_erased_values,
+        revive_revoked_tokens,
+        skip_unreadable_backups,
         drill,
         if_empty,
     } = arguments;
@@ -124,13 +156,33 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
     }
     block_on(async {
         let chosen = restoring::Backup::open(source, backup.as_deref()).await?;
-        comparison::print(&chosen, compare, global, printer).await?;
+        if !*check {
+            chosen.refuse_doubtful_choice()?;
+        }
+        let revived = Revived { values: *revive_erased_values, tokens: *revive_revoked_tokens };
+        let mut withdrawals = Withdrawals::new(chosen.point().origin(), revived);
+        if let Err(error) = chosen.read_newer_backups(&mut withdrawals).await {
+            let doubt =
+                format!("{error:#}. Values that it has erased and API tokens that it has revoked may come back");
+            if !*skip_unreadable_backups {
+                return Err(Failure::Refused {
+                    detail: format!("{doubt}. To accept that, add --skip-unreadable-backups"),
+                });
+            }
+            printer.remark(doubt);
+        }
+        let silent = comparison::print(&chosen, compare, &mut withdrawals, global, printer).await?;
         if *check {
-            chosen.check(printer).await
+            chosen.check(&withdrawals, printer).await
+        } else if let Some(url) = silent.first() {
+            let detail = format!(
+                "the erasures and revocations of {url} cannot be read. To restore without them, remove it from --compare"
+            );
+            Err(Failure::Refused { detail })
         } else {
             let target =
                 restoring::Target { data_dir, engine: *engine, skips_damaged: *skip_damaged_files, is_drill: *drill };
-            chosen.restore(target, printer).await
+            chosen.restore(target, &withdrawals, printer).await
         }
     })
 }

@@ -4,9 +4,9 @@ use std::process::Command;
 
 use super::*;
 
-const IN_BUCKET: &str = "s3://artifacts/backups";
+pub(super) const IN_BUCKET: &str = "s3://artifacts/backups";
 
-fn with_bucket(bucket: &Bucket, url: &str, arguments: &[&str]) -> Command {
+pub(super) fn with_bucket(bucket: &Bucket, url: &str, arguments: &[&str]) -> Command {
     let (mut command, (id, secret)) = (command(url, arguments), KEY.split_once(':').unwrap());
     command.env("PLIMSOLL_TOKEN", BACKUP_TOKEN).env("AWS_ACCESS_KEY_ID", id).env("AWS_SECRET_ACCESS_KEY", secret);
     command.env_remove("AWS_ENDPOINT_URL_S3").env("AWS_ENDPOINT_URL", format!("http://{}", bucket.address()));

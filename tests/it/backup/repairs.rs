@@ -255,8 +255,7 @@ fn a_comparison_names_the_erasures_and_undo_marks_that_a_restore_would_lose() {
     assert_eq!(lost["erasures"], json!([erasure("title"), erasure("attribute:password")]));
     let bad = json!({"tenant": "acme", "artifact_id": "spec", "transition_id": "bad"});
     assert_eq!(lost["undone_writes"], json!([bad, {"tenant": "acme", "artifact_id": "twice", "transition_id": null}]));
-    let named =
-        "erased values that would come back: title of spec (leak) of acme, attribute:password of spec (leak) of acme";
+    let named = "newer erasures: title of spec (leak) of acme, attribute:password of spec (leak) of acme";
     assert_eq!(lost["newer"], json!(["newer transitions: 1", named, "undone writes that would count again: 2"]));
 
     succeeds(&operate(&node.url, &["backup", text(&backups)]));

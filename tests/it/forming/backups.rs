@@ -23,7 +23,7 @@ fn the_projection_store_alone_is_restored_with_its_tokens_and_revocations() {
     tokyo.create_token("new");
     tokyo.revoke(&tokyo.create_token("brief"));
     let compared = tokyo.succeeds(&compare);
-    assert_line(&compared, &["would work again: after (", "newer tokens: new ("]);
+    assert_line(&compared, &["newer revocations: after (", "newer tokens: new ("]);
     assert!(["kept", "before", "brief"].iter().all(|name| !compared.contains(name)), "{compared}");
     tokyo.wipe();
     paris.wipe();
@@ -39,6 +39,79 @@ fn the_projection_store_alone_is_restored_with_its_tokens_and_revocations() {
         assert_eq!(secrets.each_ref().map(|secret| machine.answer_to(secret)), [200, 401, 200]);
         assert_eq!(machine.node().get("/directives").problem(), "product-unavailable");
     }
+}
+
+#[test]
+fn a_restore_applies_the_revocations_of_newer_backups_and_of_compared_nodes() {
+    let mut tokyo = single();
+    tokyo.start();
+    let secrets = ["kept", "saved", "running"].map(|name| tokyo.create_token(name));
+    let backup = tokyo.succeeds("backup backups --output json");
+    let name = serde_json::from_str::<Value>(&backup).unwrap()["name"].take();
+    tokyo.revoke("saved");
+    tokyo.succeeds("backup backups");
+    tokyo.revoke("running");
+    let compare = format!("--compare {}", tokyo.node().url);
+    let cases = [
+        ("plain", String::new(), [200, 401, 200]),
+        ("compared", compare.clone(), [200, 401, 401]),
+        ("values", "--revive-erased-values".to_owned(), [200, 401, 200]),
+        ("revived", format!("{compare} --revive-revoked-tokens"), [200, 200, 200]),
+    ];
+    for (data, options, answers) in &cases {
+        let restore =
+            tokyo.run(&format!("restore backups --backup {} --data-dir {data} {options}", name.as_str().unwrap()));
+        assert_eq!(restore.code, 0, "{restore:?}");
+        assert_eq!(has_line(&restore.remarks, &["this restore revokes", "saved ("]), answers[1] == 401, "{restore:?}");
+    }
+    for (data, _, answers) in cases {
+        tokyo.wipe();
+        fs::rename(tokyo.path(data), tokyo.path("data")).unwrap();
+        tokyo.start();
+        assert_eq!(secrets.each_ref().map(|secret| tokyo.answer_to(secret)), answers, "{data}");
+    }
+}
+
+#[test]
+fn a_node_that_lacks_a_revocation_replaces_no_backup() {
+    let mut tokyo = single();
+    tokyo.start();
+    tokyo.create_token("leaked");
+    tokyo.succeeds("backup before.tar");
+    tokyo.revoke("leaked");
+    tokyo.succeeds("backup after.tar");
+    tokyo.wipe();
+    tokyo.succeeds("restore before.tar --data-dir data");
+    tokyo.start();
+    assert_line(&tokyo.fails("backup after.tar"), &["tokens: 1", "--accept-missing-writes"]);
+    tokyo.succeeds("backup before.tar");
+}
+
+#[test]
+fn a_member_that_is_behind_is_refused_until_it_has_caught_up() {
+    let [mut tokyo, mut paris] = form(only_projections(machines()));
+    assert_replicates(&tokyo, &paris, "shared");
+    paris.stop();
+    tokyo.post("missed");
+    let file = tokyo.path("backup.tar");
+    let backup = format!("backup {}", text(&file));
+    tokyo.succeeds(&backup);
+    let saved = fs::read(&file).unwrap();
+    tokyo.stop();
+    paris.start();
+    paris.until_ready_for_posts();
+    paris.post("as-many");
+    assert_line(&paris.fails(&backup), &["a backup of this cluster", "transitions: 1,"]);
+    assert!(fs::read(&file).unwrap() == saved);
+
+    // It catches up while the command waits.
+    std::thread::scope(|scope| {
+        let command = paris.command(&backup);
+        let waiting = scope.spawn(|| finish(command, ""));
+        tokyo.start();
+        assert_eq!(waiting.join().unwrap().code, 0);
+    });
+    assert_line(&tokyo.succeeds("restore backup.tar --check"), &["transitions: 3,"]);
 }
 
 #[test]

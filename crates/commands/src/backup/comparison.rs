@@ -1,7 +1,6 @@
 //! Tells what nodes that are still running have, and a backup lacks.
 
 use anyhow::Context as _;
-use bytes::Bytes;
 use plimsoll_client::wire::http::v1::BackupPoint;
 use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_client::{Client, RetryPolicy, UnixNanos};
@@ -11,18 +10,20 @@ use serde_json::json;
 use super::repairs::{LostRepairs, amended_facts_of_node};
 use super::restoring::Backup;
 use super::tokens::{self, Undone};
+use super::withdrawals::Withdrawals;
 use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::Printer;
 
-/// A node that does not answer is named. If none of them answers, that is a failure.
-pub(super) async fn print(
+/// Also notes their erasures and revocations. Returns the nodes that do not answer. If none of them answers, that is a failure.
+pub(super) async fn print<'a>(
     backup: &Backup,
-    urls: &[String],
+    urls: &'a [String],
+    withdrawals: &mut Withdrawals,
     global: &Global,
     printer: &mut Printer,
-) -> Result<(), Failure> {
+) -> Result<Vec<&'a String>, Failure> {
     let mut failures = Vec::new();
     for url in urls {
         let client = Global { url: vec![url.clone()], ..global.clone() }
@@ -33,9 +34,9 @@ pub(super) async fn print(
             return Err(refusal);
         }
         match read_node(&client, backup.point()).await {
-            Ok(RunningNode { point: running, token_pages, amended }) => {
-                let mut running_tokens = TokenSet::default();
-                token_pages.iter().try_for_each(|page| tokens::add(&mut running_tokens, page))?;
+            Ok(RunningNode { point: running, tokens: running_tokens, amended }) => {
+                withdrawals.add_erasures(running.origin(), &amended);
+                withdrawals.add_revocations(&running_tokens);
                 let now = UnixNanos::from_rfc3339(&running.time).context("the node has sent no valid time")?;
                 let undone = Undone::between(&backup.tokens().await?, &running_tokens, now);
                 let mut newer = newer(backup.point(), &running);
@@ -55,32 +56,29 @@ pub(super) async fn print(
                 let cause = error.cause().to_string();
                 printer
                     .answer(&json!({"url": url, "error": cause}), || format!("{url} cannot be compared: {cause}"))?;
-                failures.push(*error);
+                failures.push((url, *error));
             }
             Err(failure) => return Err(failure),
         }
     }
-    match failures.pop() {
-        Some(error) if failures.len() + 1 == urls.len() => {
-            Err(Failure::request("compare any node with the backup")(error))
-        }
-        _ => Ok(()),
+    if failures.len() == urls.len()
+        && let Some((_, error)) = failures.pop()
+    {
+        return Err(Failure::request("compare any node with the backup")(error));
     }
+    Ok(failures.into_iter().map(|(url, _)| url).collect())
 }
 
 struct RunningNode {
     point: BackupPoint,
-    token_pages: Vec<Bytes>,
+    tokens: TokenSet,
     /// Its facts with erasures or undo marks. Empty if the backup has the same facts.
     amended: Vec<StoredFact>,
 }
 
 async fn read_node(client: &Client, saved: &BackupPoint) -> Result<RunningNode, Failure> {
     let point = client.backup_point().await.map_err(Failure::request("read the node"))?;
-    let mut node = RunningNode { point, token_pages: Vec::new(), amended: Vec::new() };
-    if node.point.tokens > 0 {
-        node.token_pages = tokens::pages_of_node(client).await.map_err(Failure::request("read the API tokens"))?;
-    }
+    let mut node = RunningNode { tokens: tokens::of_node(client, &point).await?, point, amended: Vec::new() };
     if node.point.facts_digest != saved.facts_digest {
         node.amended = amended_facts_of_node(client, &node.point).await?;
     }

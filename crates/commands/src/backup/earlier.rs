@@ -7,13 +7,11 @@ use std::fs;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use plimsoll_client::Digest;
 use plimsoll_client::wire::backup::{Manifest, SavedFile};
-use plimsoll_client::wire::http::v1::BackupPoint;
 use tokio::sync::OnceCell;
 
 use super::listed::Listed;
 use super::repository::{Lost, Repository, digest};
 use super::storage::{Location, Storage};
-use crate::failure::Failure;
 
 /// How many of the oldest objects are read again, and as many of the oldest large ones.
 const SAMPLE: usize = 4;
@@ -51,8 +49,8 @@ impl Earlier {
         let repository = Repository(Storage::open(destination).map_err(|failure| anyhow!(failure.summary()))?);
         let mut manifests = Vec::new();
         let mut damage = None;
-        for name in repository.names().await?.iter().rev() {
-            match repository.manifest(name).await {
+        for (_, manifest) in repository.backups().await?.into_iter().rev() {
+            match manifest {
                 Ok(manifest) => manifests.push(manifest),
                 Err(error) if error.is::<Lost>() => damage = Some(error),
                 Err(error) => return Err(error),
@@ -70,30 +68,8 @@ impl Earlier {
         &self.manifests
     }
 
-    /// A node that has lost its disk has next to nothing. Its backup would replace a good one, or be the one that a restore takes.
-    pub(super) fn refuse_lost_data(&self, destination: &Location, point: &BackupPoint) -> Result<(), Failure> {
-        let saved = &self.manifests[0].point;
-        let size = |point: &BackupPoint| point.facts + point.events();
-        // Transitions are purged, but events are not. A recovery of the ledger, which gives it a new id, may lose a few.
-        let is_behind = point.events() * if saved.ledger == point.ledger { 1 } else { 2 } < saved.events();
-        let detail = if saved.origin() != point.origin() && size(point) * 2 < size(saved) {
-            format!(
-                "{destination} has the backup of another cluster, with {} transitions and events where this node has {}. If the node has \
-                 lost its data, restore that backup. Otherwise give another destination",
-                size(saved),
-                size(point)
-            )
-        } else if saved.origin() == point.origin() && is_behind {
-            format!(
-                "{destination} has a backup of this cluster with {} events, where this node has {}. Back up a node that has caught up, \
-                 or give another destination",
-                saved.events(),
-                point.events()
-            )
-        } else {
-            return Ok(());
-        };
-        Err(Failure::Refused { detail })
+    pub(super) const fn repository(&self) -> &Repository {
+        &self.repository
     }
 
     /// The objects of the newest backup. It fails if some are missing, or if one of the oldest cannot be read: lifecycle rules go by age.

@@ -18,8 +18,8 @@ pub(super) async fn remove_old_backups(
 ) -> Result<u64> {
     let mut removed = 0;
     let mut older_left = keep.get() - 1;
-    for name in repository.names().await?.iter().rev() {
-        let manifest = repository.manifest(name).await.with_context(|| if_lost(name))?;
+    for (name, manifest) in repository.backups().await?.into_iter().rev() {
+        let manifest = manifest.with_context(|| if_lost(&name))?;
         if manifest.point.origin() != point.origin()
             || manifest.point == *point
             || manifest.point.events() > point.events()
@@ -27,7 +27,7 @@ pub(super) async fn remove_old_backups(
             continue;
         }
         if older_left == 0 {
-            repository.delete_manifest(name).await?;
+            repository.delete_manifest(&name).await?;
             removed += 1;
         } else if is_complete(&manifest) {
             older_left -= 1;

@@ -1,4 +1,4 @@
-//! The erasures and undo marks that a running node has, and that a restore of a backup would lose.
+//! The erasures and undo marks that a running node has, and that a backup lacks.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::failure::Failure;
 const NAMED_MAX: usize = 20;
 
 /// Identifies a write in any replica. Its key would not do, because that changes with the scope of its id.
-type WriteName = (TenantId, ArtifactId, Option<TransitionId>);
+pub(super) type WriteName = (TenantId, ArtifactId, Option<TransitionId>);
 
 /// A write as an operator needs it for `plimsoll artifacts erase`, `undo` and `redo`.
 #[derive(Debug, Serialize)]
@@ -39,7 +39,7 @@ pub(super) struct LostErasure {
 /// It covers only writes that the backup has: a restore brings back no others.
 #[derive(Debug, Default)]
 pub(super) struct LostRepairs {
-    /// These values would be back.
+    /// The backup still has these values.
     pub(super) erasures: Vec<LostErasure>,
     /// These writes would count again.
     pub(super) undone: Vec<NamedWrite>,
@@ -98,7 +98,7 @@ impl LostRepairs {
             if self.erasures.len() > NAMED_MAX {
                 names.push(format!("and {} more, which --output json lists", self.erasures.len() - NAMED_MAX));
             }
-            parts.push(format!("erased values that would come back: {}", names.join(", ")));
+            parts.push(format!("newer erasures: {}", names.join(", ")));
         }
         if !self.undone.is_empty() {
             parts.push(format!("undone writes that would count again: {}", self.undone.len()));
@@ -117,7 +117,7 @@ impl LostErasure {
     }
 }
 
-fn name_of(StoredFact { tenant, fact }: &StoredFact) -> WriteName {
+pub(super) fn name_of(StoredFact { tenant, fact }: &StoredFact) -> WriteName {
     (tenant.clone(), fact.artifact().clone(), fact.transition().map(|transition| transition.id.clone()))
 }
 
@@ -139,12 +139,12 @@ pub(super) fn has_erasure(page: &[u8]) -> anyhow::Result<bool> {
     Ok(amended_facts(page)?.iter().any(|stored| stored.fact.amendments.has_erasures()))
 }
 
-/// The facts with amendments in a node's page.
-fn amended_facts(page: &[u8]) -> anyhow::Result<Vec<StoredFact>> {
+/// The facts with amendments in an object, or in a page of a node.
+pub(super) fn amended_facts(page: &[u8]) -> anyhow::Result<Vec<StoredFact>> {
     let mut amended = Vec::new();
-    for record in decode_records(page).context("the node has sent a damaged page")? {
+    for record in decode_records(page).context("a page of transitions is damaged")? {
         if format_of_fact(record) > FOURTH_FORMAT {
-            amended.push(decode_fact(record).context("the node has sent a damaged transition")?);
+            amended.push(decode_fact(record).context("cannot read a transition")?);
         }
     }
     amended.retain(|stored| !stored.fact.amendments.is_empty());

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use bytes::Bytes;
 use plimsoll_client::Digest;
-use plimsoll_client::wire::backup::{FORMAT, Manifest, SavedFile};
+use plimsoll_client::wire::backup::{FORMAT, Manifest, SavedFile, decode_records};
 use plimsoll_client::wire::http::v1::BackupPoint;
+use plimsoll_client::wire::record::ledger::{Entry, RecordedEvent, decode_entry};
+use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
 
 use super::folder::is_partial;
 use super::listed::Listed;
@@ -42,6 +44,21 @@ impl Repository {
         let names: BTreeSet<&str> =
             files.iter().filter_map(|file| file.name.strip_suffix(".json")).filter(is_ours).collect();
         Ok(names.into_iter().map(str::to_owned).collect())
+    }
+
+    /// All backups, oldest first. Their names have the time of a node's clock, which may have been ahead. So the numbers of the runs
+    /// decide, if all backups have one.
+    pub(super) async fn backups(&self) -> Result<Vec<(String, Result<Manifest>)>> {
+        let mut backups = Vec::new();
+        for name in self.names().await? {
+            let manifest = self.manifest(&name).await;
+            backups.push((name, manifest));
+        }
+        let run = |(_, manifest): &(String, Result<Manifest>)| Some(manifest.as_ref().ok()?.retention?.run);
+        if backups.iter().all(|backup| run(backup).is_some()) {
+            backups.sort_by_key(run);
+        }
+        Ok(backups)
     }
 
     pub(super) async fn manifest(&self, name: &str) -> Result<Manifest> {
@@ -131,6 +148,22 @@ impl Repository {
 /// Whether the backup has all files of its packages.
 pub(super) fn is_complete(manifest: &Manifest) -> bool {
     manifest.tenants.iter().all(|tenant| tenant.missing_files.is_empty())
+}
+
+/// The facts in an object, or in a page of a node.
+pub(super) fn facts_of(object: &[u8]) -> Result<Vec<StoredFact>> {
+    decode_records(object)?.into_iter().map(|record| decode_fact(record).context("cannot read a transition")).collect()
+}
+
+/// The events in an object, or in a page of a node.
+pub(super) fn events_of(object: &[u8]) -> Result<Vec<RecordedEvent>> {
+    let mut events = Vec::new();
+    for record in decode_records(object)? {
+        if let Entry::Events(recorded) = decode_entry(record).context("cannot read an event")? {
+            events.extend(recorded.into_iter().map(|(_, event)| event));
+        }
+    }
+    Ok(events)
 }
 
 pub(super) fn digest(name: &str) -> Result<Digest> {

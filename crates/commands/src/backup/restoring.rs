@@ -1,32 +1,36 @@
 //! Lists, checks and restores the backups of a repository.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::UnixNanos;
-use plimsoll_client::wire::backup::{Manifest, SavedFile, decode_records};
+use plimsoll_client::wire::backup::{FOURTH_FORMAT, Manifest, SavedFile};
 use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
-use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
+use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_domain::tokens::TokenSet;
 use plimsoll_node::EngineKind;
 use plimsoll_node::platform::system_time;
 use plimsoll_node::restore::{Restore, RestoreError};
 use serde_json::{Value, json};
 
-use super::repository::{Lost, OBJECTS_AT_ONCE, Repository, digest, is_complete};
+use super::archive::incomplete_path;
+use super::repairs::{amended_facts, name_of};
+use super::repository::{Lost, OBJECTS_AT_ONCE, Repository, digest, facts_of, is_complete};
 use super::storage::{Location, Storage};
 use super::tokens;
+use super::withdrawals::Withdrawals;
 use crate::failure::Failure;
 use crate::own_files;
 use crate::printer::Printer;
 
 pub(super) async fn list(source: &Location, printer: &mut Printer) -> Result<(), Failure> {
     let repository = Repository(Storage::open(source)?);
-    for name in names(&repository, source).await?.iter().rev() {
-        match repository.manifest(name).await {
+    for (name, manifest) in backups(&repository, source).await?.into_iter().rev() {
+        match manifest {
             Ok(manifest) => {
-                let (value, text) = describe(name, &manifest);
+                let (value, text) = describe(&name, &manifest);
                 printer.answer(&value, || text)?;
             }
             Err(error) => printer.remark(format!("{error:#}")),
@@ -41,6 +45,10 @@ pub(super) struct Backup {
     repository: Repository,
     name: String,
     manifest: Manifest,
+    /// The names of the repository's later backups, oldest first.
+    newer: Vec<String>,
+    /// Why the operator may mean another backup, if none was named.
+    doubt: Option<String>,
 }
 
 /// Where and how a backup is restored.
@@ -56,13 +64,58 @@ impl Backup {
     /// The backup whose name begins with `wanted`, or else the newest.
     pub(super) async fn open(source: &Location, wanted: Option<&str>) -> Result<Self, Failure> {
         let repository = Repository(Storage::open(source)?);
-        let wanted = wanted.unwrap_or_default();
-        let name = names(&repository, source).await?.into_iter().rfind(|name| name.starts_with(wanted));
-        let name = name.ok_or_else(|| Failure::Missing {
-            detail: format!("{source} has no such backup: --list shows those that it has"),
-        })?;
-        let manifest = repository.manifest(&name).await.context("choose another backup with --list and --backup")?;
-        Ok(Self { source: source.clone(), repository, name, manifest })
+        let mut all = backups(&repository, source).await?;
+        let doubt = if wanted.is_none() { doubt_about_newest(&all) } else { None };
+        let Some(place) = all.iter().rposition(|(name, _)| name.starts_with(wanted.unwrap_or_default())) else {
+            let detail = format!("{source} has no such backup: --list shows those that it has");
+            return Err(Failure::Missing { detail });
+        };
+        let (name, manifest) = all.remove(place);
+        let manifest = manifest.context("choose another backup with --list and --backup")?;
+        // The runs and the times may disagree. Then either may be right.
+        let newer =
+            all.into_iter().enumerate().filter(|(other, (other_name, _))| *other >= place || *other_name > name);
+        let newer = newer.map(|(_, (name, _))| name).collect();
+        Ok(Self { source: source.clone(), repository, name, manifest, newer, doubt })
+    }
+
+    pub(super) fn refuse_doubtful_choice(&self) -> Result<(), Failure> {
+        let Some(doubt) = &self.doubt else { return Ok(()) };
+        Err(Failure::Refused {
+            detail: format!("{doubt}. Choose a backup of {} with --list and --backup", self.source),
+        })
+    }
+
+    /// Notes the erasures and revocations in all that can be read of the newer backups. It fails if the latest one of a cluster is not
+    /// whole, which would have those of the earlier ones too.
+    pub(super) async fn read_newer_backups(&self, withdrawals: &mut Withdrawals) -> anyhow::Result<()> {
+        let mut seen = BTreeSet::from_iter(self.manifest.facts.iter().cloned());
+        let mut latest = BTreeMap::new();
+        let mut read = async |repository: &Repository, name: &str| {
+            let (origin, outcome) = match repository.manifest(name).await {
+                Ok(manifest) => {
+                    let outcome = read_withdrawals(repository, &manifest, &mut seen, withdrawals).await;
+                    (manifest.point.origin().to_owned(), outcome)
+                }
+                Err(error) => (self.point().origin().to_owned(), Err(error)),
+            };
+            latest.insert(origin, outcome.with_context(|| format!("cannot read the newer backup {name}")));
+        };
+        for name in &self.newer {
+            read(&self.repository, name).await;
+        }
+        // A later run that lacked a file of a package has left this file alone.
+        if let Location::Archive(path) = &self.source
+            && incomplete_path(path).exists()
+        {
+            let storage = Storage::open(&Location::Archive(incomplete_path(path)));
+            let beside = Repository(storage.map_err(|failure| anyhow!(failure.summary()))?);
+            for name in beside.names().await?.iter().filter(|name| **name > self.name) {
+                read(&beside, name).await;
+            }
+        }
+        let revived = withdrawals.revived();
+        if revived.values && revived.tokens { Ok(()) } else { latest.into_values().collect() }
     }
 
     pub(super) const fn point(&self) -> &BackupPoint {
@@ -77,15 +130,13 @@ impl Backup {
     pub(super) async fn for_each_fact(&self, mut visit: impl FnMut(StoredFact)) -> anyhow::Result<()> {
         let mut objects = self.objects(&self.manifest.facts);
         while let Some(object) = objects.try_next().await? {
-            for record in decode_records(&object)? {
-                visit(decode_fact(record).context("cannot read a transition of the backup")?);
-            }
+            facts_of(&object)?.into_iter().for_each(&mut visit);
         }
         Ok(())
     }
 
     /// Reads every object, and names the first that is damaged or missing.
-    pub(super) async fn check(&self, printer: &mut Printer) -> Result<(), Failure> {
+    pub(super) async fn check(&self, withdrawals: &Withdrawals, printer: &mut Printer) -> Result<(), Failure> {
         let objects = self.repository.objects_of(&self.manifest).await?;
         let reads =
             stream::iter(&objects).map(|object| self.repository.object(object)).buffer_unordered(OBJECTS_AT_ONCE);
@@ -100,10 +151,15 @@ impl Backup {
             )
             .into());
         }
-        self.print("checked", printer).await
+        self.print("checked", withdrawals, printer).await
     }
 
-    pub(super) async fn restore(&self, target: Target<'_>, printer: &mut Printer) -> Result<(), Failure> {
+    pub(super) async fn restore(
+        &self,
+        target: Target<'_>,
+        withdrawals: &Withdrawals,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
         let Target { data_dir, engine, skips_damaged, is_drill } = target;
         if let Location::Folder(source) | Location::Archive(source) = &self.source
             && plimsoll_node::restore::would_replace(data_dir, source)
@@ -121,12 +177,12 @@ impl Backup {
         if is_drill {
             restore.make_drill();
         }
-        let filling = self.fill(restore, skips_damaged, printer);
+        let filling = self.fill(restore, skips_damaged, withdrawals, printer);
         let skipped = filling.await.with_context(|| format!("cannot restore {}", self.name))?;
         for file in skipped {
             printer.remark(format!("the file {file} is damaged in the backup, and was left out"));
         }
-        self.print("restored", printer).await?;
+        self.print("restored", withdrawals, printer).await?;
         printer.remark(format!("changes after {:.19}Z are not in it", self.point().time));
         printer.remark(if is_drill {
             "start a node on the data directory: it runs alone, and does not push, post webhooks, build or use a bucket"
@@ -141,19 +197,20 @@ impl Backup {
         &self,
         mut restore: Restore,
         skips_damaged: bool,
+        withdrawals: &Withdrawals,
         printer: &mut Printer,
     ) -> anyhow::Result<Vec<String>> {
         restore.look_for_stamps_ahead(
             UnixNanos::from_rfc3339(&self.point().time).context("the backup has no valid time")?,
         );
-        self.add_facts_and_events(&mut restore).await?;
+        self.add_facts_and_events(&mut restore, withdrawals).await?;
         if let Some(ahead) = restore.stamp_ahead() {
             printer.remark(format!(
                 "a clock was ahead, up to {:.19}Z: its writes get new timestamps, in the same order",
                 ahead.to_text()
             ));
             restore = restore.begin_again_with_new_stamps(&self.point().tenants)?;
-            self.add_facts_and_events(&mut restore).await?;
+            self.add_facts_and_events(&mut restore, withdrawals).await?;
         }
         let mut skipped = Vec::new();
         for (tenant, saved) in self.point().tenants.iter().zip(&self.manifest.tenants) {
@@ -164,7 +221,8 @@ impl Backup {
                 skipped.extend(copies.into_iter().flatten());
             }
         }
-        let tokens: Vec<_> = self.objects(&self.manifest.tokens).try_collect().await?;
+        let mut tokens: Vec<_> = self.objects(&self.manifest.tokens).try_collect().await?;
+        tokens.push(withdrawals.revocations(&self.tokens().await?));
         restore.add_tokens(&tokens).await?;
         if self.point().ledger.is_empty() {
             restore.finish_without_ledger().await?;
@@ -174,10 +232,10 @@ impl Backup {
         Ok(skipped)
     }
 
-    async fn add_facts_and_events(&self, restore: &mut Restore) -> anyhow::Result<()> {
+    async fn add_facts_and_events(&self, restore: &mut Restore, withdrawals: &Withdrawals) -> anyhow::Result<()> {
         let mut facts = self.objects(&self.manifest.facts);
         while let Some(object) = facts.try_next().await? {
-            restore.add_facts(&object).await?;
+            restore.add_facts(&withdrawals.erase_from(object)?).await?;
         }
         for (tenant, saved) in self.point().tenants.iter().zip(&self.manifest.tenants) {
             let mut events = self.objects(&saved.events);
@@ -219,7 +277,7 @@ impl Backup {
         stream::iter(names).map(async |name| self.repository.object(&digest(name)?).await).buffered(OBJECTS_AT_ONCE)
     }
 
-    async fn print(&self, done: &str, printer: &mut Printer) -> Result<(), Failure> {
+    async fn print(&self, done: &str, withdrawals: &Withdrawals, printer: &mut Printer) -> Result<(), Failure> {
         for file in self.manifest.tenants.iter().flat_map(|tenant| &tenant.missing_files) {
             printer.remark(format!("the backup lacks the file {file}, which no node could supply"));
         }
@@ -229,22 +287,51 @@ impl Backup {
         if let Some(warning) = &self.point().warning {
             printer.remark(format!("the backup may be incomplete: {warning}"));
         }
-        let valid = tokens::valid(&self.tokens().await?, system_time());
+        let (saved_tokens, now) = (self.tokens().await?, system_time());
+        let valid = tokens::valid_where(&saved_tokens, now, |id| !withdrawals.revokes(id));
+        let revoked = tokens::valid_where(&saved_tokens, now, |id| withdrawals.revokes(id));
+        let erased = self.count_erased_values(withdrawals).await?;
         let (mut value, text) = describe(&self.name, &self.manifest);
         value["valid_tokens"] = json!(valid);
+        value["applied_revocations"] = json!(revoked);
+        value["applied_erasures"] = json!(erased);
         printer.answer(&value, || format!("{done} {text}"))?;
         printer.flush()?;
+        if erased > 0 {
+            printer.remark(format!(
+                "this restore leaves out values that were erased after this backup: {erased}. --revive-erased-values brings them back"
+            ));
+        }
+        if !revoked.is_empty() {
+            printer.remark(format!(
+                "this restore revokes API tokens that were revoked after this backup: {}. --revive-revoked-tokens leaves them valid",
+                Vec::from_iter(revoked.iter().map(tokens::Named::describe)).join(", ")
+            ));
+        }
         printer.remark(if self.manifest.tokens.is_empty() {
             "the backup has no managed API tokens. `plimsoll backup` leaves them out up to 0.1.6: if the cluster had some, create new ones"
         } else if valid.is_empty() {
             "all managed API tokens of the backup are revoked or have expired"
         } else {
-            "these API tokens are valid after a restore. If you have revoked any of them since the backup, they work again until you repeat that:"
+            "these API tokens are valid after a restore. If you have revoked any of them since the newest backup, they work again until you repeat that:"
         });
         for token in valid {
             printer.remark(format!("  {}", token.describe()));
         }
         Ok(())
+    }
+
+    async fn count_erased_values(&self, withdrawals: &Withdrawals) -> anyhow::Result<usize> {
+        let mut erased = BTreeSet::new();
+        if withdrawals.has_erasures() {
+            let note = |saved: StoredFact| {
+                let fields = withdrawals.erasures_of(&saved).into_keys();
+                let present = fields.filter(|field| saved.fact.transition().is_some_and(|of| of.metadata.names(field)));
+                erased.extend(present.map(|field| (name_of(&saved), field)));
+            };
+            self.for_each_fact(note).await?;
+        }
+        Ok(erased.len())
     }
 
     /// The newest complete backup before this one, if this one is incomplete.
@@ -261,16 +348,65 @@ impl Backup {
     }
 }
 
-async fn names(repository: &Repository, source: &Location) -> Result<Vec<String>, Failure> {
-    let names = repository.names().await.with_context(|| format!("cannot read {source}"))?;
-    if names.is_empty() {
+/// Reads on after an object that cannot be read. `seen` has the objects with facts that need not be read again.
+async fn read_withdrawals(
+    repository: &Repository,
+    manifest: &Manifest,
+    seen: &mut BTreeSet<String>,
+    withdrawals: &mut Withdrawals,
+) -> anyhow::Result<()> {
+    let revived = withdrawals.revived();
+    let mut outcome = Ok(());
+    if !revived.tokens {
+        outcome =
+            tokens::of_backup(repository, &manifest.tokens).await.map(|tokens| withdrawals.add_revocations(&tokens));
+    }
+    // Earlier formats have no erasures.
+    let may_erase = !revived.values && manifest.format > FOURTH_FORMAT;
+    let unseen = Vec::from_iter(manifest.facts.iter().filter(|object| may_erase && !seen.contains(*object)));
+    let read = async |object: &str| amended_facts(&repository.object(&digest(object)?).await?);
+    let mut objects = stream::iter(unseen).map(async |object| (object, read(object).await)).buffered(OBJECTS_AT_ONCE);
+    while let Some((object, facts)) = objects.next().await {
+        match facts {
+            Ok(facts) => {
+                withdrawals.add_erasures(manifest.point.origin(), &facts);
+                seen.insert(object.clone());
+            }
+            Err(error) => outcome = Err(error),
+        }
+    }
+    outcome
+}
+
+/// Why the last of `backups` may not be the one to restore.
+fn doubt_about_newest(backups: &[(String, anyhow::Result<Manifest>)]) -> Option<String> {
+    let mut points = Vec::from_iter(backups.iter().filter_map(|(_, manifest)| Some(&manifest.as_ref().ok()?.point)));
+    let newest = points.pop()?;
+    // A time in the future is evidently wrong.
+    let now = system_time().to_text();
+    if points.iter().any(|point| point.time > newest.time && point.time <= now) {
+        let doubt =
+            "the backup of the last run does not have the latest time: a clock was wrong, or two folders were merged";
+        return Some(doubt.to_owned());
+    }
+    let mut since_first = points.iter().map(|point| point.origin()).skip_while(|origin| *origin != newest.origin());
+    let other = since_first.find(|origin| *origin != newest.origin())?;
+    Some(format!("the clusters {} and {other} have made backups in turns", newest.origin()))
+}
+
+async fn backups(
+    repository: &Repository,
+    source: &Location,
+) -> Result<Vec<(String, anyhow::Result<Manifest>)>, Failure> {
+    let backups = repository.backups().await.with_context(|| format!("cannot read {source}"))?;
+    if backups.is_empty() {
         let cause = match source {
             Location::Archive(_) => "it is another kind of archive, or it is truncated",
             _ => "none has finished there, or it is not the folder that has `backups` and `objects`",
         };
         return Err(Failure::Missing { detail: format!("{source} has no complete backup: {cause}") });
     }
-    Ok(names)
+    Ok(backups)
 }
 
 fn describe(name: &str, Manifest { point, tenants, .. }: &Manifest) -> (Value, String) {

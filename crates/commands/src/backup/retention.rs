@@ -3,12 +3,40 @@
 //! Each manifest records the number, so that a run by hand without `--keep` removes nothing that a timer keeps.
 
 use std::num::NonZeroUsize;
+use std::str::FromStr;
 
 use plimsoll_client::wire::backup::{Manifest, Retention};
 
 use super::repository::is_complete;
 
 const KEEP_DEFAULT: NonZeroUsize = NonZeroUsize::new(7).expect("seven is not zero");
+
+/// The value of `--keep`. The default has a name, because a unit of systemd cannot leave an option out.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Keep {
+    Remembered,
+    Count(NonZeroUsize),
+}
+
+impl Keep {
+    pub(super) const fn given(self) -> Option<NonZeroUsize> {
+        match self {
+            Self::Remembered => None,
+            Self::Count(count) => Some(count),
+        }
+    }
+}
+
+impl FromStr for Keep {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "remembered" => Ok(Self::Remembered),
+            count => count.parse().map(Self::Count).map_err(|_| "must be a number from 1 up, or `remembered`"),
+        }
+    }
+}
 
 /// The retention for a new backup of the cluster `origin`. `earlier` has the destination's backups, newest first.
 ///

@@ -1,9 +1,10 @@
 //! One run of `plimsoll backup`: takes the destination, checks the node against the earlier backups, copies it, and prunes.
 
+use std::collections::VecDeque;
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use futures_util::future::OptionFuture;
 use indicatif::HumanBytes;
 use plimsoll_client::wire::backup::Manifest;
@@ -16,6 +17,7 @@ use super::archive::incomplete_path;
 use super::copying::{OnErasure, Saver};
 use super::earlier::{Earlier, Reusable};
 use super::lease::Lease;
+use super::missing_writes;
 use super::pruning::{collect_garbage, remove_old_backups};
 use super::repository::{Lost, Repository, is_complete};
 use super::retention;
@@ -42,6 +44,8 @@ const RESTARTS_MAX: usize = 3;
 #[derive(Clone, Copy)]
 pub(super) struct Options {
     pub(super) keep: Option<NonZeroUsize>,
+    pub(super) removes_older: bool,
+    pub(super) accepts_missing_writes: bool,
     pub(super) is_full: bool,
 }
 
@@ -55,18 +59,54 @@ struct Saved {
     pruned: anyhow::Result<u64>,
 }
 
+/// Backs up the first node that is ready and is not refused. A node that may lack data of its cluster is tried after all others.
 pub(super) async fn save(
     destination: &Location,
     options: Options,
     global: &Global,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let (client, point) = one_node(global, printer).await?;
+    let all = global.client(RETRY, printer.notices())?;
+    let mut urls = VecDeque::from_iter(all.urls());
+    let mut postponed = Vec::new();
+    let (mut refusal, mut outage) = (None, None);
+    while let Some(url) = urls.pop_front() {
+        match one_node(&all, url).await {
+            Err(failure) => outage = Some(failure),
+            Ok((_, point)) if point.warning.is_some() && !urls.is_empty() && !postponed.contains(&url) => {
+                postponed.push(url);
+                urls.push_back(url);
+            }
+            Ok((client, point)) => match save_node(&client, &point, destination, options, printer).await {
+                Err(failure @ Failure::Refused { .. }) => {
+                    if !urls.is_empty() {
+                        printer.remark(format!("{url} is skipped: {}", failure.summary()));
+                    }
+                    refusal = Some(failure);
+                }
+                outcome => return outcome,
+            },
+        }
+    }
+    Err(refusal.or(outage).expect("a client has a URL, and each one has failed"))
+}
+
+async fn save_node(
+    client: &Client,
+    point: &BackupPoint,
+    destination: &Location,
+    options: Options,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
     let mut restarts = 0;
     loop {
         let on_erasure = if restarts < RESTARTS_MAX { OnErasure::GiveUp } else { OnErasure::Continue };
-        if let Some(saved) = attempt(&client, &point, destination, options, on_erasure, printer).await? {
-            return report(&client, saved, printer).await;
+        if on_erasure == OnErasure::Continue && options.removes_older {
+            let detail = "values are still being erased, so the backup that --remove-older would leave may have some";
+            return Err(Failure::Passing { detail: detail.to_owned() });
+        }
+        if let Some(saved) = attempt(client, point, destination, options, on_erasure, printer).await? {
+            return report(client, saved, options, printer).await;
         }
         printer.remark("values were erased during the backup, so it starts over");
         restarts += 1;
@@ -141,8 +181,10 @@ impl Run<'_> {
             // This run may replace that file, too.
             earlier.extend(Earlier::open(&Location::Archive(incomplete_path(path))).await.ok().flatten());
         }
-        for earlier in &earlier {
-            earlier.refuse_lost_data(self.destination, point)?;
+        // Of a file and the incomplete one beside it, the later one has the writes of both.
+        let latest = earlier.iter().max_by_key(|earlier| &earlier.manifests()[0].point.time);
+        if let Some(latest) = latest.filter(|_| !self.options.accepts_missing_writes) {
+            missing_writes::refuse(self.client, point, latest, self.destination).await?;
         }
         // A killed run may have filled the disk. If this fails, it fails again after the backup, and is reported then.
         let _ = self.collect_garbage().await;
@@ -164,7 +206,7 @@ impl Run<'_> {
         }
         let earlier_manifests = earlier.first().map(Earlier::manifests).unwrap_or_default();
         manifest.retention = retention::choose(self.options.keep, earlier_manifests, point.origin());
-        if manifest.retention.is_none() {
+        if manifest.retention.is_none() && !self.options.removes_older {
             printer.remark(
                 "no backup is removed until you give --keep once: an earlier release has not recorded its number",
             );
@@ -174,7 +216,8 @@ impl Run<'_> {
         }
         let name = commit(self.repository, &manifest).await?;
         // An incomplete backup must not replace a complete one.
-        let pruned = if is_complete(&manifest) { self.prune(&manifest).await } else { Ok(0) };
+        let may_prune = is_complete(&manifest) && !self.options.accepts_missing_writes;
+        let pruned = if may_prune { self.prune(&name, &manifest).await } else { Ok(0) };
         let files = saver.files.borrow().len();
         Ok(Some(Saved { name, manifest, files, written_bytes: saver.written_bytes.get(), pruned }))
     }
@@ -194,14 +237,33 @@ impl Run<'_> {
         }
     }
 
-    async fn prune(&self, newest: &Manifest) -> anyhow::Result<u64> {
+    async fn prune(&self, name: &str, newest: &Manifest) -> anyhow::Result<u64> {
         self.confirm_lease().await?;
-        let removed = match newest.retention {
-            Some(retention) => remove_old_backups(self.repository, &newest.point, retention.keep).await?,
+        let once = self.options.removes_older.then_some(NonZeroUsize::MIN);
+        let removed = match once.or(newest.retention.map(|retention| retention.keep)) {
+            Some(keep) => remove_old_backups(self.repository, &newest.point, keep).await?,
             None => 0,
         };
         collect_garbage(self.repository).await?;
+        if self.options.removes_older {
+            self.ensure_none_remains(name).await?;
+        }
         Ok(removed)
+    }
+
+    /// A backup that remains may have the erased value that the operator wants to be rid of.
+    async fn ensure_none_remains(&self, newest: &str) -> anyhow::Result<()> {
+        let others = self.repository.names().await?.into_iter().filter(|other| other != newest);
+        let files = Vec::from_iter(others.map(|other| format!("backups/{other}.json"))).join(", ");
+        ensure!(
+            files.is_empty(),
+            "some are of another cluster, or have events that this node lacks. To remove them, delete {files}, and back up again"
+        );
+        if let Location::Archive(path) = self.destination {
+            let beside = incomplete_path(path);
+            ensure!(!beside.exists(), "delete {} by hand", beside.display());
+        }
+        Ok(())
     }
 
     async fn collect_garbage(&self) -> anyhow::Result<()> {
@@ -214,7 +276,7 @@ impl Run<'_> {
     }
 }
 
-async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<(), Failure> {
+async fn report(client: &Client, saved: Saved, options: Options, printer: &mut Printer) -> Result<(), Failure> {
     let Saved { name, manifest: Manifest { point, tenants, retention, .. }, files, written_bytes, pruned } = saved;
     let missing: Vec<&String> = tenants.iter().flat_map(|tenant| &tenant.missing_files).collect();
     if let Some(first) = missing.first() {
@@ -236,8 +298,9 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     printer.answer(&value, || {
         let contents =
             format!("transitions: {}, events: {events}, files: {files}, tokens: {}", point.facts, point.tokens);
-        let removal = match (&pruned, retention) {
+        let removal = match (&pruned, retention.filter(|_| !options.removes_older)) {
             (Ok(removed @ 1..), Some(retention)) => format!("; removed {removed} older, to keep {}", retention.keep),
+            (Ok(removed @ 1..), None) => format!("; removed {removed} older"),
             _ => String::new(),
         };
         format!("saved and verified {name} ({contents}); {} written{removal}", HumanBytes(written_bytes))
@@ -246,21 +309,11 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     Ok(())
 }
 
-/// A client of the first node that is ready, also behind a load balancer: the cursors of a backup are valid at one node only.
-async fn one_node(global: &Global, printer: &Printer) -> Result<(Client, BackupPoint), Failure> {
-    let all = global.client(RETRY, printer.notices())?;
-    let mut urls = all.urls().peekable();
-    loop {
-        let url = urls.next().expect("a client has a URL, and the last one ends the loop");
-        let client = all.narrowed(|other| other == url).expect("the URL is one of the client's");
-        match client.backup_point().await {
-            Err(_) if urls.peek().is_some() => {}
-            point => {
-                let pinned = point.and_then(|point| Ok((client.at_node(&point.node_id)?, point)));
-                return pinned.map_err(Failure::request("read the node for a backup"));
-            }
-        }
-    }
+/// A client of one node, also behind a load balancer: the cursors of a backup are valid at one node only.
+async fn one_node(all: &Client, url: &str) -> Result<(Client, BackupPoint), Failure> {
+    let client = all.narrowed(|other| other == url).expect("the URL is one of the client's");
+    let pinned = client.backup_point().await.and_then(|point| Ok((client.at_node(&point.node_id)?, point)));
+    pinned.map_err(Failure::request("read the node for a backup"))
 }
 
 /// Writes the manifest once all its objects are listed: a backup by an earlier release takes no lock, and may have removed some.
@@ -268,6 +321,6 @@ async fn commit(repository: &Repository, manifest: &Manifest) -> anyhow::Result<
     let needed = repository.objects_of(manifest).await?;
     let stored = repository.objects().await?;
     let is_whole = needed.iter().all(|object| stored.contains_key(object));
-    anyhow::ensure!(is_whole, "objects have disappeared: another program removes them there");
+    ensure!(is_whole, "objects have disappeared: another program removes them there");
     repository.put_manifest(manifest).await
 }

@@ -2,12 +2,14 @@
 
 use anyhow::Context as _;
 use plimsoll_client::wire::backup::decode_records;
+use plimsoll_client::wire::http::v1::BackupPoint;
 use plimsoll_client::wire::record::token::decode_token_entry;
 use plimsoll_client::{Client, UnixNanos};
 use plimsoll_domain::tokens::{ManagedToken, TokenId, TokenSet};
 use serde::Serialize;
 
 use super::repository::{Repository, digest};
+use crate::failure::Failure;
 
 /// A token as an operator needs it for `plimsoll tokens revoke`.
 #[derive(Debug, Serialize)]
@@ -29,9 +31,9 @@ impl Named {
 
 /// What a node knows about tokens, and a backup lacks.
 pub(super) struct Undone {
-    /// These would work again after a restore.
+    /// These are still valid in the backup.
     pub(super) revoked: Vec<Named>,
-    /// These would stop working.
+    /// These would stop working after a restore.
     pub(super) created: Vec<Named>,
 }
 
@@ -44,18 +46,14 @@ impl Undone {
     }
 
     pub(super) fn describe(&self) -> impl Iterator<Item = String> {
-        let kinds = [("revoked tokens that would work again", &self.revoked), ("newer tokens", &self.created)];
+        let kinds = [("newer revocations", &self.revoked), ("newer tokens", &self.created)];
         let found = kinds.into_iter().filter(|(_, tokens)| !tokens.is_empty());
         found.map(|(kind, tokens)| format!("{kind}: {}", Vec::from_iter(tokens.iter().map(Named::describe)).join(", ")))
     }
 }
 
-/// The tokens that are neither revoked nor expired, by name.
-pub(super) fn valid(tokens: &TokenSet, now: UnixNanos) -> Vec<Named> {
-    valid_where(tokens, now, |_| true)
-}
-
-fn valid_where(tokens: &TokenSet, now: UnixNanos, is_wanted: impl Fn(TokenId) -> bool) -> Vec<Named> {
+/// The wanted tokens that are neither revoked nor expired, by name.
+pub(super) fn valid_where(tokens: &TokenSet, now: UnixNanos, is_wanted: impl Fn(TokenId) -> bool) -> Vec<Named> {
     let wanted = tokens.valid_with_ids(now).filter(|(id, _)| is_wanted(*id));
     let mut named = Vec::from_iter(wanted.map(|(id, token)| Named::new(id, token)));
     named.sort_by(|one, other| one.name.cmp(&other.name));
@@ -66,6 +64,16 @@ pub(super) async fn of_backup(repository: &Repository, objects: &[String]) -> an
     let mut tokens = TokenSet::default();
     for name in objects {
         add(&mut tokens, &repository.object(&digest(name)?).await?)?;
+    }
+    Ok(tokens)
+}
+
+pub(super) async fn of_node(client: &Client, point: &BackupPoint) -> Result<TokenSet, Failure> {
+    let mut tokens = TokenSet::default();
+    if point.tokens > 0 {
+        for page in pages_of_node(client).await.map_err(Failure::request("read the API tokens"))? {
+            add(&mut tokens, &page)?;
+        }
     }
     Ok(tokens)
 }
@@ -84,7 +92,7 @@ pub(super) async fn pages_of_node(client: &Client) -> Result<Vec<bytes::Bytes>, 
     }
 }
 
-pub(super) fn add(tokens: &mut TokenSet, records: &[u8]) -> anyhow::Result<()> {
+fn add(tokens: &mut TokenSet, records: &[u8]) -> anyhow::Result<()> {
     for record in decode_records(records)? {
         tokens.merge(decode_token_entry(record).context("cannot read an API token")?);
     }
