@@ -57,10 +57,11 @@ service:
   annotations: {}
 
 backup:
-  # s3://bucket/folder, or a folder below /backups. Without it there are no backups.
+  # Required, unless this region joins others: s3://bucket/folder, a folder below /backups, or `none` for no backups.
   destination: ""
   schedule: "17 3 * * *"
-  keep: 7
+  # How many backups to keep. The default is the number that the destination was last given, or else 7.
+  keep: null
   # For a folder: the PersistentVolumeClaim that is mounted at /backups.
   claim: ""
   # For a bucket: a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL unless it is Amazon S3.
@@ -82,6 +83,8 @@ restore:
   source: ""
   # The name of one backup, from `plimsoll restore SOURCE --list`. The default is the newest.
   backup: ""
+  # More options for `plimsoll restore`, such as --skip-unreadable-backups.
+  options: []
   # As in `backup` above.
   claim: ""
   bucketSecret: ""

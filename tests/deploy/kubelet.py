@@ -51,7 +51,11 @@ def helm(*arguments, values, found=FOUND):
     """`found` replaces the chart's lookups. With `None` they stay, and are empty, as with Argo CD."""
     if not shutil.which("helm"):
         cannot_run("helm is not on PATH")
-    values = {**values, "image": {"repository": "plimsoll", **values.get("image", {})}}
+    values = {
+        "backup": {"destination": "none"},
+        **values,
+        "image": {"repository": "plimsoll", **values.get("image", {})},
+    }
     with tempfile.TemporaryDirectory() as folder:
         chart = shutil.copytree(CHART, Path(folder, NAME))
         if found:

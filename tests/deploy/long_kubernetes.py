@@ -183,7 +183,7 @@ def test_an_installation_spreads_over_the_zones_and_ends_its_bootstrap(release):
 
 
 def test_without_cert_manager_helm_says_what_to_do(release):
-    arguments = "other deploy/helm --set image.repository=plimsoll"
+    arguments = "other deploy/helm --set image.repository=plimsoll --set backup.destination=none"
     refused = release.attempt(f"helm install {arguments}")
     assert refused.returncode != 0
     (message,) = refused.stderr.strip().splitlines()

@@ -65,8 +65,8 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     (page,) = set(re.findall(r"section: (\S+)#", alerts))
     machine.run(f"cd /usr/share/plimsoll; ls {page} deploy/prometheus/alertmanager.yml deploy/grafana/*.json")
 
-    assert jobs(machine) == ["start plimsoll.service"]
-    assert machine.attempt("systemctl is-enabled plimsoll.service plimsoll-backup.timer")[1] == "enabled\ndisabled\n"
+    assert jobs(machine) == ["start plimsoll.service", "start plimsoll-backup.timer"]
+    assert machine.run("systemctl is-enabled plimsoll.service plimsoll-backup.timer") == "enabled\nenabled\n"
     assert machine.run(f"stat -c '%a %U' {' '.join(TOKEN_FILES)}") == "600 root\n" * 4
     assert len(set(re.findall(r":plimsoll_local_([0-9a-f]{64}):", machine.file(TOKEN_FILES[0]).read_text()))) == 3
 
@@ -74,6 +74,11 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     machine.run(f". /etc/plimsoll/acme.env; echo '{TRANSITION}' | plimsoll post -")
     machine.run("systemctl start plimsoll-backup")
     assert set(machine.run("find /var/backups/plimsoll -type f -printf '%u %m\n'").splitlines()) == {"plimsoll 600"}
+
+    # The service respects the number that the folder was last given.
+    machine.run("set -a; . /etc/plimsoll/backup.env; plimsoll backup /var/backups/plimsoll --keep 2")
+    machine.run("systemctl start plimsoll-backup")
+    assert len(machine.run("plimsoll restore /var/backups/plimsoll --list").splitlines()) == 2
 
     machine.run("install -d -o plimsoll /srv/other; echo BACKUP_DESTINATION=/srv/other >> /etc/plimsoll/backup.env")
     machine.run("systemctl start plimsoll-backup")
@@ -92,7 +97,7 @@ def test_the_manual_chooses_the_engine_before_the_first_start(machine, debian_pa
     machine.share(debian_package.parent, "/tmp/target/debian")
     ((_, commands),) = blocks("install", "Choose a storage engine")
     machine.run(f"cd /tmp\n{commands}")
-    assert jobs(machine) == ["start plimsoll.service"]
+    assert jobs(machine) == ["start plimsoll-backup.timer", "start plimsoll.service"]
     assert {"fjall", "sled"} & set(machine.run("ls /var/lib/plimsoll").split()) == {"sled"}
     assert machine.run("systemctl is-enabled plimsoll.service") == "enabled\n"
     machine.run(". /etc/plimsoll/acme.env; plimsoll set spec-0 in_review")
@@ -113,7 +118,7 @@ def test_invalid_settings_fail_a_reload_and_a_restart(machine, packages):
 def test_an_upgrade_keeps_tokens_and_settings_and_a_purge_keeps_data(machine, packages):
     install(machine, packages[0])
     machine.run(f". /etc/plimsoll/acme.env; echo '{TRANSITION}' | plimsoll post -")
-    machine.run("echo 'cache_mib = 32' >> /etc/plimsoll/plimsoll.toml; systemctl enable plimsoll-backup.timer")
+    machine.run("echo 'cache_mib = 32' >> /etc/plimsoll/plimsoll.toml")
     settings, tokens = machine.run("cat /etc/plimsoll/*"), machine.run("cat /etc/plimsoll/tokens.env")
     jobs(machine)
 
@@ -135,11 +140,11 @@ def test_an_upgrade_keeps_tokens_and_settings_and_a_purge_keeps_data(machine, pa
 
 def test_the_choices_of_the_operator_stay(machine, packages):
     install(machine, packages[0])
-    machine.run("systemctl disable plimsoll.service; systemctl stop plimsoll.service")
+    machine.run("systemctl disable plimsoll.service plimsoll-backup.timer; systemctl stop plimsoll.service")
     jobs(machine)
     install(machine, packages[1])
     assert jobs(machine) == []
-    assert machine.attempt("systemctl is-enabled plimsoll.service")[1] == "disabled\n"
+    assert machine.attempt("systemctl is-enabled plimsoll.service plimsoll-backup.timer")[1] == "disabled\n" * 2
 
     machine.run("dpkg --purge plimsoll; mkdir /etc/plimsoll; echo PLIMSOLL_TOKENS=own:one > /etc/plimsoll/tokens.env")
     install(machine, packages[0])

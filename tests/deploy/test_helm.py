@@ -111,7 +111,10 @@ def test_the_manifests_are_valid_and_restricted(variant):
         *(({"upgradeCheck": value}, "upgradeCheck") for value in ["False", "no", "", 0]),
         *(({name: None}, name) for name in ["replicas", "zoneSpread", "tokensSecret"]),
         ({"minDomains": 0}, "minDomains"),
-        ({"backup": {**FOLDER, "keep": None}}, "keep"),
+        ({"backup": {**FOLDER, "keep": 0}}, "keep"),
+        ({"backup": {}}, "set `backup.destination`"),
+        ({**REGION, "bootstrap": "auto", "backup": {}}, "set `backup.destination`"),
+        ({"restore": {"options": ["--drill; true"]}}, "options"),
         ({"backup": {**FOLDER, "claim": None}}, "claim"),
         ({"podLabels": {"app.kubernetes.io/name": "other"}}, "remove it from `podLabels`"),
         ({"jobs": {"podLabels": {"app.kubernetes.io/component": "node"}}}, "remove it from `podLabels`"),
@@ -152,6 +155,23 @@ def test_a_backup_tries_all_pods_in_their_order():
     (container,) = pod_templates(render({"backup": FOLDER, "replicas": 4}))["CronJob"]["spec"]["containers"]
     urls = [f"https://{NAME}-{ordinal}.{NAME}-peers.plimsoll.svc:7171" for ordinal in range(4)]
     assert {"name": "PLIMSOLL_URL", "value": ",".join(urls)} in container["env"]
+
+
+@pytest.mark.parametrize(("keep", "option"), [({}, []), ({"keep": None}, []), ({"keep": 30}, ["--keep", "30"])])
+def test_a_backup_overrides_the_remembered_number_only_if_keep_is_set(keep, option):
+    (container,) = pod_templates(render({"backup": FOLDER | keep}))["CronJob"]["spec"]["containers"]
+    assert container["args"] == ["backup", FOLDER["destination"], *option]
+
+
+@pytest.mark.parametrize("values", [{"backup": {"destination": "none"}}, {**REGION, "backup": {}}])
+def test_a_release_has_no_backups_if_it_says_so_or_joins_other_regions(values):
+    assert ("CronJob", f"{NAME}-backup") not in render(values)
+
+
+def test_a_restore_gets_its_options():
+    restore = {**VARIANTS["folder"]["restore"], "options": ["--skip-unreadable-backups"]}
+    (container,) = pod_templates(render({"restore": restore}))["StatefulSet"]["spec"]["initContainers"]
+    assert '"$BACKUP"} --skip-unreadable-backups\n' in container["args"][0]
 
 
 def test_changed_settings_restart_the_pods_and_more_replicas_do_not():

@@ -1,5 +1,5 @@
 {{- $backup := .Values.backup }}
-{{- if $backup.destination }}
+{{- if and $backup.destination (ne $backup.destination "none") }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -22,7 +22,7 @@ spec:
           containers:
             - name: backup
               {{- include "plimsoll.container" . | nindent 14 }}
-              args: [backup, {{ quote $backup.destination }}, --keep, {{ int $backup.keep | quote }}]
+              args: [backup, {{ quote $backup.destination }}{{ with $backup.keep }}, --keep, {{ int . | quote }}{{ end }}]
               # The command reads the first pod that is ready. That is usually the same one, so backups are incremental.
               env: {{- include "plimsoll.clientEnv" (list . (until (int .Values.replicas)) "backup") | nindent 16 }}
               {{- with $backup.bucketSecret }}

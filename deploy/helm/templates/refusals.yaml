@@ -38,3 +38,7 @@
 {{- if and $isJoining .Values.restore.source }}
 {{- fail "`restore` begins a new cluster, so it needs `bootstrap: auto` or `manual`. A region that joins others fetches their data" }}
 {{- end }}
+{{- /* A region that joins others needs no backups of its own. */}}
+{{- if not (or .Values.backup.destination $isJoining) }}
+{{- fail "set `backup.destination` to s3://BUCKET/FOLDER or a folder below /backups, or to `none` to run without backups: see docs/operate/kubernetes.md#back-up" }}
+{{- end }}

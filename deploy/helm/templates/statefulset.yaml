@@ -58,7 +58,7 @@ spec:
           args:
             - |
               if [ "$POD_NAME" = {{ $name }}-0 ] && [ "$ALLOW_BOOTSTRAP" = true ]; then
-                  exec plimsoll restore "$SOURCE" --if-empty ${BACKUP:+--backup "$BACKUP"}
+                  exec plimsoll restore "$SOURCE" --if-empty ${BACKUP:+--backup "$BACKUP"}{{ range $restore.options }} {{ . }}{{ end }}
               fi
           env:
             {{- include "plimsoll.podName" . | nindent 12 }}
