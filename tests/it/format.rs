@@ -14,7 +14,7 @@ use std::process::Command;
 
 use plimsoll_tests::machine::command;
 use plimsoll_tests::node::{Node, Start, binary};
-use plimsoll_tests::trunk::{QUEUE, Trunk};
+use plimsoll_tests::trunk::Trunk;
 use plimsoll_tests::{root, trace};
 use serde_json::Value;
 
@@ -151,7 +151,7 @@ fn the_first_ledger_under_redb_is_intact_and_writable() {
 }
 
 #[test]
-fn the_first_queues_answer_as_they_did_and_for_any_project() {
+fn the_first_queues_answer_as_they_did_and_know_no_project() {
     let (name, mut trunk) = ("queues-1-fjall", Trunk::empty());
     lay_out(name, &trunk.path("node-0"));
     trunk.serve(1, &trunk.queue_table("main", "runner = 'fake'\npoll_s = 0"));
@@ -160,7 +160,7 @@ fn the_first_queues_answer_as_they_did_and_for_any_project() {
     for (path, answer) in &answers {
         assert_eq!(trunk.node().get(path).json(), *answer, "{path}");
     }
-    assert_eq!(trunk.get("?project=checkout").json()["last_green"], answers[QUEUE]["last_green"]);
+    assert_eq!(trunk.get("?project=checkout").json()["last_green"], Value::Null, "no results list it");
     assert_eq!(trunk.node().get("/cluster/ledger/verification").json()["is_sound"], true);
 }
 

@@ -7,6 +7,8 @@ mod status;
 mod wait;
 mod worker;
 
+use std::path::Path;
+
 use plimsoll_client::wire::http::v1::{Colour, CommitState, PostIngest, PutQueue, ValidationWhy, VerdictReport};
 use plimsoll_client::{Client, Consistency, PageQuery};
 
@@ -14,6 +16,7 @@ pub(crate) use self::arguments::ValidationCommand;
 use self::arguments::{ProjectArgument, QueueArgument, ReportArguments};
 use crate::checkout;
 use crate::failure::Failure;
+use crate::input::is_standard_input;
 use crate::printer::{Lines, Notices, Printer, shell_word};
 
 /// How many queues an error message names.
@@ -129,8 +132,14 @@ async fn report(client: &Client, arguments: &ReportArguments, printer: &mut Prin
         report.results = results;
         client.report_verdict(&queue, &report).await
     };
-    let why = match results.as_ref().filter(|file| !file.is_empty()) {
-        Some(file) => results::send(&results::read(file.as_ref()), async |results| send(Some(results)).await).await,
+    let mut results = results.as_ref().filter(|file| !file.is_empty()).map(Path::new);
+    // A build that had nothing to test may write no file.
+    let is_missing = |file: &Path| !is_standard_input(file) && matches!(file.try_exists(), Ok(false));
+    if let Some(file) = results.take_if(|file| colour == Colour::Green && is_missing(file)) {
+        printer.remark(format!("There is no {}, so the report has no results for projects.", file.display()));
+    }
+    let why = match results {
+        Some(file) => results::send(&results::read(file), async |results| send(Some(results)).await).await,
         None => send(None).await,
     };
     let why = why.map_err(Failure::request(format!("report {commit} to {queue:?}")))?;

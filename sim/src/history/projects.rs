@@ -31,6 +31,10 @@ impl RealResults {
         }
     }
 
+    pub(crate) fn lists(&self, project: &str) -> bool {
+        !self.is_cut_off && self.degrees.contains_key(project)
+    }
+
     pub(crate) fn file(&self) -> BuildResults {
         let projects: Vec<_> =
             self.degrees.iter().map(|(name, degree)| json!({"name": name, "degree": degree})).collect();

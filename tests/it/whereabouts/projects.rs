@@ -56,9 +56,11 @@ fn an_environment_waits_for_its_own_project() {
 fn a_report_with_a_missing_or_contradictory_file_still_gives_the_verdict_of_the_repository() {
     let team = Team { trunk: Trunk::start(1, CONFIG) };
     let commit = team.trunk.commit("One");
-    let missing =
-        team.succeeds(&["validation", "report", "green", "--commit", &commit, "--results", "none.json"]).json();
-    assert!(missing["reason"] == "green" && missing["message"].as_str().unwrap().contains("none.json"), "{missing}");
+    let report =
+        |colour| team.succeeds(&["validation", "report", colour, "--commit", &commit, "--results", "none.json"]).json();
+    let (green, red) = (report("green"), report("red"));
+    assert!(green["reason"] == "green" && green["request"]["results"].is_null(), "{green}");
+    assert!(red["reason"] == "failed" && red["message"].as_str().unwrap().contains("none.json"), "{red}");
     let text = r#"{"projects": [{"name": "cart", "degree": 0}, {"name": "cart", "degree": 1}]}"#;
     let why =
         team.trunk.post("/requests", &json!({"commit": commit, "colour": "red", "results": {"text": text}})).json();

@@ -142,7 +142,7 @@ pub(crate) struct QueueArgument {
 
 #[derive(Debug, Args)]
 pub(crate) struct ProjectArgument {
-    /// Use the verdicts for this monorepo project instead of the whole repository.
+    /// Use the verdicts for this monorepo project instead of the whole repository. A name has none until a results file lists it.
     #[arg(long)]
     pub(super) project: Option<String>,
 }
@@ -203,8 +203,8 @@ pub(crate) struct WorkerArguments {
     pub(super) git_token_file: Option<PathBuf>,
     /// A shell command that writes the file $STOVEPIPE_RESULTS, if the build has not.
     ///
-    /// It runs in the checkout of the build that produced the verdict, after that verdict is reported, with the same variables and
-    /// deadline.
+    /// It runs in the checkout of the build that produced the verdict, with the same variables. A red verdict is reported first, and the
+    /// command then has as much time as a build. A green verdict waits for the command, which has to end by the build's deadline.
     #[arg(long, value_name = "COMMAND")]
     pub(super) analyze: Option<OsString>,
     /// The build command and its arguments, after two dashes. A relative path begins at the root of the checkout.
@@ -228,7 +228,7 @@ pub(crate) struct ReportArguments {
     pub(super) at: Option<String>,
     /// A JSON file with a degree for each project of a monorepo, or - for standard input.
     ///
-    /// If it is missing or cannot be read, the verdict of the repository is still reported, with a warning.
+    /// If it cannot be read, only the repository gets a verdict, with a warning. A green build may leave the file out.
     #[arg(long, value_name = "FILE")]
     pub(super) results: Option<OsString>,
 }

@@ -7,7 +7,6 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Consistency};
 
 use super::arguments::WaitArguments;
-use super::warn;
 use crate::failure::Failure;
 use crate::gate::{self, Gate};
 use crate::printer::Printer;
@@ -16,12 +15,7 @@ use crate::printer::table::short;
 pub(super) async fn wait(client: &Client, arguments: &WaitArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut queue = None;
     let notices = printer.notices();
-    let mut has_warned = false;
-    let mut warn_once = |warning: Option<&str>| {
-        warn(&notices, warning.filter(|_| !has_warned));
-        has_warned |= warning.is_some();
-    };
-    let check = async || check(client, arguments, &mut queue, &mut warn_once).await;
+    let check = async || check(client, arguments, &mut queue).await;
     match gate::wait(arguments.timeout, &notices, check).await? {
         Gate::Open(green) => printer.answer(&green, || green.commit.as_str()),
         Gate::Closed(reason) => Err(Failure::NotGreen {
@@ -35,7 +29,6 @@ async fn check(
     client: &Client,
     arguments: &WaitArguments,
     queue: &mut Option<String>,
-    warn: impl FnOnce(Option<&str>),
 ) -> Result<Gate<GreenCommit>, Failure> {
     let queue = match queue {
         Some(queue) => queue,
@@ -44,10 +37,9 @@ async fn check(
     let commit = &arguments.until_green;
     let failed = Failure::request(format!("check {commit} in {queue:?}"));
     match arguments.project.why(client, queue, Some(commit), Consistency::Latest).await {
-        Ok(why) => {
-            warn(why.warning.as_deref());
-            gate_of(why, arguments)
-        }
+        // No results have listed the project. If it is new, its first ones are still to come.
+        Ok(ValidationWhy { warning: Some(warning), .. }) => Ok(Gate::Closed(warning)),
+        Ok(why) => gate_of(why, arguments),
         // Either the queue is unknown, or no commit begins with these digits yet.
         Err(error) if error.kind() == Some(Kind::NotFound) => {
             let state = client.validation_queue(queue, Consistency::Local).await.map_err(failed)?;

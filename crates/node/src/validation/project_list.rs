@@ -38,7 +38,7 @@ impl Selection {
             let batch = candidates.by_ref().take(BATCH).collect::<Result<Vec<_>, _>>()?;
             let degrees = layers.degrees(state, batch.iter().filter_map(|(_, number)| *number).collect())?;
             for (name, number) in batch {
-                let degree = number.map_or(layers.degree_of_others(), |number| degrees.get(&number).copied());
+                let degree = number.and_then(|number| degrees.get(&number).copied());
                 let is_selected = |degree: &Degree| self.colour.is_none_or(|colour| degree.colour() == colour);
                 let Some(degree) = degree.filter(is_selected) else { continue };
                 if items.len() == self.limit {

@@ -68,7 +68,7 @@ impl<'a> Verdicts<'a> {
         validation::why(self.state, self.handle.settings.builder(), commit, green, self.project.as_ref())
     }
 
-    /// A misspelled project is green wherever unaffected ones are, so its verdicts alone would not give it away.
+    /// Why a project has no verdicts at all.
     pub(crate) fn warning(&self) -> Option<String> {
         let unknown = self.project.as_ref().filter(|project| project.number.is_none())?;
         let advice = if self.has_projects { "check its name" } else { "the queue has no projects yet" };

@@ -60,7 +60,7 @@ impl ProjectGate<'_> {
         let Validation { state, commit, explanation, warning, .. } = &self.validation;
         let warning = warning.as_ref().map(|warning| format!(" ({warning})")).unwrap_or_default();
         match state {
-            StepState::Green => format!("{} is green for {}{warning}", commit.short(), self.project),
+            StepState::Green => format!("{} is green for {}", commit.short(), self.project),
             _ => format!("{}{warning}", explanation.trim_end_matches('.')),
         }
     }

@@ -39,9 +39,9 @@ fn the_script_of_the_guide_gives_each_crate_of_a_workspace_its_verdict() {
 }
 
 #[test]
-fn the_verdict_of_the_repository_does_not_wait_for_the_analysis() {
+fn a_red_verdict_of_the_repository_does_not_wait_for_the_analysis() {
     let mut shop = Project::start("");
-    shop.push("Begin", "true");
+    shop.push("Begin", &WRITE.replace("search", "checkout").replace("0.5", "0"));
     shop.build();
     let commit = shop.push("Break it", "touch built; exit 1");
     let analyze = format!(r#"while [ -e built ] && [ ! -e "$SHARED/go" ]; do sleep 0.05; done; rm built && {WRITE}"#);
@@ -57,9 +57,25 @@ fn the_verdict_of_the_repository_does_not_wait_for_the_analysis() {
 }
 
 #[test]
+fn a_project_is_not_green_while_a_passed_build_is_analyzed() {
+    let shop = Project::start("");
+    shop.push("Begin", &WRITE.replace("0.5", "0"));
+    shop.build();
+    let commit = shop.push("Break the search", "true");
+    let analyze = format!(r#"touch "$SHARED/began"; while [ ! -e "$SHARED/go" ]; do sleep 0.05; done; {WRITE}"#);
+    let _worker = Background::start(shop.command(&["worker", QUEUE, "--analyze", &analyze, "--", "./ci/test.sh"]));
+    until("the analysis runs", || shop.path("began").exists());
+    assert_eq!(wait_code(&shop, &commit, "search"), 3);
+
+    fs::write(shop.path("go"), "").unwrap();
+    until("the repository is green", || shop.run(&["why"]).json()["reason"] == "green");
+    assert_eq!(wait_code(&shop, &commit, "search"), 4);
+}
+
+#[test]
 fn a_stale_or_broken_file_gives_no_verdicts_and_why_names_the_cause() {
     let shop = Project::start("");
-    shop.push("Begin", WRITE);
+    shop.push("Begin", &WRITE.replace("search", "checkout"));
     shop.build();
     for (build, analyze, cause) in [
         ("", "true", "--analyze has not written"),
@@ -76,4 +92,24 @@ fn a_stale_or_broken_file_gives_no_verdicts_and_why_names_the_cause() {
         let why = shop.run(&["why", "--project", "checkout"]).json();
         assert!(why["reason"] == "no_project_verdict" && why["message"].as_str().unwrap().contains(cause), "{why}");
     }
+}
+
+#[test]
+fn a_green_build_is_green_only_for_listed_names_that_its_results_do_not_call_broken() {
+    let shop = Project::start("");
+    let first = shop.push("Begin", "true");
+    shop.build();
+    assert_eq!(wait_code(&shop, &first, "search"), 3, "a new project waits for its first results");
+    let broken = shop.push("Add the search", WRITE);
+    shop.build();
+    assert_eq!(["search", "serach"].map(|project| wait_code(&shop, &broken, project)), [4, 3]);
+    let cut_off = shop.push("Cut the file off", r#"printf '{"projects": [' > "$STOVEPIPE_RESULTS""#);
+    shop.build();
+    assert_eq!(wait_code(&shop, &cut_off, "search"), 3);
+
+    shop.push("Repair the search", "true");
+    shop.run(&["worker", QUEUE, "--once", "--analyze", "true", "--", "./ci/test.sh"]);
+    assert_eq!(["search", "serach"].map(|project| wait_code(&shop, &broken, project)), [0, 3]);
+    let misspelled = shop.run(&["wait", "--until-green", &first, "--project", "serach", "--timeout", "0"]);
+    assert!(misspelled.answers.is_empty() && misspelled.remarks.contains("check its name"), "{misspelled:?}");
 }

@@ -13,7 +13,7 @@ use plimsoll_client::{AttemptOutcome, CommitId, Error};
 use plimsoll_scm::{Checkout, ScmError};
 use rustix::io::Errno;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
 use super::build_command::{build_command, is_path};
 use super::heartbeat::Heartbeat;
@@ -41,6 +41,8 @@ pub(super) struct Attempt<'a, 'worker> {
     heartbeat: Heartbeat<'a>,
     /// A build that was killed may have written only a part of its results, so those do not count.
     has_exited_by_itself: bool,
+    /// When the build has to end. It is set when the build starts.
+    deadline: Instant,
 }
 
 /// How an attempt has ended.
@@ -53,7 +55,7 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     pub(super) fn new(worker: &'a mut Worker<'worker>, assignment: &'a Assignment, secret: &'a str) -> Self {
         let output = Output::default();
         let heartbeat = Heartbeat::new(worker.client, assignment, secret, output.clone());
-        Self { worker, assignment, secret, output, heartbeat, has_exited_by_itself: false }
+        Self { worker, assignment, secret, output, heartbeat, has_exited_by_itself: false, deadline: Instant::now() }
     }
 
     /// Returns when the nodes have the outcome.
@@ -64,7 +66,9 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         let ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
         let mut results =
             self.has_exited_by_itself.then(|| ProjectResults::of_build(self.worker, self.assignment, self.secret));
-        if let Some(results) = &mut results {
+        if let Some(results) = results.take_if(|_| ending.outcome == AttemptOutcome::Succeeded) {
+            self.heartbeat.during(results.complete_before_success(self.worker, self.deadline)).await;
+        } else if let Some(results) = &mut results {
             self.heartbeat.during(results.send_early()).await;
         }
         let ValidationRequest { state, degree, .. } =
@@ -78,7 +82,7 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         self.worker.printer.answer(&value, || format!("{name} {}: {detail}", outcome.replace('_', " ")))?;
         self.worker.printer.flush()?;
         if let Some(results) = results {
-            results.complete(self.worker, degree.is_some()).await;
+            results.complete_after_failure(self.worker, degree.is_some()).await;
         }
         Ok(ending)
     }
@@ -150,13 +154,14 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     async fn supervise(&mut self, group: &mut ProcessGroup) -> Result<Ending, Error> {
         let shutdown = &mut self.worker.shutdown;
         let deadline_s = self.assignment.deadline_s;
+        self.deadline = Instant::now() + Duration::from_secs(deadline_s);
         let exited = tokio::select! {
             biased;
             lost = self.heartbeat.until_lost() => return Err(lost),
             // A shutdown may be the cause of an exit, and a build that has exited is not overdue.
             () = shutdown.requested() => return Ok(Ending::returned()),
             exited = group.wait() => exited,
-            () = sleep(Duration::from_secs(deadline_s)) => {
+            () = sleep_until(self.deadline) => {
                 return Ok(Ending { outcome: AttemptOutcome::TimedOut, detail: format!("still running after {deadline_s} s") });
             }
         };

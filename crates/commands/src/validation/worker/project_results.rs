@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_client::wire::http::v1::{Assignment, AttemptResults, BuildResults, ResultsSummary};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Worker;
 use super::build_command::build_command;
@@ -47,12 +47,29 @@ impl<'a> ProjectResults<'a> {
         }
     }
 
-    /// Does the rest after the outcome. A build that is repeated gets no analysis, because the verdict would have to wait for it.
-    pub(super) async fn complete(mut self, worker: &mut Worker<'_>, has_verdict: bool) {
-        if let Some(script) = worker.arguments.analyze.as_ref().filter(|_| has_verdict && self.file.is_none()) {
-            let analyzed = self.analyze(worker, script).await;
-            self.file = Some(analyzed.unwrap_or_else(|cause| BuildResults::Error(format!("--analyze {cause}"))));
+    /// Does the rest before the outcome of a build that has passed. Until its results arrive, such a build counts as green for every
+    /// project. The attempt is still open, so the analysis has to end by its `deadline`.
+    pub(super) async fn complete_before_success(mut self, worker: &mut Worker<'_>, deadline: Instant) {
+        // After a green build, there may be nothing to analyze.
+        if let Some(script) = worker.arguments.analyze.as_ref().filter(|_| self.file.is_none()) {
+            self.file = self.analyze(worker, script, deadline).await.unwrap_or_else(|cause| Some(failed(&cause)));
         }
+        self.record(worker).await;
+    }
+
+    /// Does the rest after any other outcome. A build that is repeated gets no analysis, because the verdict would have to wait for it.
+    pub(super) async fn complete_after_failure(mut self, worker: &mut Worker<'_>, has_verdict: bool) {
+        if let Some(script) = worker.arguments.analyze.as_ref().filter(|_| has_verdict && self.file.is_none()) {
+            let deadline = Instant::now() + Duration::from_secs(self.assignment.deadline_s);
+            self.file = Some(match self.analyze(worker, script, deadline).await {
+                Ok(file) => file.unwrap_or_else(|| failed("has not written $STOVEPIPE_RESULTS")),
+                Err(cause) => failed(&cause),
+            });
+        }
+        self.record(worker).await;
+    }
+
+    async fn record(mut self, worker: &mut Worker<'_>) {
         let recorded = match (self.recorded.take(), &self.file) {
             (Some(recorded), _) => Ok(recorded),
             (None, Some(file)) => self.send_patiently(worker, file).await,
@@ -66,7 +83,12 @@ impl<'a> ProjectResults<'a> {
     }
 
     /// The file of an analysis that has failed does not count: it may lack projects, which would pass as unaffected.
-    async fn analyze(&self, worker: &mut Worker<'_>, script: &OsStr) -> Result<BuildResults, String> {
+    async fn analyze(
+        &self,
+        worker: &mut Worker<'_>,
+        script: &OsStr,
+        deadline: Instant,
+    ) -> Result<Option<BuildResults>, String> {
         let mut command = build_command(Path::new("sh"), &worker.work_tree, self.assignment);
         command.arg("-c").arg(script);
         let notices = worker.printer.notices();
@@ -79,15 +101,14 @@ impl<'a> ProjectResults<'a> {
             // A shutdown may be the cause of an exit.
             () = worker.shutdown.requested() => Err("was stopped with its worker".to_owned()),
             exited = group.wait() => exited.map_err(|error| format!("was lost: {error}")),
-            () = sleep(Duration::from_secs(deadline_s)) => Err(format!("was still running after {deadline_s} s")),
+            () = sleep_until(deadline) => Err(format!("was still running after {deadline_s} s")),
         };
         group.terminate().await;
         let status = exited?;
         if !status.success() {
             return Err(format!("has failed ({status})"));
         }
-        results::read_if_written(&worker.work_tree.results_file())
-            .ok_or_else(|| "has not written $STOVEPIPE_RESULTS".to_owned())
+        Ok(results::read_if_written(&worker.work_tree.results_file()))
     }
 
     async fn send_patiently(&self, worker: &mut Worker<'_>, file: &BuildResults) -> Result<ResultsSummary, Failure> {
@@ -108,4 +129,8 @@ impl<'a> ProjectResults<'a> {
     async fn send(&self, file: BuildResults) -> Result<ResultsSummary, Error> {
         self.client.report_results(self.assignment, &AttemptResults::new(self.secret, file)).await
     }
+}
+
+fn failed(cause: &str) -> BuildResults {
+    BuildResults::Error(format!("--analyze {cause}"))
 }

@@ -126,17 +126,18 @@ impl<State: Rows> QueueState<'_, State> {
         report.map_or(Ok(None), |report| self.results(BuildId::of_report(&request.commit, report)))
     }
 
-    /// Results do not matter for a green verdict: it holds for every project.
-    pub fn results_if_red(&self, verdict: Verdict) -> Result<Option<Results>, State::Error> {
-        match verdict.colour {
-            Colour::Green => Ok(None),
-            Colour::Red => self.results_of(&self.known_request(verdict.request)?),
-        }
+    /// The results behind a verdict, unless they only confirm that a green verdict holds for every project.
+    pub(super) fn decisive_results(&self, verdict: Verdict) -> Result<Option<Results>, State::Error> {
+        let results = self.results_of(&self.known_request(verdict.request)?)?;
+        Ok(results.filter(|Results { broken, base, error, .. }| {
+            verdict.colour == Colour::Red || *broken > 0 || base.is_some() || error.is_some()
+        }))
     }
 
     /// How broken the repository is.
     pub fn degree(&self, verdict: Verdict) -> Result<f64, State::Error> {
-        Ok(verdict.degree(self.results_if_red(verdict)?.as_ref()))
+        let results = if verdict.colour == Colour::Red { self.decisive_results(verdict)? } else { None };
+        Ok(verdict.degree(results.as_ref()))
     }
 
     /// Whether a red build of a request that was repeated has listed a project as broken.

@@ -53,7 +53,7 @@ pub enum Reason {
     Green,
     /// Its build failed twice, or was reported to have failed.
     Failed,
-    /// The repository is red, and its results give the project no verdict.
+    /// The repository has a verdict, and the project has none.
     NoProjectVerdict,
     Cancelled,
     /// Too many attempts ended without a result.
@@ -142,7 +142,7 @@ fn describe<State: Rows>(
     describe_request(state, queue, state.latest_request(commit)?.as_ref())
 }
 
-/// Adds what the results of a red build say to the state of its commit.
+/// Adds what the results of a build say to the state of its commit.
 fn with_results<State: Rows>(
     state: &QueueState<'_, State>,
     commit: &CommitId,
@@ -160,10 +160,12 @@ fn with_results<State: Rows>(
         }
         _ => String::new(),
     };
-    let Some(project) = project.filter(|_| verdict.colour == Colour::Red) else {
+    let differs =
+        |project: &&ProjectVerdicts<'_>| verdict.colour == Colour::Red || project.degree(commit) != Some(Degree::GREEN);
+    let Some(project) = project.filter(differs) else {
         let addition = match results {
             Some(Results { error: Some(error), .. }) => format!("; its results cannot be read: {error}"),
-            Some(Results { broken, listed, .. }) if reason == Reason::Failed && broken > 0 => {
+            Some(Results { broken, listed, .. }) if matches!(reason, Reason::Failed | Reason::Green) && broken > 0 => {
                 format!("; its results list {broken} of {} projects as broken", listed.count())
             }
             _ => String::new(),
@@ -179,19 +181,27 @@ fn with_results<State: Rows>(
             (Reason::Green, format!("is green for {name}{inherited}, although the repository is red{flaky}"))
         }
         // A forced build may still change the verdict.
-        _ if reason != Reason::Failed => (reason, predicate),
-        Some(degree) => (reason, format!("is red for {name}{inherited}, with degree {}", degree.get())),
+        _ if !matches!(reason, Reason::Failed | Reason::Green) => (reason, predicate),
+        Some(degree) => {
+            let contrast = if verdict.colour == Colour::Green { ", although its build has passed" } else { "" };
+            (Reason::Failed, format!("is red for {name}{inherited}, with degree {}{contrast}", degree.get()))
+        }
         None => {
-            (Reason::NoProjectVerdict, format!("is red, and has no verdict for {name}: {}", lack(results.as_ref())))
+            let state = if verdict.colour == Colour::Green { "has passed, but" } else { "is red, and" };
+            (
+                Reason::NoProjectVerdict,
+                format!("{state} has no verdict for {name}: {}", lack(project, results.as_ref())),
+            )
         }
     })
 }
 
-/// Why the results of a red build give a project no verdict.
-fn lack(results: Option<&Results>) -> String {
+/// Why the results of a build give a project no verdict.
+fn lack(project: &ProjectVerdicts<'_>, results: Option<&Results>) -> String {
     match results {
-        None => "its build has reported no results so far".to_owned(),
         Some(Results { error: Some(error), .. }) => format!("its results cannot be read: {error}"),
+        _ if project.number.is_none() => "no results have listed that name".to_owned(),
+        None => "its build has reported no results so far".to_owned(),
         Some(Results { base: Some(base), .. }) => {
             format!("its results leave the project out, and their base {} has no verdict for it", base.short())
         }

@@ -23,7 +23,7 @@ use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 /// How often in a row a call is tried at least. One error at the deadline must not cost a verdict.
 const TRIES_MIN: usize = 3;
 
-/// How long a red verdict waits for the results of its run.
+/// How long a verdict waits for the results of its run.
 const RESULTS_TIME_MAX: Duration = Duration::from_mins(2);
 
 /// Starts the next attempt of a request, or continues its open one.
@@ -109,23 +109,14 @@ impl RemoteBuild<'_> {
     async fn follow(&self, run: &Run, attempt: &Attempt) -> Result<(), QueueError> {
         match self.poll(run, attempt).await? {
             Polled::Ended(end) => {
-                let outcome = end.outcome;
                 // Before the outcome, because the next leader continues only open attempts. A run that has timed out may have left a
                 // part of its results, so those do not count.
-                if outcome == AttemptOutcome::Failed
-                    && let Some(file) = self.results_of_red(run).await?
+                if matches!(end.outcome, AttemptOutcome::Succeeded | AttemptOutcome::Failed)
+                    && let Some(file) = self.results_of(run).await?
                 {
                     self.record_results(&file).await;
                 }
                 self.finish(self.with_log(run, end).await).await?;
-                // Those of a green run only bring the names of projects, which are worth neither a delay nor a retry.
-                // A queue without projects spends a call on them only for a full build, such as its first one.
-                if outcome == AttemptOutcome::Succeeded
-                    && (self.build.base.is_none() || self.queue.has_projects().await?)
-                    && let Ok(Some(file)) = self.runner.results(&self.build, run).await
-                {
-                    self.record_results(&file).await;
-                }
                 Ok(())
             }
             Polled::Overdue(end) => {
@@ -176,7 +167,7 @@ impl RemoteBuild<'_> {
         Ok(Polled::Overdue(AttemptEnd::new(outcome, &detail)))
     }
 
-    async fn results_of_red(&self, run: &Run) -> Result<Option<BuildResults>, QueueError> {
+    async fn results_of(&self, run: &Run) -> Result<Option<BuildResults>, QueueError> {
         let fetch = || self.runner.results(&self.build, run);
         // A queue that has never had projects probably has no results now, and must not wait for them.
         if !self.queue.has_projects().await? {

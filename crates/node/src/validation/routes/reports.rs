@@ -73,9 +73,10 @@ pub(super) async fn post_report(
     let arrival =
         known.iter().map(|result| result.at.after(Duration::from_nanos(1))).fold(writing.ledger.now(), Ord::max);
     let at = SenderTime::parse("finished_at", report.finished_at.as_deref(), arrival, writing.ledger.now())?.at;
-    // Of two red reports with one time, the second counts if it brings results.
+    // Of two reports with one time, the second counts if it brings results. But green does not replace red.
     let tied = known.iter().find(|known| known.is_whole_verdict() && known.at == at);
-    let id = tied.filter(|_| colour == Colour::Red && report.results.is_some()).map_or(0, |tied| tied.id + 1);
+    let replaced = tied.filter(|tied| report.results.is_some() && (colour == Colour::Red || tied.colour == colour));
+    let id = replaced.map_or(0, |tied| tied.id + 1);
     let result = CheckResult::whole_verdict(colour, at, id, link);
     let mut warning = None;
     // The results come first, so that no reader sees the verdict without them.

@@ -34,6 +34,8 @@ impl ProjectQuery {
         let response = queue.read_with_index(|state, index| {
             let results = state.results_of(request)?;
             let summary = summary(state.name, request, results.as_ref(), spelling);
+            let is_complete =
+                results.as_ref().map_or(request.state == RequestState::Succeeded, |results| results.error.is_none());
             let results = results.filter(|results| results.error.is_none());
             let (projects, last) = selection.page(queue, state, index, request)?;
             Ok(GetProjectStatusByIdResponse {
@@ -43,7 +45,7 @@ impl ProjectQuery {
                 base_uri: summary.base_uri,
                 request_state: summary.request_state,
                 repository_breakage_degree: request.verdict().map(|verdict| state.degree(verdict)).transpose()?,
-                project_results_complete: request.state == RequestState::Succeeded || results.is_some(),
+                project_results_complete: is_complete,
                 projects: projects.into_iter().map(ProjectValidation::from).collect(),
                 next_page_token: last.map(|last| format!("{checksum}{last}")).unwrap_or_default(),
                 updated_at_ms: summary

@@ -56,7 +56,7 @@ pub struct ValidationQueue {
     /// The project that was asked for. Colour, last green and the degree of the head are then those of this project.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
-    /// Set if no results have listed that project.
+    /// Set if no results have listed that project, which has no verdicts then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

@@ -33,15 +33,14 @@ pub struct ProjectIndex {
 pub(super) struct Entry {
     pub(super) commit: CommitId,
     pub(super) verdict: Option<Verdict>,
-    /// Only for a red verdict.
     pub(super) results: Option<Arc<Results>>,
     /// Results may name any commit as their base, so bases can form a cycle.
     pub(super) base: Option<Place>,
 }
 
 impl Entry {
-    pub(super) fn is_green(&self) -> bool {
-        self.verdict.is_some_and(|verdict| verdict.colour == Colour::Green)
+    pub(super) fn vouches_for_others(&self) -> bool {
+        self.verdict.is_some_and(|verdict| verdict.vouches_for_others(self.results.as_deref()))
     }
 }
 
@@ -133,6 +132,12 @@ impl ProjectIndex {
         })
     }
 
+    /// The bases of incremental builds lead back to the first build of the queue, so an old green verdict ends the chain.
+    fn follows_base(&self, verdict: Verdict) -> bool {
+        let age = self.queue.latest_request.number().saturating_sub(verdict.request.number());
+        verdict.colour == Colour::Red || age < LINE_COMMITS_MAX as u64
+    }
+
     /// Reads the stale entries, and the new bases that they lead to.
     fn read_entries<State: Rows>(
         &mut self,
@@ -142,9 +147,10 @@ impl ProjectIndex {
         while let Some(place) = stale.pop() {
             let commit = self.entries[place].commit.clone();
             let verdict = state.verdict_of(&commit)?;
-            let results = verdict.map_or(Ok(None), |verdict| state.results_if_red(verdict))?;
-            let base =
-                results.as_ref().and_then(|results| results.base.as_ref()).map(|base| self.add(base, &mut stale));
+            let results = verdict.map_or(Ok(None), |verdict| state.decisive_results(verdict))?;
+            let base = results.as_ref().and_then(|results| results.base.as_ref());
+            let base = base.filter(|_| verdict.is_some_and(|verdict| self.follows_base(verdict)));
+            let base = base.map(|base| self.add(base, &mut stale));
             self.entries[place] = Entry { commit, verdict, results: results.map(Arc::new), base };
         }
         Ok(())

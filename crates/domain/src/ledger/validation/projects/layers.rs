@@ -9,14 +9,14 @@ use super::index::{Place, ProjectIndex};
 use super::results::Results;
 use super::set::ProjectNumber;
 use crate::ledger::Rows;
-use crate::ledger::validation::commit::{Colour, Verdict};
+use crate::ledger::validation::commit::Verdict;
 use crate::ledger::validation::queue_state::QueueState;
 
 /// Results on top of each other. The first that lists a project gives its degree.
 #[derive(Debug, Default)]
 pub struct Layers {
     results: Vec<Arc<Results>>,
-    /// Whether there is a green commit below them.
+    /// Whether a green commit among them vouches for the projects that none lists.
     are_others_green: bool,
 }
 
@@ -27,23 +27,18 @@ impl Layers {
         index: &ProjectIndex,
         verdict: Verdict,
     ) -> Result<Self, State::Error> {
-        let Some(results) = state.results_if_red(verdict)? else {
-            return Ok(Self { results: Vec::new(), are_others_green: verdict.colour == Colour::Green });
-        };
-        let base = results.base.as_ref().map(|base| index.including(state, base)).transpose()?;
+        let results = state.decisive_results(verdict)?;
+        let base = results.as_ref().and_then(|results| results.base.as_ref());
+        let base = base.map(|base| index.including(state, base)).transpose()?;
         let mut layers = base.map(|(index, base)| Self::below(&index, [base])).unwrap_or_default();
-        layers.results.insert(0, Arc::new(results));
+        layers.are_others_green |= verdict.vouches_for_others(results.as_ref());
+        layers.results.splice(..0, results.map(Arc::new));
         Ok(layers)
     }
 
     /// Those that give each project its newest verdict on the line.
     pub fn of_trunk(index: &ProjectIndex) -> Self {
         Self::below(index, index.line.iter().rev().map(|(_, place)| *place))
-    }
-
-    /// The degree of a project that no results list.
-    pub fn degree_of_others(&self) -> Option<Degree> {
-        self.are_others_green.then_some(Degree::GREEN)
     }
 
     /// The degrees of those projects that have one.
@@ -60,13 +55,15 @@ impl Layers {
                 }
             }
         }
-        degrees.extend(projects.into_iter().filter_map(|project| Some((project, self.degree_of_others()?))));
+        if self.are_others_green {
+            degrees.extend(projects.into_iter().map(|project| (project, Degree::GREEN)));
+        }
         Ok(degrees)
     }
 
-    /// Follows the bases of each commit in turn, until one is green.
+    /// Follows the bases of each commit in turn, until they have led through a green one.
     fn below(index: &ProjectIndex, commits: impl IntoIterator<Item = Place>) -> Self {
-        let mut results = Vec::new();
+        let mut layers = Self::default();
         let mut is_visited = vec![false; index.entries.len()];
         for start in commits {
             let mut next = Some(start);
@@ -74,13 +71,14 @@ impl Layers {
                 && !mem::replace(&mut is_visited[place], true)
             {
                 let entry = &index.entries[place];
-                if entry.is_green() {
-                    return Self { results, are_others_green: true };
-                }
-                results.extend(entry.results.clone());
+                layers.are_others_green |= entry.vouches_for_others();
+                layers.results.extend(entry.results.clone());
                 next = entry.base;
             }
+            if layers.are_others_green {
+                break;
+            }
         }
-        Self { results, are_others_green: false }
+        layers
     }
 }

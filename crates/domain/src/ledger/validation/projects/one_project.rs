@@ -3,7 +3,6 @@
 use std::mem;
 
 use super::degree::Degree;
-use super::degree_log::DegreeLog;
 use super::index::{Entry, Place, ProjectIndex};
 use super::results::Results;
 use super::set::ProjectNumber;
@@ -17,7 +16,7 @@ use crate::planted::{self, Bug};
 #[derive(Debug)]
 pub struct ProjectVerdicts<'a> {
     pub name: &'a ProjectName,
-    /// `None` if no results have listed the name.
+    /// `None` if no results have listed the name. Then it has no verdicts, because it may be misspelled.
     pub number: Option<ProjectNumber>,
     index: &'a ProjectIndex,
     /// By place.
@@ -32,15 +31,13 @@ impl<'a> ProjectVerdicts<'a> {
     ) -> Result<Self, State::Error> {
         let number = state.project(name)?;
         let oldest = index.entries.iter().filter_map(|entry| Some(entry.results.as_ref()?.recorded_by)).min();
-        let log = match number.zip(oldest) {
-            Some((number, oldest)) => state.degree_log(number, oldest)?,
-            None => DegreeLog::default(),
-        };
-        let mut verdicts = Self { name, number, index, degrees: Vec::new() };
+        let mut verdicts = Self { name, number, index, degrees: vec![None; index.entries.len()] };
+        let Some(number) = number else { return Ok(verdicts) };
+        let log = oldest.map(|oldest| state.degree_log(number, oldest)).transpose()?.unwrap_or_default();
         let own_degree = |entry: &Entry| match &entry.results {
             Some(results) if verdicts.is_listed_in(results) => Some(log.as_of(results.recorded_by)),
             Some(_) if planted::has(Bug::LeftOutIsGreen) => Some(Degree::GREEN),
-            _ => entry.is_green().then_some(Degree::GREEN),
+            _ => None,
         };
         verdicts.degrees = index.entries.iter().map(own_degree).collect();
         verdicts.inherit();
@@ -65,7 +62,10 @@ impl<'a> ProjectVerdicts<'a> {
     /// than the line.
     pub fn queue(&self) -> Queue {
         let queue = self.index.queue.clone();
-        let last_green = self.green_commits().next_back().and_then(|commit| self.verdict(commit)).or(queue.last_green);
+        let is_before_line =
+            |green: &LineVerdict| self.index.line.first().is_some_and(|(first, _)| green.position < *first);
+        let before_line = queue.last_green.filter(|green| self.number.is_some() && is_before_line(green));
+        let last_green = self.green_commits().next_back().and_then(|commit| self.verdict(commit)).or(before_line);
         let newest = queue.last_validated.map(|newest| newest.position);
         // An earlier green does not make the project green while a red commit after it has no verdict for it.
         let is_current = |last: &LineVerdict| last.verdict.colour == Colour::Red || Some(last.position) == newest;
@@ -73,8 +73,10 @@ impl<'a> ProjectVerdicts<'a> {
         Queue { last_validated, last_green, ..queue }
     }
 
-    /// Gives each commit without a degree of its own that of its base. Each is visited once, and a cycle gets no degree.
+    /// Gives each commit without a degree of its own that of its base, or else green if its build has passed. Each is visited once.
     fn inherit(&mut self) {
+        let entries = &self.index.entries;
+        let if_passed = |place: Place| entries[place].vouches_for_others().then_some(Degree::GREEN);
         let mut is_visited: Vec<bool> = self.degrees.iter().map(Option::is_some).collect();
         let mut heirs = Vec::new();
         for start in 0..self.degrees.len() {
@@ -83,10 +85,14 @@ impl<'a> ProjectVerdicts<'a> {
                 && !mem::replace(&mut is_visited[place], true)
             {
                 heirs.push(place);
-                next = self.index.entries[place].base;
+                next = entries[place].base;
             }
-            let degree = next.and_then(|place| self.degrees[place]);
-            heirs.drain(..).for_each(|heir| self.degrees[heir] = degree);
+            let mut cycle = heirs.iter().copied().skip_while(|heir| Some(*heir) != next);
+            let mut degree = next.and_then(|place| self.degrees[place]).or_else(|| cycle.find_map(if_passed));
+            while let Some(heir) = heirs.pop() {
+                degree = degree.or_else(|| if_passed(heir));
+                self.degrees[heir] = degree;
+            }
         }
     }
 

@@ -62,6 +62,12 @@ pub struct Results {
 }
 
 impl Verdict {
+    /// Whether a project is green here if neither these results nor their base give it a degree. A file that cannot be read may have
+    /// listed it as broken.
+    pub(super) fn vouches_for_others(self, results: Option<&Results>) -> bool {
+        self.colour == Colour::Green && results.is_none_or(|results| results.error.is_none())
+    }
+
     /// How broken the repository is: if it is red, the share of the listed projects that are broken, and 1 if none is.
     pub fn degree(self, results: Option<&Results>) -> f64 {
         match results.filter(|results| self.colour == Colour::Red && results.broken > 0) {

@@ -1,6 +1,6 @@
 //! The verdicts of projects in random histories, against a model that keeps every file whole.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
@@ -36,19 +36,21 @@ struct Model {
     red_builds: BTreeMap<RequestNumber, u32>,
     verdicts: BTreeMap<CommitId, (Colour, BuildId)>,
     files: BTreeMap<BuildId, File>,
+    named: BTreeSet<&'static str>,
 }
 
 impl Model {
-    fn degree(&self, mut letter: char, project: &str) -> Option<f64> {
-        for _ in 0..=COMMITS.len() {
-            let (Colour::Red, build) = self.verdicts.get(&id(letter))? else { return Some(0.0) };
-            let file = self.files.get(build)?;
-            if let Some(degree) = file.listed.get(project) {
-                return Some(*degree);
-            }
-            letter = file.base?;
-        }
-        None
+    fn degree(&self, letter: char, project: &str) -> Option<f64> {
+        let is_named = self.named.contains(project);
+        is_named.then(|| self.degree_within(COMMITS.len(), letter, project))?
+    }
+
+    fn degree_within(&self, steps: usize, letter: char, project: &str) -> Option<f64> {
+        let (colour, build) = self.verdicts.get(&id(letter))?;
+        let inherited = |file: &File| self.degree_within(steps.checked_sub(1)?, file.base?, project);
+        let reported =
+            self.files.get(build).and_then(|file| file.listed.get(project).copied().or_else(|| inherited(file)));
+        reported.or((*colour == Colour::Green).then_some(0.0))
     }
 
     fn report(&mut self, trunk: &mut Trunk, letter: char, colour: Colour) {
@@ -73,9 +75,9 @@ impl Model {
         let (state, name) = (trunk.read(), name(project));
         let verdicts = ProjectVerdicts::new(&state, index, &name).unwrap();
         let is_green = |letter: &char| self.degree(*letter, project) == Some(0.0);
-        let in_layers = |layers: Layers| match trunk.number(project) {
-            Some(number) => layers.degrees(&state, [number].into()).unwrap().remove(&number).map(Degree::get),
-            None => layers.degree_of_others().map(Degree::get),
+        let in_layers = |layers: Layers| {
+            let number = trunk.number(project)?;
+            layers.degrees(&state, [number].into()).unwrap().remove(&number).map(Degree::get)
         };
         assert_eq!(verdicts.queue().last_green.map(|green| green.commit), self.line.chars().rfind(is_green).map(id));
         assert_eq!(in_layers(Layers::of_trunk(index)), self.line.chars().rev().find_map(|at| self.degree(at, project)));
@@ -97,7 +99,7 @@ fn operation() -> impl Strategy<Value = Operation> {
     let listed = prop::collection::btree_map(select(&PROJECTS[..]), select(&[0.0, 0.0, 0.5, 1.0][..]), 0..3);
     let file =
         (listed, prop::option::weighted(0.8, select(&COMMITS[..]))).prop_map(|(listed, base)| File { listed, base });
-    let outcome = prop_oneof![8 => Just(Failed), 1 => Just(Succeeded), 1 => Just(Lost)];
+    let outcome = prop_oneof![8 => Just(Failed), 3 => Just(Succeeded), 1 => Just(Lost)];
     prop_oneof![
         4 => select(&LINES[..]).prop_map(Operation::Push),
         1 => Just(Operation::Force),
@@ -137,6 +139,7 @@ proptest! {
                     Operation::Results(back, file) => {
                         let Some((build, commit)) = model.builds.iter().nth_back(back).cloned() else { continue };
                         trunk.record(build, commit, &Vec::from_iter(file.listed.clone()), file.base);
+                        model.named.extend(file.listed.keys());
                         model.files.entry(build).or_insert(file);
                     }
                     Operation::Force | Operation::Build(..) => {}

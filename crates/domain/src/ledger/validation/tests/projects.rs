@@ -31,6 +31,11 @@ impl Trunk {
         self.record(build, id(letter), listed, base);
     }
 
+    fn report_green(&mut self, letter: char, listed: &[(&str, f64)], base: Option<char>) {
+        let build = self.report(letter, Green);
+        self.record(build, id(letter), listed, base);
+    }
+
     fn with_project<Value>(&self, project: &str, read: impl Fn(&ProjectVerdicts<'_>) -> Value) -> Value {
         read(&ProjectVerdicts::new(&self.read(), &ProjectIndex::read(&self.read()).unwrap(), &name(project)).unwrap())
     }
@@ -49,7 +54,7 @@ impl Trunk {
 #[test]
 fn a_broken_project_stays_red_while_later_builds_leave_it_out() {
     let mut trunk = Trunk::external("ABC");
-    trunk.report('A', Green);
+    trunk.report_green('A', &[("checkout", 0.0)], None);
     trunk.report_red('B', &[("search", 0.25)], Some('A'));
     trunk.report_red('C', &[("cart", 0.0)], Some('B'));
     assert_eq!(
@@ -63,7 +68,7 @@ fn a_broken_project_stays_red_while_later_builds_leave_it_out() {
 fn a_base_that_is_unknown_or_unbuilt_or_the_commit_itself_makes_nothing_green() {
     for base in [None, Some('\0'), Some('B'), Some('C')] {
         let mut trunk = Trunk::external("ABC");
-        trunk.report('A', Green);
+        trunk.report_green('A', &[("cart", 0.0)], None);
         trunk.report_red('C', &[], base);
         assert_eq!(trunk.degree('C', "cart"), None, "{base:?}");
         assert_eq!(trunk.with_project("cart", |verdicts| verdicts.queue().colour()), None);
@@ -135,4 +140,29 @@ fn an_old_degree_is_found_behind_several_pages_of_changes() {
         trunk.report_red('B', &[("cart", f64::from(change) / 1_000.0)], None);
     }
     assert_eq!(['A', 'B'].map(|letter| trunk.degree(letter, "cart")), [Some(0.75), Some(0.14)]);
+}
+
+#[test]
+fn a_name_has_no_verdict_until_results_list_it() {
+    let mut trunk = Trunk::external("AB");
+    trunk.report_green('A', &[("search", 0.0)], None);
+    assert_eq!(trunk.with_project("cart", |verdicts| verdicts.queue().last_green), None);
+    assert_eq!(
+        trunk.why_for('A', "cart"),
+        "4141414 has passed, but has no verdict for cart: no results have listed that name."
+    );
+    trunk.report_red('B', &[("cart", 0.0)], Some('A'));
+    assert_eq!(["cart", "search", "crat"].map(|project| trunk.degree('B', project)), [Some(0.0), Some(0.0), None]);
+}
+
+#[test]
+fn a_project_that_a_green_build_lists_as_broken_is_red_until_it_is_tested_again() {
+    let mut trunk = Trunk::external("ABC");
+    trunk.report_green('A', &[("cart", 0.5), ("search", 0.0)], None);
+    trunk.report_green('B', &[], Some('A'));
+    assert_eq!(trunk.with_project("cart", |verdicts| verdicts.queue().last_green), None);
+    assert!(trunk.why_for('A', "cart").ends_with("is red for cart, with degree 0.5, although its build has passed."));
+    assert_eq!(["cart", "search"].map(|project| trunk.degree('B', project)), [Some(0.5), Some(0.0)]);
+    trunk.report_green('C', &[("cart", 0.0)], Some('B'));
+    assert_eq!(trunk.degree('C', "cart"), Some(0.0));
 }

@@ -279,12 +279,12 @@ async fn polling_an_unchanged_run_is_free() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queue_without_results_looks_for_them_only_in_full_builds_and_red_runs() {
+async fn a_queue_without_results_looks_for_them_once_in_each_run() {
     let green: Script<'_> = &[(0, "in_progress"), (4, "completed:success")];
     let setup = Setup::new(&[green, green, RED]).await;
     assert_eq!(setup.cost_of(&[Succeeded]).await, 6, "the first build is a full one");
-    assert_eq!(setup.cost_of(&[Succeeded]).await, 5, "the dispatch, two states, the jobs and the log");
-    assert_eq!(setup.cost_of(&[Failed; 2]).await, 2 * 6, "the same, and the artifacts");
+    assert_eq!(setup.cost_of(&[Succeeded]).await, 6, "the dispatch, two states, the jobs, the log and the artifacts");
+    assert_eq!(setup.cost_of(&[Failed; 2]).await, 2 * 6);
     assert!(setup.node.queue.project_index.lock().await.queue().line.is_none(), "no index of projects is built");
 }
 

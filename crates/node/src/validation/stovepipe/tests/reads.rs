@@ -99,8 +99,9 @@ async fn the_nearest_green_commit_is_the_earliest_one_on_the_line() {
         assert_eq!(nearest(commit.as_str(), "").await, Ok((merge.to_string(), id(2))));
     }
     assert_eq!(nearest("main", "").await, Err(Code::InvalidArgument));
+    assert_eq!(nearest(red.as_str(), "web").await, Ok((String::new(), String::new())), "no results list it");
     assert_eq!(
-        nearest(&format!("git://host/m/main/{red}"), "web").await,
+        nearest(&format!("git://host/m/main/{red}"), "").await,
         Ok((format!("git://host/m/main/{merge}"), id(2)))
     );
 }
