@@ -9,6 +9,8 @@ mod diffs;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
@@ -38,6 +40,9 @@ const DEFAULT_BRANCH_FILE: &str = "plimsoll-default-branch";
 
 const FILTER: &str = "--filter=tree:0";
 
+/// How many refs that are neither branches nor tags a listing may cost on average: 300 kB.
+const OTHER_REFS_PER_LISTING: usize = 5_000;
+
 /// A git repository at a path, or at an ssh or https URL.
 #[derive(Debug)]
 pub struct Git {
@@ -49,6 +54,8 @@ pub struct Git {
     /// For a path, which may be an ordinary clone: the prefix of the branches of its remote.
     remote_branches: &'static str,
     last: Mutex<Option<Mirrored>>,
+    /// How many of the next listings of a server have only its branches and tags.
+    short_listings: AtomicUsize,
     /// The latest listing of the remote, for the pollers of queues.
     listed: watch::Sender<Listing>,
 }
@@ -72,6 +79,7 @@ impl Git {
             room: Room::default(),
             remote_branches: OF_ORIGIN,
             last: Mutex::default(),
+            short_listings: AtomicUsize::new(0),
             listed: watch::Sender::default(),
         }
     }
@@ -97,10 +105,9 @@ impl Git {
         self.remote.check_location() == Ok(Transport::Path)
     }
 
-    /// A server is not asked for its heads: it would list all of its refs, also those of each pull request.
     async fn list(&self) -> Result<(Listing, Option<Heads>), ScmError> {
         if !self.is_path() {
-            return Ok((Listing::parse(&self.remote.list(vec!["--heads", "--tags"], None).await?), None));
+            return self.list_at_server().await;
         }
         let mut listed = self.remote.list(vec!["--symref"], None).await?;
         if self.remote_branches != OF_ORIGIN {
@@ -110,6 +117,20 @@ impl Git {
         let path = Path::new(self.remote.location());
         let has_work_tree = path.ends_with(".git") || tokio::fs::metadata(path.join(".git")).await.is_ok();
         Ok((Listing::parse(&listed), Some(Heads::parse(&listed, has_work_tree))))
+    }
+
+    /// A server names its default branch only together with all of its refs, also those of each pull request. If it has many of those,
+    /// the next listings leave out both.
+    async fn list_at_server(&self) -> Result<(Listing, Option<Heads>), ScmError> {
+        if self.short_listings.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
+            return Ok((Listing::parse(&self.remote.list(vec!["--heads", "--tags"], None).await?), None));
+        }
+        let all = self.remote.list(vec!["--symref"], None).await?;
+        let is_needed =
+            |line: &&str| ["\tHEAD\n", "\trefs/heads/", "\trefs/tags/"].iter().any(|name| line.contains(name));
+        let listed: String = all.split_inclusive('\n').filter(is_needed).collect();
+        self.short_listings.store((all.lines().count() - listed.lines().count()) / OTHER_REFS_PER_LISTING, Relaxed);
+        Ok((Listing::parse(&listed), Some(Heads::parse(&listed, false))))
     }
 
     async fn default_branch(

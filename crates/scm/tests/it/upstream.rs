@@ -422,3 +422,20 @@ async fn a_mirror_is_read_without_its_remote_and_only_for_that_remote() {
     assert_eq!(refs, follower.refs);
     assert!(read("file:///another").await.is_none());
 }
+
+#[tokio::test]
+async fn a_new_default_branch_is_learned_although_no_ref_has_moved() {
+    // With many refs of pull requests, only every third listing has the default branch.
+    for (pull_requests, expected) in [(0, &[true, false][..]), (10_000, &[false, false, true])] {
+        let source = Source::new();
+        let head = source.commit("First");
+        source.sh(&format!("seq -f '{head} refs/pull/%g/head' {pull_requests} > packed-refs; git branch next"));
+        let mut follower = follow(&source, &format!("file://{}", source.location()));
+        follower.fetch().await;
+        source.sh("git symbolic-ref HEAD refs/heads/next");
+        for has_changed in expected {
+            assert_eq!(follower.fetch().await, *has_changed, "{pull_requests}");
+        }
+        assert_eq!(follower.refs.default_branch.as_deref(), Some("next"));
+    }
+}
