@@ -24,7 +24,8 @@ const QUESTIONS: usize = 500;
 const DELIVERIES: usize = 20;
 
 /// It only sends webhooks, and is never called.
-const FORGE: &str = "forge = 'gitlab'\nforge_api = 'https://git.example/api/v4'\npoll_s = 0\ndeployments = ['live-*']";
+const FORGE: &str = "forge = 'gitlab'\nforge_api = 'https://git.example/api/v4'\npoll_s = 0\ndeployments = ['live-*']\n\
+    deployed_by = 'guess'";
 
 const BATCH_ARTIFACTS: usize = 2_500;
 const WRITERS: usize = 16;

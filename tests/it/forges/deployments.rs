@@ -31,11 +31,7 @@ fn merge_pull_request(team: &mut Team) -> String {
 #[track_caller]
 fn assert_steps(team: &mut Team, keys: &str, facts: &[Fact], expected: [&str; 3]) {
     team.server.add(facts);
-    team.serve(
-        1,
-        &(team.tables("hooked", 0) + &team.tables("polled", 1))
-            .replace("deployments =", &format!("{keys}\ndeployments =")),
-    );
+    team.serve(1, &(team.tables_with("hooked", 0, keys) + &team.tables_with("polled", 1, keys)));
     team.until_polled("polled");
     facts.iter().for_each(|fact| team.deliver("hooked", fact));
     for (commit, expected) in team.commits.iter().zip(expected) {

@@ -1,5 +1,6 @@
 //! What counts at GitLab.
 
+use plimsoll_tests::cli::run;
 use serde_json::{Value, json};
 
 use super::server::Fact;
@@ -91,8 +92,8 @@ fn jobs_can_be_named_and_a_delivery_gets_its_job_from_the_api() {
     let [_, b, c] = team.commits.clone();
     let facts = [by_job(100, &b, "roll out", "web"), by_job(200, &c, "plan", "push")];
     team.server.add(&facts);
-    let keys = "deployed_by = ['deploy']\ndeploys_run_commit = ['roll *']\ndeployments =";
-    team.serve(1, &(team.tables("polled", 1) + &team.tables("hooked", 0)).replace("deployments =", keys));
+    let keys = "deployed_by = ['deploy']\ndeploys_run_commit = ['roll *']";
+    team.serve(1, &(team.tables_with("polled", 1, keys) + &team.tables_with("hooked", 0, keys)));
     facts.iter().for_each(|fact| team.deliver("hooked", fact));
     team.until_polled("polled");
     for name in ["polled", "hooked"] {
@@ -153,4 +154,20 @@ fn the_commit_of_a_fast_forward_comes_from_the_listing() {
     facts.iter().for_each(|fact| team.deliver("hooked", fact));
     team.until_known("polled", &["#1 is A", "#2 is B", "#3 is C"]);
     assert_eq!(team.knowledge("hooked"), ["#1 is A"]);
+}
+
+#[test]
+fn an_environment_is_found_in_the_spelling_of_the_forge() {
+    let mut team = Team::at("gitlab", &["pipeline"]);
+    let [a, b, c] = team.commits.clone();
+    // The list of all environments is never read as far back as the first deployment.
+    let mut old = deployment(1, &a, "success", "Production");
+    old.listed.push(("environments".into(), json!({"name": "Production"})));
+    team.server.add(&[old]);
+    team.server.add(&Vec::from_iter((2..200).map(|second| deployment(second, &c, "success", "test"))));
+    team.serve(1, &team.tables("web", 1).replace(", 'stag*', 'review*'", ""));
+    team.until_known("web", &["Production runs A"]);
+    team.server.add(&[deployment(200, &b, "success", "Production")]);
+    let waited = run(&team.trunk.node().url, &["where", &b, "--wait", "running:production", "--timeout", "30s"]);
+    assert_eq!(waited.code, 0, "{waited:?}");
 }

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use super::server::{Fact, Server, TOKEN};
 
+const GUESS: &str = "deployed_by = 'guess'";
+
 /// The key of the signing token is `signing key`.
 const SECRETS: &str = "github_secrets = 'acme:hush'\ngitea_secrets = 'acme:hush'\ngitlab_secrets = 'acme:hush,acme:whsec_c2lnbmluZyBrZXk='\n";
 
@@ -68,11 +70,17 @@ impl Team {
         let shared = format!("tenant = 'acme'\ngit = {:?}", trunk.path("web"));
         format!(
             "[[repositories]]\n{shared}\nname = 'acme/{name}'\npoll_s = {poll_s}\nforge = '{forge}'\nforge_api = '{}'\n\
-             forge_token_file = {:?}\ndeployments = ['production', 'stag*', 'review*']\n\
+             forge_token_file = {:?}\ndeployments = ['production', 'stag*', 'review*']\n{GUESS}\n\
              [[validation.queues]]\n{shared}\nname = '{name}'\nrepository = 'acme/{name}'\nrunner = 'external'\nchecks = {checks:?}\n",
             server.url,
             trunk.path("token"),
         )
+    }
+
+    /// The same with more keys of the repository.
+    pub(super) fn tables_with(&self, name: &str, poll_s: u32, keys: &str) -> String {
+        let guess = if keys.contains("deployed_by") { "" } else { GUESS };
+        self.tables(name, poll_s).replace(GUESS, &format!("{guess}\n{keys}"))
     }
 
     pub(super) fn serve(&mut self, nodes: usize, config: &str) {

@@ -93,11 +93,13 @@ impl DeploymentsPoll {
     /// The environments whose lists this poll reads; `None` is the list of all.
     ///
     /// That list has all news, and costs one request however many environments there are. But previews can bury an old deployment in it. So
-    /// the first poll reads the list of each plain name, and later these lists take turns.
+    /// the first poll reads the list of each plain name, and later these lists take turns. A single name needs only its own list,
+    /// except at GitLab, whose filter would miss another spelling of it.
     fn lists(&self) -> Vec<Option<&str>> {
         let (patterns, names): (Vec<&str>, Vec<&str>) =
             self.options.deployments.iter().map(String::as_str).partition(|name| name.contains('*'));
-        if self.polls == 0 || (names.len(), patterns.len()) == (1, 0) {
+        let is_one_enough = (names.len(), patterns.len()) == (1, 0) && self.options.account.forge != Forge::Gitlab;
+        if self.polls == 0 || is_one_enough {
             return patterns.first().map(|_| None).into_iter().chain(names.into_iter().map(Some)).collect();
         }
         let turn = names.iter().cycle().nth(self.polls / TURN_EVERY).filter(|_| self.polls.is_multiple_of(TURN_EVERY));

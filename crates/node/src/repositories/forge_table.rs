@@ -23,6 +23,10 @@ const PATTERNS_MAX: usize = 64;
 /// Each environment is a line of a comment.
 const COMMENTED_MAX: usize = 64;
 
+const NO_DEPLOYERS: &str = "deployed_by: must be set with `deployments`, because a forge records a deployment for every job that names an \
+    environment, such as `terraform plan`. List the workflows or jobs that deploy, as in [\"deploy.yml\"], or set it to \"guess\" to \
+    count every job of a push";
+
 /// The connection that an entry of `[[repositories]]` asks for.
 pub(crate) fn of_repository(
     fields: &Fields<'_>,
@@ -33,12 +37,12 @@ pub(crate) fn of_repository(
     let api = fields.text("forge_api", ApiAddress::parse)?;
     let token_file = fields.text("forge_token_file", path)?;
     let deployments = fields.value("deployments", patterns)?.unwrap_or_default();
-    let deployers = |key: &str| match fields.value(key, jobs_and_tasks)? {
+    let deployers = |key: &str, parse: fn(&Value) -> Result<Vec<String>, BrokenRule>| match fields.value(key, parse)? {
         Some(_) if deployments.is_empty() => Err(format!("{key}: needs `deployments`")),
-        names => Ok(names.unwrap_or_default()),
+        names => Ok(names),
     };
-    let deployed_by = deployers("deployed_by")?;
-    let deploys_run_commit = deployers("deploys_run_commit")?;
+    let deployed_by = deployers("deployed_by", named_or_guessed)?;
+    let deploys_run_commit = deployers("deploys_run_commit", jobs_and_tasks)?.unwrap_or_default();
     let comment = fields.value("comment", names)?.unwrap_or_default();
     if forge.is_none() && api.is_none() && token_file.is_none() && deployments.is_empty() && comment.is_empty() {
         return Ok(None);
@@ -49,6 +53,7 @@ pub(crate) fn of_repository(
     if forge == Forge::Gitea && !deployments.is_empty() {
         return Err("deployments: Gitea has none, so report them with `plimsoll deployed`".into());
     }
+    let deployed_by = deployed_by.or_else(|| deployments.is_empty().then(Vec::new)).ok_or(NO_DEPLOYERS)?;
     let api = api.or_else(|| ApiAddress::parse(&forge.api_at(&origin?)).ok());
     let api = api.ok_or("forge_api: must be set, unless git is a URL of HTTPS or ssh")?;
     let path = path_at(&api, settings.name.as_deref(), &git.location);
@@ -86,6 +91,11 @@ fn patterns(list: &Value) -> Result<Vec<String>, BrokenRule> {
         )
         .into()
     })
+}
+
+/// Without names, each record is judged by its event and its branch.
+fn named_or_guessed(value: &Value) -> Result<Vec<String>, BrokenRule> {
+    if value.as_str() == Some("guess") { Ok(Vec::new()) } else { jobs_and_tasks(value) }
 }
 
 /// A workflow is named by its file, with or without its folder.
@@ -156,7 +166,8 @@ mod tests {
     fn a_forge_is_connected_only_on_request() {
         let git = "git = 'https://github.com/acme/web', git_token_file = 'token'";
         assert_eq!(connection(git), Ok(None));
-        let connected = connection(&format!("{git}, deployments = ['production']")).unwrap().unwrap();
+        let connected =
+            connection(&format!("{git}, deployments = ['production'], deployed_by = 'guess'")).unwrap().unwrap();
         assert_eq!((connected.account.forge, connected.account.token), (Forge::Github, Token::File("token".into())));
         for (checks, is_connected) in [("", false), (", checks = ['ci.yml']", true)] {
             let text = format!("validation.queues = [{{ name = 'a', runner = 'external', {git}{checks} }}]");
@@ -201,6 +212,9 @@ mod tests {
             ("git = 'https://a.example/a/b', forge = 'gitea', deployments = ['a']", "deployments"),
             ("git = 'https://github.com/a/b', deployments = 'a'", "deployments"),
             ("git = 'https://github.com/a/b', deployed_by = ['a']", "deployed_by"),
+            ("git = 'https://github.com/a/b', deployments = ['a']", "deployed_by"),
+            ("git = 'https://github.com/a/b', deployments = ['a'], deployed_by = []", "deployed_by"),
+            ("git = 'https://gitlab.com/a/b', deployments = ['a'], deploys_run_commit = ['a']", "deployed_by"),
             ("git = 'https://gitlab.com/a/b', deploys_run_commit = ['a']", "deploys_run_commit"),
             ("git = 'https://gitlab.com/a/b', deployments = ['a'], deploys_run_commit = true", "deploys_run_commit"),
             ("git = 'https://github.com/a/b', comment = ['eu-*']", "comment"),

@@ -17,6 +17,9 @@ use crate::forges::report::{self, Deployment, Maker, Outcome, USUAL_TASK};
 const SUCCESSES: &str =
     "/deployments?status=success&order_by=finished_at&finished_after=2000-01-01T00:00:00Z&sort=desc&per_page=50";
 
+/// GitLab refuses a shorter search.
+const SEARCH_LETTERS_MIN: usize = 3;
+
 /// A list has the time at which the job has ended. A delivery has the time at which the deployment has heard of that.
 pub(crate) const DELIVERED_AFTER_MAX: Duration = Duration::from_secs(10);
 
@@ -25,7 +28,33 @@ pub(crate) async fn maker_of(listing: &mut Listing, id: u64) -> Result<Maker, Po
     Ok(listing.one::<Listed>(&format!("/deployments/{id}")).await?.maker())
 }
 
+/// GitLab's filter tells `Production` from `production`, and the settings do not.
 pub(crate) async fn list(
+    listing: &mut Listing,
+    environment: Option<&str>,
+    since: UnixNanos,
+) -> Result<Vec<Deployment>, PollError> {
+    let mut found = list_as_spelled(listing, environment, since).await?;
+    if let Some(name) = environment.filter(|_| found.is_empty()) {
+        for spelling in other_spellings(listing, name).await? {
+            found.extend(list_as_spelled(listing, Some(&spelling), since).await?);
+        }
+    }
+    Ok(found)
+}
+
+async fn other_spellings(listing: &mut Listing, name: &str) -> Result<Vec<String>, PollError> {
+    let search = filter("search", Some(name).filter(|name| name.chars().count() >= SEARCH_LETTERS_MIN));
+    let environments = match listing.all::<Environment>(&format!("/environments?per_page=100{search}")).await {
+        // The list of all deployments still brings the new ones.
+        Err(PollError::Absent(_)) => Vec::new(),
+        listed => listed?,
+    };
+    let names = environments.into_iter().map(|environment| environment.name);
+    Ok(names.filter(|other| other != name && other.eq_ignore_ascii_case(name)).collect())
+}
+
+async fn list_as_spelled(
     listing: &mut Listing,
     environment: Option<&str>,
     since: UnixNanos,
