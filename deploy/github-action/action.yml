@@ -36,6 +36,17 @@ inputs:
   gitignore:
     description: For `push`, whether to leave out the files that the .gitignore files in the folder name.
     default: "false"
+  include-private:
+    description: For `push`, one pattern on each line for the private files, such as `.env`, that every reader of the package may have.
+  allow-empty:
+    description: For `push`, whether to accept a folder without files.
+    default: "false"
+  delete-extra:
+    description: For `pull`, whether to delete the files in the folder that are not in the package.
+    default: "false"
+  keep-extra:
+    description: For `pull`, whether to keep those files. Without one of the two, such a folder is refused.
+    default: "false"
   queue:
     description: For `wait` and `report`, the queue that validates the branch.
   commit:
@@ -51,6 +62,9 @@ inputs:
     description: For `report`, the status of the job. `success` is green, `failure` is red, and `cancelled` or `skipped` reports nothing.
   environment:
     description: For `deployed`, the environment that now runs the package.
+  replace-repository:
+    description: For `deployed`, whether to report even if the environment runs another repository.
+    default: "false"
   link:
     description: For `deployed`, the URL at which people find the environment. For `report`, the page of the build.
 
@@ -87,10 +101,15 @@ runs:
         INPUT_PROVENANCE: ${{ inputs.provenance }}
         INPUT_EXCLUDE: ${{ inputs.exclude }}
         INPUT_GITIGNORE: ${{ inputs.gitignore }}
+        INPUT_INCLUDE_PRIVATE: ${{ inputs.include-private }}
+        INPUT_ALLOW_EMPTY: ${{ inputs.allow-empty }}
+        INPUT_DELETE_EXTRA: ${{ inputs.delete-extra }}
+        INPUT_KEEP_EXTRA: ${{ inputs.keep-extra }}
         INPUT_QUEUE: ${{ inputs.queue }}
         INPUT_COMMIT: ${{ inputs.commit }}
         INPUT_TIMEOUT: ${{ inputs.timeout }}
         INPUT_FAIL_ON_RED: ${{ inputs.fail-on-red }}
         INPUT_STATUS: ${{ inputs.status }}
         INPUT_ENVIRONMENT: ${{ inputs.environment }}
+        INPUT_REPLACE_REPOSITORY: ${{ inputs.replace-repository }}
         INPUT_LINK: ${{ inputs.link }}

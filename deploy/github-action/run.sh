@@ -50,13 +50,16 @@ case $INPUT_COMMAND in
     push)
         options=(push)
         operand path
-        for input in name producer subject retention-class metadata provenance exclude; do option "$input"; done
+        for input in name producer subject retention-class metadata provenance exclude include-private; do option "$input"; done
         flag gitignore
+        flag allow-empty
         ;;
     pull)
         options=(pull)
         operand package
         operand path
+        flag delete-extra
+        flag keep-extra
         ;;
     wait)
         options=(validation wait "--until-green=$INPUT_COMMIT")
@@ -79,6 +82,7 @@ case $INPUT_COMMAND in
         [[ $INPUT_ENVIRONMENT ]] || usage "The command deployed needs the input environment, which is empty."
         options=(deployed "--to=$INPUT_ENVIRONMENT" --or-later)
         [[ $INPUT_PACKAGE == HEAD ]] || operand package
+        flag replace-repository
         option link
         ;;
     *) usage "The input command must be install, push, pull, wait, report or deployed." ;;

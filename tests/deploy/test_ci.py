@@ -315,6 +315,34 @@ def test_inputs_arrive_unchanged_and_are_never_run(job):
     assert not (job.workspace / "run").exists()
 
 
+def test_each_option_that_a_refused_push_or_pull_names_is_an_input(job):
+    site = job.workspace / "site"
+    site.mkdir()
+    push = {"command": "push", "path": "site"}
+    assert "--allow-empty" in job.action(push).stderr
+    empty = succeeds(job.action(push | {"allow-empty": "true"})).outputs["id"]
+    (site / ".env").write_text("COLOUR=red")
+    assert "--include-private" in job.action(push).stderr
+    succeeds(job.action(push | {"include-private": ".env"}))
+
+    (site / ".env").rename(site / "old.html")
+    pull = {"command": "pull", "package": empty, "path": "site"}
+    assert "--delete-extra" in job.action(pull).stderr
+    succeeds(job.action(pull | {"keep-extra": "true"}))
+    assert (site / "old.html").exists()
+    succeeds(job.action(pull | {"delete-extra": "true"}))
+    assert not (site / "old.html").exists()
+
+
+def test_the_action_replaces_another_repository_only_if_it_is_asked_to(job):
+    deployed = {"command": "deployed", "environment": "moved"}
+    succeeds(job.action(deployed | {"package": "acme/web@4f1c2e9"}))
+    other = deployed | {"package": "acme/api@9a342dd"}
+    refused = job.action(other)
+    assert (refused.returncode, "--replace-repository" in refused.stderr) == (5, True), refused.stderr
+    succeeds(job.action(other | {"replace-repository": "true"}))
+
+
 @pytest.mark.parametrize("inputs, code", [({"fail-on-red": "true"}, 4), ({"timeout": "0"}, 3)])
 def test_waiting_for_a_red_commit_fails_the_step(job, inputs, code):
     ran = job.action({"command": "wait", "queue": "web/main", "commit": job.project.red, "token": READER, **inputs})

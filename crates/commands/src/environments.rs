@@ -41,6 +41,9 @@ pub(crate) struct DeployedArguments {
     /// Succeed even without a quorum. The node stores the report on disk and submits it later.
     #[arg(long, conflicts_with = "if_match")]
     or_later: bool,
+    /// Report even if the environment runs another repository or image, as when a service has moved.
+    #[arg(long)]
+    replace_repository: bool,
 }
 
 /// The arguments of `environment`.
@@ -65,11 +68,12 @@ pub(crate) async fn deployed(
     arguments: &DeployedArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let DeployedArguments { what, to, link, if_match, at, or_later } = arguments;
+    let DeployedArguments { what, to, link, if_match, at, or_later, replace_repository } = arguments;
     let what = checkout::named_or_checked_out(what.as_deref()).await?;
     let mut report = DeploymentReport::default();
     report.url.clone_from(link);
     report.deployed_at.clone_from(at);
+    report.replace_repository = *replace_repository;
     let field = match what.as_str() {
         digest if digest.starts_with("blake3:") => &mut report.manifest_digest,
         id if id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => &mut report.package_id,
@@ -132,22 +136,12 @@ fn doubt_about_commit(what: &str, stored: &str) -> Option<&'static str> {
     }
 }
 
-/// What a typo in a name, or two services with one name, would show as. The report is stored, so a failure to read is ignored.
+/// What a typo in a name would show as. The report is stored, so a failure to read is ignored.
 async fn surprise(client: &Client, Environment { name, current, .. }: &Environment) -> Option<String> {
     let query = PageQuery { limit: Some(2), page: None };
     let history =
         timeout(HISTORY_TIMEOUT, client.environment_history(name, &query, Consistency::Local)).await.ok()?.ok()?;
-    let repository = |deployment: &Deployment| CommitRef::parse(deployment.commit.as_ref()?)?.repository;
-    match &history.items[..] {
-        [first] if first == current => Some(format!("{name} is a new environment.")),
-        [_, before] => {
-            let (before, now) = repository(before).zip(repository(current)).filter(|(before, now)| before != now)?;
-            Some(format!(
-                "{name} ran {before} until now, and no longer counts for it. If {now} runs beside it, give each its own environment."
-            ))
-        }
-        _ => None,
-    }
+    matches!(&history.items[..], [first] if first == current).then(|| format!("{name} is a new environment."))
 }
 
 pub(crate) async fn list(

@@ -5,6 +5,7 @@
 //! - `settings` reads `[[environments]]`. They give an `order`, and a `version_url` to poll.
 
 mod deploying;
+mod displacement;
 pub(crate) mod order;
 mod reported_commit;
 mod reported_image;

@@ -59,13 +59,24 @@ fn an_image_counts_as_the_commit_or_tag_in_its_tag_or_gets_a_warning() {
         assert!(receipt["commit"] == format!("acme/web@{commit}") && receipt["warning"].is_null(), "{tag}: {receipt}");
     }
     assert_eq!(deploy("frontend:1.1.0", "shop")["commit"], format!("acme/fork@{commit}"));
-    for (image, cause) in
-        [("acme/web:latest", "latest is no tag of the repository"), ("frontend:1.1.0", "set `repository`")]
+    for (image, to, cause) in
+        [("acme/web:latest", "eu", "latest is no tag of the repository"), ("frontend:1.1.0", "us", "set `repository`")]
     {
-        let receipt = deploy(image, "eu");
+        let receipt = deploy(image, to);
         assert!(receipt["image"] == image && receipt["warning"].as_str().unwrap().contains(cause), "{receipt}");
     }
     assert!(!steps(&team.find("acme/web#2")).contains(&"running running eu".to_owned()));
+}
+
+#[test]
+fn the_version_of_an_image_with_another_name_is_no_tag_of_the_only_repository() {
+    let team = follow(1);
+    let commit = team.trunk.git(&["rev-parse", "HEAD"]);
+    let deploy = |image: &str, to: &str| team.succeeds(&["deployed", image, "--to", to]).json()["commit"].take();
+    assert!(deploy("redis:1.0.0", "cache").is_null());
+    for image in ["shop/web:1.0.0", &format!("frontend:sha-{commit:.7}")] {
+        assert_eq!(deploy(image, "eu"), format!("acme/web@{commit}"), "{image}");
+    }
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn an_environment_has_a_history_that_survives_a_restart_and_its_deletion() {
 }
 
 #[test]
-fn a_new_environment_and_another_repository_are_pointed_out() {
+fn a_new_environment_and_an_unknown_commit_are_pointed_out() {
     let team = Team::start(1);
     let deploy = |commit: &str| team.succeeds(&["deployed", commit, "--to", "eu", "--output", "text"]).remarks;
     let [old, new] = ["One", "Two"].map(|title| format!("acme/web@{}", team.push(title)));
@@ -46,7 +46,31 @@ fn a_new_environment_and_another_repository_are_pointed_out() {
     assert_eq!(deploy(&old), "eu is a new environment.\n");
     assert_eq!(deploy(&new), "");
     assert!(deploy("acme/web@bbbbbbb").contains("has not seen bbbbbbb on a branch or tag"));
-    assert!(deploy("acme/api@ccccccc").starts_with("eu ran acme/web until now"));
+}
+
+#[test]
+fn a_report_does_not_displace_another_service_unless_it_says_so() {
+    let team = Team::start(1);
+    let commit = team.push("One");
+    team.find(&commit);
+    let deploy = |what: &str, options: &[&str]| team.run(&[&["deployed", what, "--to", "eu"], options].concat());
+    let package = team.package("site", &commit)["id"].as_str().unwrap().to_owned();
+    let (former_name, with_host) = (format!("acme/shop@{commit}"), format!("git.example/acme/web@{commit}"));
+    for same in [&former_name, &with_host, "acme/web:latest", &package, &commit] {
+        assert_eq!(deploy(same, &[]).code, 0, "{same}");
+    }
+    for (other, options) in [
+        ("acme/api@ccccccc", &[][..]),
+        ("acme/api@ccccccc", &["--or-later"]),
+        ("redis:7", &[]),
+        ("acme/api:sha-ccccccc", &[]),
+    ] {
+        let refused = deploy(other, options);
+        assert!(refused.code == 5 && refused.remarks.contains("--replace-repository"), "{refused:?}");
+    }
+    assert_eq!(team.succeeds(&["environment", "eu"]).json()["commit"], commit);
+    assert_eq!(deploy("acme/api@ccccccc", &["--replace-repository"]).code, 0);
+    assert_eq!([&package, &commit, "acme/api@ddddddd"].map(|what| deploy(what, &[]).code), [5, 5, 0]);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::environments::{
 };
 use plimsoll_domain::ledger::packages::{PackageId, Subject};
 use plimsoll_domain::ledger::{self, CommandId, Digest, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
-use plimsoll_domain::whereabouts::{CommitRef, ImageRef};
+use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_store::error::{Fence, WriteError};
 use plimsoll_store::ledger::LedgerError;
@@ -17,8 +17,9 @@ use plimsoll_wire::peer::HAS_REPORTS;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
+use super::displacement::{Build, Service, Services};
 use super::reported_commit::{ReportedCommit, candidates, why_unlinked};
-use super::reported_image::{Link, link};
+use super::reported_image::{Link, link, namesake};
 use super::state::AllEnvironments;
 use super::view::Environments;
 use crate::ledger::errors::{refusal_error, submit_error};
@@ -43,7 +44,11 @@ impl Deploying<'_> {
         let parse_url = |text: &str| EnvironmentUrl::parse(web_link("url", text)?).map_err(|rule| invalid("url", rule));
         let url = report.url.as_deref().map(parse_url).transpose()?;
         let time = self.time(report.deployed_at.take().as_deref())?;
+        let may_displace = report.replace_repository;
         let (target, unlinked) = self.target(report).await?;
+        if !may_displace {
+            self.check_same_service(&target)?;
+        }
         let untimed =
             Command::Deploy { name: self.name.clone(), target, url, expected: self.expected.clone(), timing: None };
         let submitted = self.submit(untimed, time).await?;
@@ -63,6 +68,33 @@ impl Deploying<'_> {
             return Err(invalid("name", "must not begin or end with white space"));
         }
         Ok(())
+    }
+
+    fn check_same_service(&self, target: &Target) -> Result<(), ApiError> {
+        let Writing { ledger, tenant, .. } = self.writing;
+        let reported = match target {
+            Target::Commit(subject) => Some(subject.clone()),
+            Target::Package(id) => ledger.ledger().package(tenant, *id)?.map(|package| package.subject),
+        };
+        let Some((environment, reported)) = self.environments()?.get(&self.name)?.zip(reported) else { return Ok(()) };
+        let services =
+            Services { repositories: &self.all.repositories, tenant, configured: self.configured_repository() };
+        let running =
+            Build { subject: &environment.current.subject, is_package: environment.current.package.is_some() };
+        let reported = Build { subject: &reported, is_package: matches!(target, Target::Package(_)) };
+        let Some([old, new]) = services.conflict(running, reported) else { return Ok(()) };
+        let advice = match (&old, &new) {
+            (Service::Repository(_), Service::Image(_)) => {
+                format!(". If the image is built from {old}, set `repository` in [[environments]]")
+            }
+            _ => String::new(),
+        };
+        let detail = format!(
+            "{} runs {old}, and this report is of {new}: give each service its own environment. To replace {old}, add \
+             --replace-repository, or replace_repository in the API{advice}",
+            self.name
+        );
+        Err(ApiError::new(Kind::InvalidField, detail).in_field("replace_repository"))
     }
 
     /// A report that may wait needs a time, also if its sender has given none. If this node's clock is wrong, the leader gives it one.
@@ -118,7 +150,11 @@ impl Deploying<'_> {
     async fn target_of_image(&self, text: &str) -> Result<(Target, Option<String>), ApiError> {
         let image =
             ImageRef::parse(text).ok_or_else(|| invalid("image", "must be one image, such as acme/web:v1.4.2"))?;
-        Ok(match link(image, self.candidates()).await? {
+        let own = match self.configured_repository() {
+            Some(_) => self.candidates().first(),
+            None => namesake(image, self.candidates()),
+        };
+        Ok(match link(image, self.candidates(), own).await? {
             Link::To(commit) => (self.target_of_commit(&commit).await?, None),
             Link::Missing(cause) => {
                 (Target::Commit(Subject::parse(text).map_err(|rule| invalid("image", rule))?), Some(cause))
@@ -127,12 +163,11 @@ impl Deploying<'_> {
     }
 
     fn candidates(&self) -> &[Arc<Followed>] {
-        let settings = self.all.configured.get(&self.writing.tenant, &self.name);
-        candidates(
-            &self.all.repositories,
-            &self.writing.tenant,
-            settings.and_then(|settings| settings.repository.as_ref()),
-        )
+        candidates(&self.all.repositories, &self.writing.tenant, self.configured_repository())
+    }
+
+    fn configured_repository(&self) -> Option<&RepositoryName> {
+        self.all.configured.get(&self.writing.tenant, &self.name)?.repository.as_ref()
     }
 
     async fn package_with(&self, manifest: &Digest) -> Result<Option<PackageId>, ApiError> {

@@ -11,6 +11,7 @@ use plimsoll_node_kernel::http::error::ApiError;
 use tokio::time::Instant;
 
 use super::reported_commit::{in_repository, name_of, remote_tag};
+use crate::repositories::all::only;
 use crate::repositories::followed::{Followed, WAIT_MAX};
 
 pub(super) enum Link {
@@ -20,8 +21,13 @@ pub(super) enum Link {
     Missing(String),
 }
 
-/// `candidates` are the repositories that the image can be built from.
-pub(super) async fn link(image: ImageRef<'_>, candidates: &[Arc<Followed>]) -> Result<Link, ApiError> {
+/// `candidates` are the repositories that the image can be built from. A commit is looked up in all of them, but a tag only in `own`, the
+/// repository that the image is known to be of: `redis:1.4.2` is not the tag `v1.4.2`.
+pub(super) async fn link(
+    image: ImageRef<'_>,
+    candidates: &[Arc<Followed>],
+    own: Option<&Arc<Followed>>,
+) -> Result<Link, ApiError> {
     let Some(tag) = image.tag else { return Ok(Link::Missing("the image has no tag".to_owned())) };
     let mut known = known_commits(tag, candidates);
     if known.is_empty() && commit_digits_in(tag).next().is_some() {
@@ -29,7 +35,6 @@ pub(super) async fn link(image: ImageRef<'_>, candidates: &[Arc<Followed>]) -> R
         join_all(candidates.iter().map(|followed| followed.fetch_missing(deadline))).await;
         known = known_commits(tag, candidates);
     }
-    let own = repository_of(image, candidates);
     if let Some(own) = own.filter(|_| known.len() > 1) {
         // Forks share their commits.
         known = known_commits(tag, slice::from_ref(own));
@@ -55,11 +60,14 @@ fn known_commits(tag: &str, candidates: &[Arc<Followed>]) -> BTreeSet<String> {
     commits
 }
 
-/// The only candidate, or the one whose name ends like that of the image.
-fn repository_of<'a>(image: ImageRef<'_>, candidates: &'a [Arc<Followed>]) -> Option<&'a Arc<Followed>> {
-    let is_namesake = |followed: &Followed| name_of(followed).rsplit('/').next() == image.name.rsplit('/').next();
-    let mut found = candidates.iter().filter(|followed| candidates.len() == 1 || is_namesake(followed));
-    found.next().filter(|_| found.next().is_none())
+/// The only repository whose name ends like that of the image.
+pub(super) fn namesake<'a>(image: ImageRef<'_>, candidates: &'a [Arc<Followed>]) -> Option<&'a Arc<Followed>> {
+    only(candidates.iter().filter(|followed| is_same_name(name_of(followed), image.name)))
+}
+
+/// Compares the names of images or repositories by their last parts, because a registry has its own folders.
+pub(super) fn is_same_name(one: &str, other: &str) -> bool {
+    one.rsplit('/').next() == other.rsplit('/').next()
 }
 
 async fn link_in(tag: &str, followed: &Followed) -> Result<Link, ApiError> {

@@ -50,6 +50,9 @@ pub struct DeploymentReport {
     /// When it was deployed, at most five minutes ahead. The newest deployment runs. Without a time, the report replaces what ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployed_at: Option<String>,
+    /// Whether it may replace what another repository runs there. Otherwise such a report is refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replace_repository: bool,
 }
 
 /// The response to the report of a deployment.
