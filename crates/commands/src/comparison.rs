@@ -64,6 +64,7 @@ pub(crate) async fn run(client: &Client, arguments: &CompareArguments, printer: 
     }
     if arguments.fail_if_missing {
         check_missing(&comparison, &arguments.allow, printer)?;
+        check_current(&comparison)?;
         return doubt_of_sides(&comparison).map_or(Ok(()), |doubt| {
             Err(Failure::Undoes {
                 detail: format!("{doubt}. Until its next deployment, name the commit that runs there"),
@@ -74,6 +75,15 @@ pub(crate) async fn run(client: &Client, arguments: &CompareArguments, printer: 
         printer.remark(format!("{doubt}."));
     }
     Ok(())
+}
+
+/// A branch or a tag may have got a hotfix since the node could last read it.
+fn check_current(Comparison { from, to, stale_history, .. }: &Comparison) -> Result<(), Failure> {
+    let moving = [from, to].into_iter().find(|side| matches!(side.kind(), SideKind::Branch | SideKind::Tag));
+    let Some(side) = moving.filter(|_| stale_history.is_some()) else { return Ok(()) };
+    Err(Failure::Passing {
+        detail: format!("{} may have moved since the node read it: try again, or name its commit", side.name),
+    })
 }
 
 fn doubt_of_sides(Comparison { from, to, .. }: &Comparison) -> Option<String> {

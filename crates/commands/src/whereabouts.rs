@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use plimsoll_client::wire::http::v1::{StaleHistory, StepKind, StepState, WhereStep, Whereabouts};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Cause, Client, Consistency, Error};
+use plimsoll_client::{Cause, Client, CommitRef, Consistency, Error, PullRequestName};
 
 use self::goal::{Goal, Shortfall};
 use crate::checkout::resolved;
@@ -48,8 +48,11 @@ pub(crate) struct WhereArguments {
     /// Stop waiting as soon as the change is red. Without it, the command waits for a fix.
     #[arg(long, requires = "wait")]
     fail_on_red: bool,
-    /// Fail if the step is reached but uncertain, as in "may be reverted by #9". By default, this is only reported.
+    /// Succeed even if the step is uncertain, as in "may be reverted by #9", or if the answer may be stale.
     #[arg(long, requires = "wait")]
+    accept_doubts: bool,
+    /// Fail if the step is reached but uncertain. This is the default.
+    #[arg(long, requires = "wait", conflicts_with = "accept_doubts")]
     strict: bool,
     /// Read the git clone in this folder instead of querying a node. This shows merges and releases, but not verdicts or environments.
     #[arg(long)]
@@ -92,14 +95,8 @@ pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &m
         Some(goal) => {
             match gate::wait(*timeout, &printer.notices(), async || check(client, of, arguments, goal).await).await? {
                 Gate::Open(answer) => {
-                    let doubt =
-                        if answer.artifact.is_some() { spec::doubt(&answer, goal) } else { goal.doubt(&answer) };
-                    if let Some(doubt) = doubt {
-                        let detail = format!("{of} is {goal}, with a doubt: {doubt}");
-                        if arguments.strict {
-                            return Err(Failure::Doubted { detail });
-                        }
-                        printer.remark(detail);
+                    for doubt in doubt(&answer, goal).into_iter().chain(why_stale(of, &answer, goal)) {
+                        printer.remark(format!("{of} is {goal}, with a doubt: {doubt}"));
                     }
                     answer
                 }
@@ -160,7 +157,9 @@ async fn check(
         }
         None => goal.shortfall(&answer),
     };
-    let Some(Shortfall { reason, is_withdrawn, is_red }) = shortfall else { return Ok(Gate::Open(answer)) };
+    let Some(Shortfall { reason, is_withdrawn, is_red }) = shortfall else {
+        return if arguments.accept_doubts { Ok(Gate::Open(answer)) } else { unless_doubted(of, answer, goal) };
+    };
     let detail = format!("{of} is not {goal}: {reason}");
     let lacks_step = answer.artifact.is_none() && goal.steps(&answer).next().is_none();
     match goal {
@@ -176,6 +175,27 @@ async fn check(
             None => reason,
         })),
     }
+}
+
+/// A doubt about the change needs a person, so it ends the wait. Staleness passes by itself.
+fn unless_doubted(of: &str, answer: Whereabouts, goal: &Goal) -> Result<Gate<Whereabouts>, Failure> {
+    let advice = |doubt| format!("{doubt}. To pass anyway, add --accept-doubts");
+    if let Some(doubt) = doubt(&answer, goal) {
+        return Err(Failure::Doubted { detail: format!("{of} is {goal}, with a doubt: {}", advice(doubt)) });
+    }
+    Ok(why_stale(of, &answer, goal).map_or(Gate::Open(answer), |cause| Gate::Closed(advice(cause))))
+}
+
+fn doubt(answer: &Whereabouts, goal: &Goal) -> Option<String> {
+    if answer.artifact.is_some() { spec::doubt(answer, goal) } else { goal.doubt(answer) }
+}
+
+/// Why the node may lack something that would keep the change from the goal: a link of an artifact, or a revert.
+fn why_stale(of: &str, answer: &Whereabouts, goal: &Goal) -> Option<String> {
+    // What a deployed commit contains never changes. But a branch or a tag may name another change by now.
+    let is_fixed = answer.artifact.is_some() || PullRequestName::typed(of).is_some() || CommitRef::parse(of).is_some();
+    let history = answer.stale_history.as_ref().filter(|_| !(is_fixed && matches!(goal, Goal::Running(_))));
+    answer.artifact.as_ref().and_then(|artifact| artifact.doubt.clone()).or_else(|| history.map(trouble))
 }
 
 async fn is_unknown(client: &Client, environment: &str) -> bool {

@@ -117,7 +117,7 @@ fn a_pre_release_is_shown_until_there_is_a_release_and_does_not_end_a_wait() {
 }
 
 #[test]
-fn a_doubt_passes_a_wait_unless_it_is_strict_and_a_revert_does_not() {
+fn a_doubt_fails_a_wait_unless_it_is_accepted_and_a_revert_always_does() {
     let team = follow(1);
     team.trunk.write("web/logout", "after an hour");
     let merge = change(&team, "login", "Log in (#7)");
@@ -125,16 +125,20 @@ fn a_doubt_passes_a_wait_unless_it_is_strict_and_a_revert_does_not() {
     change(&team, "session", "Keep the session (#9)\n\nThis reverts a part of #7, which logged people out.");
     team.trunk.git(&["tag", "v1.1.0"]);
     team.succeeds(&["deployed", "v1.1.0", "--to", "eu"]);
-    team.succeeds(&["where", "acme/web#7", "--wait", "running:eu", "--timeout", "30s"]);
+    team.succeeds(&["where", "acme/web#7", "--wait", "running:eu", "--timeout", "30s", "--accept-doubts"]);
     let answer = until_step(&team, "acme/web#7", "running running eu");
     assert_eq!(step(&answer, "eu")["doubt"], "may be reverted by #9");
     let wait = |options: &[&str]| {
         team.run(&[&["where", "acme/web#7", "--wait", "running:eu", "--timeout", "0"], options].concat())
     };
-    let passed = wait(&["--output", "text"]);
+    let passed = wait(&["--accept-doubts", "--output", "text"]);
     assert!(passed.code == 0 && passed.answers.contains("may be reverted by #9"), "{passed:?}");
-    let strict = wait(&["--strict"]);
-    assert!(strict.code != 0 && strict.remarks.contains("may be reverted by #9"), "{strict:?}");
+    for strict in [wait(&[]), wait(&["--strict"])] {
+        assert!(
+            strict.code == 4 && strict.remarks.contains("by #9. To pass anyway, add --accept-doubts"),
+            "{strict:?}"
+        );
+    }
 
     team.trunk.git(&["revert", "--no-edit", &merge]);
     team.trunk.git(&["tag", "v1.1.1"]);
@@ -142,7 +146,7 @@ fn a_doubt_passes_a_wait_unless_it_is_strict_and_a_revert_does_not() {
     until_step(&team, "acme/web#7", "released reverted v1.1.1");
     let answer = until_step(&team, "acme/web#7", "running reverted eu");
     assert_eq!(step(&answer, "eu")["evidence"]["kind"], "revert");
-    assert_ne!(wait(&[]).code, 0);
+    assert_ne!(wait(&["--accept-doubts"]).code, 0);
 }
 
 #[test]
@@ -162,6 +166,7 @@ fn a_repository_that_disappears_is_failing_and_answers_say_how_old_they_are() {
     let team = follow(1);
     let before = team.find("acme/web#1");
     assert!(before["stale_history"].is_null() && !is_unreadable(&team), "{before}");
+    let head = team.trunk.git(&["rev-parse", "HEAD"]);
     fs::rename(team.trunk.path("web"), team.trunk.path("away")).unwrap();
     until("it is failing", || listed(&team, "acme/web")["state"] == "failing" && is_unreadable(&team));
     assert!(listed(&team, "acme/web")["error"].is_string());
@@ -170,6 +175,17 @@ fn a_repository_that_disappears_is_failing_and_answers_say_how_old_they_are() {
     let stale = &answer["stale_history"];
     assert_eq!((steps(&answer), &stale["repository"]), (steps(&before), &json!("acme/web")));
     assert!(stale["error"].is_string() && stale["fetched_at"].is_string() && stale["age_ms"].is_u64(), "{stale}");
+    team.succeeds(&["deployed", &head, "--to", "eu"]);
+    for (line, code) in [
+        ("where #1 --timeout 0 --wait released", 3),
+        ("where #1 --timeout 0 --wait released --accept-doubts", 0),
+        ("where #1 --timeout 0 --wait running:eu", 0),
+        ("where main --timeout 0 --wait running:eu", 3),
+        ("compare main eu --fail-if-missing", 3),
+        ("compare eu eu --fail-if-missing", 0),
+    ] {
+        assert_eq!(team.run(&Vec::from_iter(line.split(' '))).code, code, "{line}");
+    }
 
     fs::rename(team.trunk.path("away"), team.trunk.path("web")).unwrap();
     until("it is read again", || listed(&team, "acme/web")["state"] == "ready" && !is_unreadable(&team));
@@ -193,4 +209,22 @@ fn tenants_with_repositories_of_one_name_see_only_their_own() {
         assert_eq!(other(&["where", name]).problem()["status"], 404, "{name}");
     }
     assert_eq!(other(&["deployed", "acme/web@v1.0.0", "--to", "eu"]).problem()["status"], 422);
+}
+
+#[test]
+fn a_line_that_closes_a_number_is_a_doubt_until_the_merge_is_reported() {
+    let team = follow(1);
+    let commit = change(&team, "cart", "Keep the cart\n\nCloses #7");
+    team.succeeds(&["deployed", &commit, "--to", "eu"]);
+    let wait = || team.run(&["where", "acme/web#7", "--wait", "running:eu", "--timeout", "30s"]).code;
+    assert_eq!(wait(), 4);
+    team.succeeds(&[
+        "directives",
+        "report",
+        "https://git.example/acme/web/pull/7",
+        "merged",
+        "--merge-commit",
+        &commit,
+    ]);
+    assert_eq!(wait(), 0);
 }

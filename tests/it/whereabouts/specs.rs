@@ -176,8 +176,15 @@ fn a_spec_has_a_doubt_while_the_writes_of_a_member_are_missing() {
     until("the strict wait passes", || wait(&team, &["queue", "--strict"]).code == 0);
 
     team.trunk.kill_node(2);
-    until("the strict wait fails", || wait(&team, &["queue", "--strict"]).code == 4);
-    assert_ends(&wait(&team, &["queue", "--output", "text"]), 0, "its status and links may be stale");
+    until("the wait goes on", || {
+        let waited = wait(&team, &["queue"]);
+        waited.code == 3 && waited.remarks.contains("may be stale")
+    });
+    assert_ends(
+        &wait(&team, &["queue", "--accept-doubts", "--output", "text"]),
+        0,
+        "its status and links may be stale",
+    );
     assert_eq!(wait(&team, &["acme/web#7", "--strict"]).code, 0);
 }
 
@@ -189,11 +196,11 @@ fn a_revert_or_a_doubt_of_one_pull_request_is_that_of_the_spec() {
     assert_ends(&wait(&team, &["reverted"]), 4, "acme/web#7");
     assert_eq!(rows(&team.find("reverted"))[1], "acme/web#7 reverted; not in production");
     link(&team, "doubted", &["web/pull/1", "web/pull/8"]);
-    assert_eq!(wait(&team, &["doubted"]).code, 0);
-    assert_ends(&wait(&team, &["doubted", "--strict"]), 4, "acme/web#8: may be reverted by #10");
+    assert_eq!(wait(&team, &["doubted", "--accept-doubts"]).code, 0);
+    assert_ends(&wait(&team, &["doubted"]), 4, "acme/web#8: may be reverted by #10");
     link(&team, "moved", &["web/pull/1"]);
     team.succeeds(&["set", "moved", "removed"]);
-    assert_ends(&wait(&team, &["moved", "--strict"]), 4, "its document was removed or moved");
+    assert_ends(&wait(&team, &["moved"]), 4, "its document was removed or moved");
 }
 
 #[test]
@@ -323,7 +330,7 @@ fn a_wait_at_an_older_node_passes_only_for_a_spec_with_one_whole_pull_request() 
         ("partly", &["web/pull/7"], 4, "upgrade it"),
     ] {
         link(&team, spec, refs);
-        assert_ends(&wait_at(&as_older_node(&team, spec), &[spec]), code, remark);
+        assert_ends(&wait_at(&as_older_node(&team, spec), &[spec, "--accept-doubts"]), code, remark);
     }
-    assert_eq!(wait(&team, &["partly"]).code, 0);
+    assert_eq!(wait(&team, &["partly", "--accept-doubts"]).code, 0);
 }

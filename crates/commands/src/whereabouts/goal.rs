@@ -125,9 +125,16 @@ impl Goal {
             Self::Running(environment) => (StepKind::Running, Some(environment)),
         };
         let of_kind = answer.steps.iter().filter(|step| step.kind() == kind);
-        let has_very_name = of_kind.clone().any(|step| step.name.as_ref() == name);
-        let name_of = |step: &'a WhereStep| if has_very_name { &step.name } else { &step.short_name };
-        Vec::from_iter(of_kind.filter(|step| name.is_none() || name_of(step).as_ref() == name)).into_iter()
+        let Some(name) = name else { return Vec::from_iter(of_kind).into_iter() };
+        let is_named: [fn(&WhereStep, &str) -> bool; 3] = [
+            |step, name| step.name.as_deref() == Some(name),
+            |step, name| step.short_name.as_deref() == Some(name),
+            // As in the settings, `production` stands for a forge's `Production`.
+            |step, name| step.short_name.as_ref().is_some_and(|short| short.eq_ignore_ascii_case(name)),
+        ];
+        let mut found =
+            is_named.iter().map(|is_named| Vec::from_iter(of_kind.clone().filter(|step| is_named(step, name))));
+        found.find(|steps| !steps.is_empty()).unwrap_or_default().into_iter()
     }
 }
 

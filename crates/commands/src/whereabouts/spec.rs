@@ -40,7 +40,6 @@ pub(super) fn shortfall(artifact: &WhereArtifact, rows: &[WhereRef], goal: &Goal
 pub(super) fn doubt(answer: &Whereabouts, goal: &Goal) -> Option<String> {
     let of_row = |row: &WhereRef| goal.doubt(&as_change(row)).map(|doubt| format!("{}: {doubt}", row.name));
     let mut doubts: Vec<_> = answer.refs().iter().filter(|row| row.counts).filter_map(of_row).collect();
-    doubts.extend(answer.artifact.as_ref().and_then(|artifact| artifact.doubt.clone()));
     if answer.artifact.as_ref().is_some_and(|artifact| artifact.status == REMOVED) {
         doubts.push("its document was removed or moved, and may have more pull requests under a new name".to_owned());
     }

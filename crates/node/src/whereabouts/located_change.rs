@@ -146,11 +146,11 @@ fn follow(
         return Ok(by_commit(asked.digits()));
     }
     let reported = change.reported_merge();
-    let Some((number, own)) = change.pull_request.as_ref().and_then(number_of).zip(own) else {
+    let Some(number) = own.and(change.pull_request.as_ref()).and_then(number_of) else {
         return Ok(reported.and_then(|reported| by_commit(reported.commit.as_str())));
     };
     if reported.is_none() {
-        return Ok(by_message(history, change, number, own));
+        return Ok(by_message(history, change, number));
     }
     let merge = history.merge_with_report(number, reported.as_ref());
     let carriers = change.description.as_ref().map_or(Ok(Vec::new()), |own| carriers(lookup, history, own, merge))?;
@@ -165,14 +165,14 @@ fn follow(
     Ok(Some((history.follow_pull_request(number, *first, others).with_doubt(doubt), remark)))
 }
 
-fn by_message(history: &History, change: &AskedChange, number: Number, repository: &Followed) -> Option<Found> {
+fn by_message(history: &History, change: &AskedChange, number: Number) -> Option<Found> {
     // A commit from before the forge last saw the pull request open belongs to another pull request with that number, as in a fork.
     let open_at =
         change.record.as_ref().filter(|record| record.state == PullRequestState::Open).and_then(|open| open.updated_at);
     let mut containment = history.follow_number(number)?;
     if change.record.as_ref().is_some_and(|record| record.state == PullRequestState::Closed) {
         containment = containment.with_doubt(Some(Doubt::ClosedWithoutMerge));
-    } else if history.is_only_closed(number) && repository.settings.forge.is_some() {
+    } else if history.is_only_closed(number) {
         containment = containment.with_doubt(Some(Doubt::MergeNotReported));
     }
     let remark = history.is_only_closed(number).then(|| format!("by \"Closes {number}\", which may name an issue"));
