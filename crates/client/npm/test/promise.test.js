@@ -57,7 +57,16 @@ class Run {
   /** The clients of the other tabs. */
   tabs = [];
 
+  /** The titles of the edits by their ids. The storage drops a title when its edit ends. */
+  titles = new Map();
+
   constructor() {
+    const { stored } = this.world;
+    stored.set = (key, text) => {
+      const { edit } = JSON.parse(text);
+      if (edit.post.title !== undefined) this.titles.set(edit.id, edit.post.title);
+      return Map.prototype.set.call(stored, key, text);
+    };
     this.world.openTab();
     Object.assign(this, this.openStore());
   }
@@ -98,7 +107,7 @@ class Run {
         this.live.edits().filter(({ state }) => state === "pending"),
         [],
       );
-      for (const { post, reason } of this.live.edits()) reasons.set(post.title, reason);
+      for (const { id, post, reason } of this.live.edits()) reasons.set(post.title ?? this.titles.get(id), reason);
     }
     for (const { title, tenants, clickedAt, wasShown, error, status } of this.posts) {
       const arrived = this.world.received.filter((post) => post.title === title);
