@@ -4,6 +4,7 @@ mod attributes;
 mod own_tables;
 mod repairs;
 mod sources;
+mod table_recipe;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
