@@ -24,6 +24,24 @@ tests:
       - alertname: PlimsollRepositoryUnreadable
         eval_time: 16m
 
+  - name: a job that scrapes without a token alerts once
+    interval: 1m
+    input_series:
+      - series: plimsoll_hidden_series{job="open", instance="eu"}
+        values: 4x20
+      - series: plimsoll_hidden_series{job="open", instance="us"}
+        values: 4x20
+      - series: plimsoll_hidden_series{job="with-token", instance="ap"}
+        values: 0x20
+    alert_rule_test:
+      - alertname: PlimsollSeriesHidden
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: open}
+            exp_annotations:
+              summary: "The job open scrapes without a token for metrics, so some alerts cannot fire"
+              section: docs/operate/troubleshooting.md#plimsollserieshidden
+
   - name: a backlog alerts after a quarter of an hour, until it is handed on
     interval: 1m
     input_series:

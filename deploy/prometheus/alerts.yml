@@ -417,6 +417,16 @@ groups:
           summary: "{{ $labels.instance }} cannot fetch the keys of {{ $labels.issuer }}, and would miss a rotation"
           section: docs/operate/troubleshooting.md#plimsollissuerunreachable
 
+      # The alerts on tenants, issuers and webhooks depend on these series.
+      - alert: PlimsollSeriesHidden
+        expr: max by (job) (plimsoll_hidden_series) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The job {{ $labels.job }} scrapes without a token for metrics, so some alerts cannot fire"
+          section: docs/operate/troubleshooting.md#plimsollserieshidden
+
       - alert: PlimsollLogLinesLost
         expr: increase(plimsoll_log_lines_lost_total[10m]) > 0
         for: 1m

@@ -16,7 +16,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 import yaml
 
-from harness import BINARY, ROOT, Node, cannot_run, is_ok, own_host, until
+from harness import BINARY, ROOT, TOKEN, Node, cannot_run, is_ok, own_host, until
 
 SHIPPED = ROOT / "deploy/prometheus"
 ALERTMANAGER = shutil.which("prometheus-alertmanager") or shutil.which("alertmanager")
@@ -77,7 +77,8 @@ class WatchedCluster:
         arguments += ["--advertise", f"{host}:17172", "--peer-listen", f"{host}:17173"]
         arguments += ["--seed", ",".join(f"{seed}:17172" for seed in self.hosts.values())]
         arguments += ["--retention-s", "700000"] if region == "us" else []
-        return self.stack.enter_context(Node(self.folder / region, *arguments, host=host))
+        tokens = f"acme:{TOKEN}:read+write+admin+metrics"
+        return self.stack.enter_context(Node(self.folder / region, *arguments, host=host, tokens=tokens))
 
     def start_alertmanager(self):
         self.serve(HTTPServer((self.monitor, 19094), Receiver))
@@ -97,7 +98,13 @@ class WatchedCluster:
             "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
             "rule_files": ["alerts.yml"],
             "alerting": {"alertmanagers": [{"static_configs": [{"targets": [f"{self.monitor}:19093"]}]}]},
-            "scrape_configs": [{"job_name": "statuses", "static_configs": [{"targets": list(self.targets.values())}]}],
+            "scrape_configs": [
+                {
+                    "job_name": "statuses",
+                    "authorization": {"credentials": TOKEN},
+                    "static_configs": [{"targets": list(self.targets.values())}],
+                }
+            ],
         }
         self.start("prometheus", 19090, settings, "--storage.tsdb.path=tsdb")
 

@@ -48,7 +48,7 @@ class Cluster:
             arguments = ["--region", region, "--tls", tls, "--peer-listen", f"{host}:17172"]
             arguments += ["--seed", ",".join(f"{seed}:17172" for seed in hosts)]
             arguments += ["--tenant-transitions-max", str(QUOTA), "--repository", folder / "web"]
-            node = Node(folder / region, *arguments, host=host, tokens=f"acme:{TOKEN}:read+write+admin+backup")
+            node = Node(folder / region, *arguments, host=host, tokens=f"acme:{TOKEN}:read+write+admin+backup+metrics")
             self.nodes.append(stack.enter_context(node))
         until("the nodes are ready", lambda: all(is_ok(f"{node.url}/readyz") for node in self.nodes))
         until("the ledger is formed", lambda: request(self.nodes[0], "POST", "/cluster/ledger") < 300)
@@ -58,7 +58,9 @@ class Cluster:
         settings = {
             "global": {"scrape_interval": "500ms", "evaluation_interval": "1s"},
             "rule_files": [str(ALERTS_FILE)],
-            "scrape_configs": [{"job_name": JOB, "static_configs": [{"targets": targets}]}],
+            "scrape_configs": [
+                {"job_name": JOB, "authorization": {"credentials": TOKEN}, "static_configs": [{"targets": targets}]}
+            ],
         }
         (self.folder / "prometheus.yml").write_text(yaml.safe_dump(settings))
         address = f"{own_host()}:19090"

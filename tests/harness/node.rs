@@ -15,16 +15,16 @@ use ureq::{Agent, Body};
 use crate::root;
 
 /// A token with every scope, of the tenant `acme`.
-pub const TOKEN: &str = "acme-everything";
+pub const TOKEN: &str = "acme-may-do-everything";
 
 /// A token of another tenant.
 pub const OTHER_TOKEN: &str = "other-everything";
 
 /// A token of `acme` that may only read.
-pub const READ_TOKEN: &str = "acme-read";
+pub const READ_TOKEN: &str = "acme-may-only-read";
 
 /// A token that may only read backups.
-pub const BACKUP_TOKEN: &str = "acme-backup";
+pub const BACKUP_TOKEN: &str = "acme-may-only-back-up";
 
 /// How long an answer may take, where nothing else is said.
 const PATIENCE: Duration = Duration::from_secs(120);

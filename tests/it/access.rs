@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use plimsoll_tests::cli::{Background, command, finish, text};
+use plimsoll_tests::cli::{Background, command, finish, run, text};
 use plimsoll_tests::cluster::until;
-use plimsoll_tests::node::{Start, TOKEN, binary};
+use plimsoll_tests::node::{OTHER_TOKEN, Start, TOKEN, binary};
 use plimsoll_tests::trace::transition;
 
 use crate::packages::{create, node, upload};
@@ -89,4 +89,40 @@ fn a_reload_revokes_a_token_with_its_streams_and_can_close_the_metrics() {
     assert_eq!(status("/projections", "fresh"), 200);
     assert_eq!(["leaked", TOKEN, "scraper"].map(|secret| status("/metrics", secret)), [401, 403, 200]);
     assert_eq!(status("/projections", "scraper"), 403);
+    let all = node.send("GET", "/metrics", &[("authorization", "Bearer scraper")], b"").text;
+    assert!(all.contains("{tenant=\"new\"}") && all.contains("\nplimsoll_hidden_series 0\n"), "{all}");
+}
+
+#[test]
+fn the_metrics_name_a_tenant_only_to_its_own_readers() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Start::on(folder.path()).start().unwrap();
+    assert_eq!(node.post(&transition("a", "t", "open", &[])).status, 201);
+    let page = |authorization: &str| node.send("GET", "/metrics", &[("authorization", authorization)], b"").text;
+    for authorization in [String::new(), "Bearer wrong".to_owned(), format!("Bearer {OTHER_TOKEN}")] {
+        let page = page(&authorization);
+        assert!(page.contains("\nplimsoll_build_info{") && !page.contains("acme"), "{page}");
+        assert!(!page.contains("\nplimsoll_hidden_series 0\n"), "{page}");
+    }
+    let own = page(&format!("Bearer {TOKEN}"));
+    assert!(own.contains("{tenant=\"acme\"}") && !own.contains("tenant=\"other\""), "{own}");
+}
+
+#[test]
+fn a_token_for_a_misspelt_tenant_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Start::on(folder.path()).variable("PLIMSOLL_TOKENS", &format!("acme:{TOKEN}:tokens")).start().unwrap();
+    let create = |tenant: &str| {
+        let line = format!("tokens create ci --token {TOKEN} --scope read --tenant {tenant}");
+        run(&node.url, &Vec::from_iter(line.split(' ')))
+    };
+    assert_eq!(create("initech").code, 0);
+    for (written, meant) in [("intech", "initech"), ("amce", "acme")] {
+        let refused = create(written);
+        assert!(refused.code == 5 && refused.remarks.contains(meant), "{refused:?}");
+        assert!(refused.remarks.contains("--new-tenant"), "{refused:?}");
+    }
+    for tenant in ["intech --new-tenant", "intech", "initech", "globex"] {
+        assert_eq!(create(tenant).code, 0, "{tenant}");
+    }
 }

@@ -10,7 +10,7 @@ use plimsoll_node::config::{Config, Sources};
 use plimsoll_tests::cli::{finish, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::issuer::Issuer;
-use plimsoll_tests::node::{Node, Start, binary};
+use plimsoll_tests::node::{Node, Start, TOKEN, binary};
 use plimsoll_tests::root;
 use serde_json::Value;
 
@@ -249,6 +249,7 @@ fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     let arguments = ["--config", text(&config), "--cluster-key-file", text(&key), "--tls", text(&tls)];
     let addresses = ["--advertise", &peer, "--seed", seed, "--pulse-ms", "400", "--default-tenant", region];
     let start = Start::on(&folder.join(region).join("data")).at(&format!("{host}:0"));
+    let start = start.variable("PLIMSOLL_TOKENS", &format!("acme:{TOKEN}:read+write+admin+metrics"));
     start.variable("PLIMSOLL_GITHUB_SECRETS", "acme:hush").arguments(&arguments).arguments(&addresses).start().unwrap()
 }
 

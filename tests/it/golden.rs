@@ -371,12 +371,14 @@ fn golden_configuration_reference() {
     let example = include_str!("golden/plimsoll.toml");
     let file = Some((PathBuf::from("plimsoll.toml"), example.to_owned()));
     let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
-    assert_eq!(config.warnings(), [""; 0]);
+    assert!(config.refuse_guessable_secrets().is_err(), "the secrets of the example must be replaced");
+    assert!(config.warnings().iter().all(|warning| warning.contains("can be guessed")));
     let mut page = format!(
         "# Settings\n\nWritten from the source by `cargo tidy-up`. `plimsoll serve --config FILE` reads settings from a TOML file. \
          This one is for\na node in a cluster:\n\n```toml\n{example}```\n\n\
          Every setting also has an environment variable, and a flag of `plimsoll serve` unless it is a secret. A flag overrides the\n\
-         variable, and the variable overrides the file. Unknown keys are an error. `PLIMSOLL_CONFIG` can name the file, too.\n\n\
+         variable, and the variable overrides the file. Unknown keys are an error, and so is a variable that is almost that of a setting.\n\
+         `PLIMSOLL_CONFIG` can name the file, too.\n\n\
          A node on its own needs only one API token, for example `PLIMSOLL_TOKENS=default:<secret>`.\n\
          [Short-lived tokens](../operate/short-lived-tokens.md#settings) has the keys of `[[issuers]]`.\n"
     );

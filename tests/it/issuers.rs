@@ -38,7 +38,11 @@ fn a_node_that_restarts_without_its_issuer_still_accepts_tokens_and_logs_none() 
     assert_eq!(status(&node, "GET", &expired), 401);
     let log = || fs::read_to_string(folder.path().join("log")).unwrap();
     until("the log names the cause", || log().contains("cannot fetch the keys of an issuer"));
-    until("the status names the issuer", || node.get("/cluster").text.contains("cannot fetch the keys of the issuer"));
+    until("the status has the trouble", || node.get("/cluster").text.contains("cannot fetch the keys of an issuer"));
+    let url = node.get("/cluster").json()["issuers"][0]["url"].as_str().unwrap().to_owned();
+    for path in ["/readyz", "/metrics"] {
+        assert!(!node.send("GET", path, &[("authorization", "")], b"").text.contains(&url), "{path}");
+    }
     assert!(node.stop().success());
     assert!(token.split('.').chain(expired.split('.')).all(|part| !log().contains(part)));
 }

@@ -17,7 +17,7 @@ use anyhow::{Context as _, anyhow};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use plimsoll_node::config::{self, Config, SETTING_GROUPS, SETTINGS, Setting, Sources};
+use plimsoll_node::config::{self, Config, ConfigError, SETTING_GROUPS, SETTINGS, Setting, Sources};
 use plimsoll_node::members_file;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode, StartError, StopError};
 use plimsoll_node::platform::{LedgerStorage, Platform};
@@ -158,7 +158,11 @@ impl FromArgMatches for ServeArguments {
 /// Serves until SIGTERM or SIGINT. The process has no other use meanwhile.
 pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result<(), Failure> {
     let variables = variables(std::env::vars_os())?;
+    let names = variables.iter().map(|(name, _)| name.as_str());
+    let refused = |error: ConfigError| Failure::Config { detail: error.to_string() };
+    config::refuse_misspelt_variables(names).map_err(refused)?;
     let mut config = load(arguments, &variables)?;
+    config.refuse_open_keys().map_err(refused)?;
     // The ledger would later open with the votes of the snapshot, and could vote twice in a term.
     if arguments.is_restored
         && config.validation.runs_only_projections
@@ -217,7 +221,7 @@ fn load(arguments: &ServeArguments, variables: &[(String, String)]) -> Result<Co
         variables.push((TOKENS_VARIABLE.to_owned(), lines.collect::<Vec<_>>().join(",")));
     }
     let sources = Sources { file, variables, flags: arguments.flags.clone() };
-    Config::load(&sources).map_err(|error| {
+    Config::load(&sources).and_then(|config| config.refuse_guessable_secrets().map(|()| config)).map_err(|error| {
         let detail = match &arguments.tokens_file {
             Some(path) => error.to_string().replace(&format!("{TOKENS_VARIABLE}:"), &format!("{}:", path.display())),
             None => error.to_string(),

@@ -4,7 +4,6 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{ApiToken, MemberName, NewToken, TokenState};
-use plimsoll_domain::prefixes::ends_with_separator;
 use plimsoll_domain::tokens::TokenId;
 
 use crate::failure::Failure;
@@ -60,6 +59,9 @@ pub(crate) struct CreateArguments {
     /// The tenant whose data the token can access. A new name creates a tenant.
     #[arg(long)]
     tenant: String,
+    /// Create the tenant even if its name looks like a typing error for that of an existing one.
+    #[arg(long)]
+    new_tenant: bool,
     /// The token's permissions: read, write, admin, backup, metrics, projections:read, projections:write or tokens. Separate several by
     /// commas.
     #[arg(long, alias = "scopes", required = true, value_delimiter = ',')]
@@ -71,6 +73,9 @@ pub(crate) struct CreateArguments {
     /// Like --prefix, but limit only writing.
     #[arg(long, value_name = "TEXT")]
     write_prefix: Vec<String>,
+    /// Accept prefixes that contain * or a comma, or do not end with a separator such as /. The prefix web also covers web-payroll/.
+    #[arg(long)]
+    literal_prefixes: bool,
     /// The token's lifetime, such as 90d, 12h, 30m or 45s. Without it, the token does not expire.
     #[arg(long, value_name = "TIME", value_parser = lifetime_in_seconds)]
     expires: Option<u64>,
@@ -93,6 +98,8 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
     request.expires_in_s = arguments.expires;
     request.prefixes = Some(arguments.prefix.clone()).filter(|prefixes| !prefixes.is_empty());
     request.write_prefixes = Some(arguments.write_prefix.clone()).filter(|prefixes| !prefixes.is_empty());
+    request.literal_prefixes = arguments.literal_prefixes;
+    request.new_tenant = arguments.new_tenant;
     let created = client.create_token(&request).await.map_err(Failure::request("create the token"))?;
     if let Err(failure) = printer.answer(&created, || created.secret.clone()).and_then(|()| printer.flush()) {
         let cause =
@@ -105,9 +112,6 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
         .into());
     }
     printer.remark(format!("Created the token {}. Its secret cannot be shown again.", describe(&created.token)));
-    for warning in arguments.prefix.iter().chain(&arguments.write_prefix).filter_map(|prefix| warning_about(prefix)) {
-        printer.remark_or(&serde_json::json!({"warning": warning}), || format!("warning: {warning}"));
-    }
     if !created.unconfirmed.is_empty() {
         let members = list_of(&created.unconfirmed);
         printer.remark(format!(
@@ -115,18 +119,6 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
         ));
     }
     Ok(())
-}
-
-fn warning_about(prefix: &str) -> Option<String> {
-    if prefix.contains(['*', ',']) {
-        return Some(format!(
-            "the prefix {prefix:?} is compared byte for byte: * is no wildcard, and a comma separates nothing"
-        ));
-    }
-    let warning = || {
-        format!("the prefix {prefix:?} does not end with a separator such as /, so it also covers \"{prefix}site/\"")
-    };
-    (!ends_with_separator(prefix)).then(warning)
 }
 
 /// The scopes of a token, each with its prefixes: `projections:read,projections:write(web/ api/)`.

@@ -9,20 +9,21 @@
 //! has a secret.
 
 pub(crate) mod compared;
+mod exposure;
 mod file;
 mod loading;
 mod settings;
+mod token_list;
 pub(crate) mod validation_options;
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-pub use loading::{Sources, unknown_variables};
+pub use loading::{Sources, refuse_misspelt_variables, unknown_variables};
 use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
 use plimsoll_node_kernel::http::api_token::{BearerToken, TOKENS_MAX};
@@ -229,6 +230,27 @@ pub enum ConfigError {
     /// `anon_read` or `anon_projections` leaves open what may be read.
     #[error("anon_read, anon_projections: `true` works only if all API tokens belong to one tenant: name the tenant")]
     AnonReadAmbiguous,
+    /// `anon_read` would open what `anon_projections` leaves closed.
+    #[error(
+        "anon_read, anon_projections: set only one of them. anon_read opens all data of its tenant, and not only projections"
+    )]
+    AnonReadOverrides,
+    /// A secret is weak, and the node does not listen only on loopback addresses.
+    #[error("{weakness}. This is accepted only on loopback addresses, and the node listens on {address}")]
+    Exposed {
+        /// Which secret, and what to do.
+        weakness: String,
+        /// An address that other machines can reach.
+        address: SocketAddr,
+    },
+    /// The setting that was meant would keep its default.
+    #[error("the variable {written} is not a setting: rename it to {meant}, or unset it")]
+    MisspeltVariable {
+        /// The variable.
+        written: String,
+        /// The setting that it is close to.
+        meant: String,
+    },
     /// A GitHub token would never be used.
     #[error(
         "github_repositories: must name a repository for tenant {0}, which has a token in github_tokens: {0}:<owner>/<name>, or \
@@ -276,13 +298,6 @@ impl Config {
     /// Warnings about settings that are valid but unwise, one sentence each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let unsafe_tokens = self.tokens.iter().enumerate().filter(|(_, token)| !token.is_safe());
-        let unsafe_tokens = unsafe_tokens.map(|(place, token)| {
-            let (place, tenant) = (place + 1, token.tenant());
-            format!("the secret of API token {place}, of tenant {tenant}, is short enough to be guessed")
-        });
-        let has_both = self.anon_read != AnonRead::Nothing && self.anon_projections != AnonRead::Nothing;
-        let both = "anon_projections has no effect, because anon_read is set and opens all data of its tenant";
         let queues = self.validation.queues.iter().map(|queue| &queue.settings);
         let without_token =
             queues.filter(|queue| self.grants().all(|(tenant, _)| *tenant != queue.tenant)).map(|queue| {
@@ -306,11 +321,10 @@ impl Config {
         let of_issuers = self.validation.issuers.iter().flat_map(IssuerOptions::warnings);
         let of_tenants =
             without_token.chain(unread).chain(environments).chain(webhooks).filter(|_| !self.can_manage_tokens());
-        unsafe_tokens
-            .chain(has_both.then(|| both.to_owned()))
+        self.guessable_secrets()
             .chain(of_tenants)
             .chain(of_issuers)
-            .chain(self.open_key_file())
+            .chain(self.open_keys())
             .chain(self.wildcard_advertised())
             .collect()
     }
@@ -321,17 +335,6 @@ impl Config {
         let ip = self.advertise.as_ref()?.parse::<SocketAddr>().ok()?.ip();
         ip.is_unspecified().then(|| {
             format!("advertise: must be an address at which other machines reach this node, and {ip} is not. To listen on it, use `peer_listen`")
-        })
-    }
-
-    /// The group is trusted, because that is how Kubernetes lets a pod read its secrets.
-    fn open_key_file(&self) -> Option<String> {
-        let path = self.validation.cluster_key_file.as_ref()?;
-        let mode = path.metadata().ok()?.permissions().mode() & 0o777;
-        let is_open = mode & 0o006 != 0;
-        let path = path.display();
-        is_open.then(|| {
-            format!("other users can read or change the cluster key file {path} (mode {mode:o}), and so control the cluster: run `chmod o= {path}`")
         })
     }
 

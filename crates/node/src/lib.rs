@@ -48,6 +48,7 @@ mod running_node;
 mod settings;
 mod setup;
 mod tokens;
+mod typo;
 pub mod validation;
 mod whereabouts;
 

@@ -7,9 +7,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::FutureExt as _;
 use http::{HeaderMap, header};
+use plimsoll_node_kernel::http::access::VisibleNames;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_node_kernel::metrics::text_format::gauge;
 use plimsoll_wire::problem::Problem;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -22,14 +24,17 @@ use crate::{reports, repositories, whereabouts};
 /// The media type of Prometheus' text format.
 const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
+/// The labels whose values are names that users chose. A series that names a queue, a repository, a source or an environment also has `tenant`.
+const LABELS_WITH_NAMES: [&str; 3] = ["tenant=\"", "issuer=\"", "webhook=\""];
+
 pub(crate) fn router() -> OpenApiRouter<Mounted<Products>> {
     OpenApiRouter::new().routes(routes!(metrics))
 }
 
 /// Read the metrics of the node, in the text format of Prometheus
 ///
-/// They name all tenants and their queues. Anybody can read them, unless an API token of the node has the scope `metrics`: then only such
-/// a token can.
+/// A token with the scope `metrics` gets all series. Until the node has such a token, anybody can read the series that name no tenant,
+/// issuer or webhook, and a token with the scope `read` also gets those of its own tenant.
 #[utoipa::path(
     get,
     path = "/metrics",
@@ -44,9 +49,30 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Products>> {
     security((), ("bearer" = []))
 )]
 async fn metrics(app: App, State(products): State<Arc<Products>>, headers: HeaderMap) -> Result<Response, ApiError> {
-    app.access.authorize_metrics(&headers)?;
-    let text = render(&app, &products).await;
+    let visible = app.access.authorize_metrics(&headers)?;
+    let text = hide_names(&render(&app, &products).await, &visible);
     Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())
+}
+
+/// Leaves out the series with names that the caller may not see, and counts them, because the alerts on them cannot fire.
+fn hide_names(page: &str, visible: &VisibleNames) -> String {
+    let (mut text, mut hidden) = (String::with_capacity(page.len()), 0_u64);
+    for line in page.split_inclusive('\n') {
+        let has_name = || !line.starts_with('#') && LABELS_WITH_NAMES.iter().any(|label| line.contains(label));
+        let is_shown = match visible {
+            VisibleNames::All => true,
+            VisibleNames::OfTenant(tenant) => !has_name() || line.contains(&format!("{{tenant=\"{tenant}\"")),
+            VisibleNames::None => !has_name(),
+        };
+        if is_shown {
+            text.push_str(line);
+        } else {
+            hidden += 1;
+        }
+    }
+    let help = "Series that are left out of this page, because they have names and the request has no token with the scope metrics.";
+    gauge(&mut text, "plimsoll_hidden_series", help).value(hidden);
+    text
 }
 
 async fn render(app: &App, products: &Products) -> String {

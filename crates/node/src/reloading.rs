@@ -65,12 +65,8 @@ impl Reloader {
     pub(crate) fn set_tokens(&self, tokens: Vec<BearerToken>) {
         let access = &self.app.access;
         let count = tokens.len();
-        let had_open_metrics = access.has_open_metrics();
         if access.set_tokens(tokens) {
             tracing::info!(count, "the API tokens have changed");
-        }
-        if access.has_open_metrics() && !had_open_metrics {
-            tracing::warn!("no API token has the scope metrics any more, so anybody can read /metrics");
         }
         self.app.own_settings.record_reload(TOKENS, Ok::<(), &str>(()));
         self.publish_tokens();

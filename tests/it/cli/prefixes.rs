@@ -86,13 +86,19 @@ fn the_commands_of_a_team_work_within_its_prefix_and_nowhere_else() {
 
 /// etcd's users took `*` for a wildcard (etcd-io/etcd#5896), and a prefix without its slash for a folder (api7/aisix#452).
 #[test]
-fn a_doubtful_prefix_gets_a_warning_and_the_list_shows_prefixes() {
+fn a_doubtful_prefix_is_refused_and_the_list_shows_prefixes() {
     let folder = tempfile::tempdir().unwrap();
     let node = start(binary(), folder.path(), &[]);
-    for (limits, warning) in [("--prefix web", "website/"), ("--write-prefix web/*", "no wildcard")] {
-        assert!(create(&node, limits).remarks.contains(warning), "{limits}");
+    for (limits, words) in
+        [("--prefix web", "web-other/"), ("--write-prefix web/*", "no wildcard"), ("--prefix a/,b/", "a comma")]
+    {
+        let refused = create(&node, limits);
+        assert_eq!((refused.code, refused.answers.as_str()), (5, ""), "{refused:?}");
+        assert!(refused.remarks.contains(words) && refused.remarks.contains("--literal-prefixes"), "{refused:?}");
     }
-    assert!(!create(&node, "--prefix a/ --prefix b/ --write-prefix a/x/").remarks.contains("warning"));
+    let literal = secret(&node, "--prefix web --literal-prefixes");
+    assert_eq!(status_of(&node, &literal, "/projections/website"), 404, "it may ask");
+    assert_eq!(create(&node, "--prefix a/ --prefix b/ --write-prefix a/x/").code, 0);
     let list = super::order::in_words(&node, &["tokens", "list", "--token", OPERATOR], "").answers;
     assert!(list.contains("projections:read(a/ b/),projections:write(a/x/)"), "{list}");
 }

@@ -10,6 +10,21 @@ fn the_check_refuses_to_advertise_a_wildcard_address() {
 }
 
 #[test]
+fn weak_secrets_and_misspelt_variables_stop_a_node_that_other_machines_can_reach() {
+    let mut machine = single();
+    let check = "serve --check --config plimsoll.toml --listen 0.0.0.0:7171";
+    machine.succeeds(check);
+    let mut misspelt = machine.command(check);
+    misspelt.env("PLIMSOLL_DATADIR", "data");
+    assert_line(&finish(misspelt, "").remarks, &["PLIMSOLL_DATA_DIR"]);
+    assert_line(&machine.set_more_tokens(&["acme:x"]).fails(check), &["token 2", "can be guessed"]);
+    let mode = std::os::unix::fs::PermissionsExt::from_mode(0o644);
+    fs::set_permissions(machine.path("cluster.key"), mode).unwrap();
+    assert_line(&machine.set_more_tokens(&[]).fails(check), &["chmod o="]);
+    machine.succeeds("serve --check --config plimsoll.toml");
+}
+
+#[test]
 fn a_running_node_with_the_address_of_another_is_not_to_be_forgotten() {
     let [mut tokyo, mut paris] = only_projections(machines());
     tokyo.set("bootstrap", true).unset("seed").start();

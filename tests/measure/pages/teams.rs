@@ -42,16 +42,20 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     Ok(())
 }
 
-/// A token for each team, and one with ten prefixes for the artifacts of `bench`. Its secret is as long as that of the unlimited one.
+/// As long as [`TOKEN`], so that both cost the same to hash.
+const LIMITED: &str = "limited-to-ten-folders";
+
+/// A token for each team, and one with ten prefixes for the artifacts of `bench`.
 fn settings() -> String {
     let token = |secret: &str, prefixes: &str| {
         format!(
-            "[[tokens]]\ntenant = 'acme'\nsecret = '{secret}'\nscopes = ['projections:read']\nprefixes = [{prefixes}]\n"
+            "[[tokens]]\ntenant = 'acme'\nsecret = '{secret}'\nscopes = ['projections:read']\nprefixes = [{prefixes}]\n\
+             literal_prefixes = true\n"
         )
     };
     let mut text = format!("[[tokens]]\ntenant = 'acme'\nsecret = '{TOKEN}'\n");
     let others = (1..10).fold(String::new(), |list, number| list + &format!(", '{number}/'"));
-    text.push_str(&token("limited-to-ten-", &format!("'bench'{others}")));
+    text.push_str(&token(LIMITED, &format!("'bench'{others}")));
     for team in 0..TEAMS {
         write!(text, "{}", token(&format!("team-{team}"), &format!("'teams/{team}/'"))).expect("a text takes all");
     }
@@ -64,7 +68,7 @@ fn cursors(table: &mut Table, node: &Node) {
         let bench = format!("--token {token} bench cursor --max --seconds 1 --warmup 0.2 --artifacts 1000");
         Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "cursor").per_second
     };
-    let rounds = Vec::from_iter((0..CURSOR_ROUNDS).map(|_| [TOKEN, "limited-to-ten-", TOKEN].map(rate)));
+    let rounds = Vec::from_iter((0..CURSOR_ROUNDS).map(|_| [TOKEN, LIMITED, TOKEN].map(rate)));
     let ratio = |column: usize| median(rounds.iter().map(|round| round[column] / round[0]).collect());
     table.row("cursors a second without limits", digits(median(rounds.iter().map(|round| round[0]).collect())));
     table.row("control: the same again, against that", digits(ratio(2)));

@@ -35,6 +35,14 @@ pub use super::scopes::{SECRET_BYTES_MAX, Scope, Scopes, TokenRule};
 
 const INVALID_TOKEN: &str = "Bearer realm=\"plimsoll\", error=\"invalid_token\"";
 
+/// The names in the metrics that a request may see.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum VisibleNames {
+    All,
+    OfTenant(TenantId),
+    None,
+}
+
 /// The API tokens and issuers of a node, and the tenants that allow anonymous reads. Clones share the tokens.
 #[derive(Clone)]
 pub struct Access {
@@ -304,13 +312,18 @@ impl Access {
         self.grant(headers, Need::BACKUP).map(Caller::from)
     }
 
-    /// Authorizes a request for the metrics. They are open while no token and no rule has their scope, and no managed token
-    /// has ever had it.
-    pub fn authorize_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        if self.has_open_metrics() { Ok(()) } else { self.grant(headers, Need::METRICS).map(drop) }
+    /// Authorizes a request for the metrics. Those without names are open while no token and no rule has the scope `metrics`, and no
+    /// managed token has ever had it.
+    pub fn authorize_metrics(&self, headers: &HeaderMap) -> Result<VisibleNames, ApiError> {
+        if !self.has_open_metrics() {
+            return self.grant(headers, Need::METRICS).map(|_| VisibleNames::All);
+        }
+        Ok(self
+            .grant(headers, Scope::Read.into())
+            .map_or(VisibleNames::None, |grant| VisibleNames::OfTenant(grant.tenant)))
     }
 
-    pub fn has_open_metrics(&self) -> bool {
+    fn has_open_metrics(&self) -> bool {
         let tokens = self.tokens.borrow();
         let of_managed = Scopes::from_bits(self.managed.borrow().set.scopes_ever_granted());
         let scopes = tokens

@@ -17,7 +17,10 @@ use super::scopes::{Grant, SECRET_BYTES_MAX, Scopes, TokenRule};
 pub const TOKENS_MAX: usize = 256;
 
 /// A secret of fewer bytes can be guessed, even one that is random.
-const SECRET_BYTES_SAFE: usize = 16;
+pub const SECRET_BYTES_SAFE: usize = 16;
+
+/// The secrets in the manual's example of a configuration file begin with this.
+const PLACEHOLDER_PREFIX: &str = "replace-this";
 
 /// The Debian package begins the secrets that it generates with this.
 pub(super) const GENERATED_PREFIX: &str = "plimsoll_local_";
@@ -69,7 +72,7 @@ impl BearerToken {
         let digest = Digest::of(secret.as_bytes());
         let actor = Actor::parse(tenant.as_str()).map_err(TokenRule::Name)?;
         let session_digest = Digest::of(session_secret(secret).as_bytes());
-        let safe = secret.len() >= SECRET_BYTES_SAFE;
+        let safe = secret.len() >= SECRET_BYTES_SAFE && !secret.starts_with(PLACEHOLDER_PREFIX);
         let is_generated = secret.starts_with(GENERATED_PREFIX);
         Ok(Self {
             grant: Grant::new(tenant, actor, scopes, PrefixLimits::NONE),
@@ -153,7 +156,7 @@ impl BearerToken {
         self.digest == other.digest
     }
 
-    /// Whether the secret is long enough not to be guessed, if it is random.
+    /// Whether the secret is long enough not to be guessed, if it is random, and is not copied from the manual.
     #[must_use]
     pub const fn is_safe(&self) -> bool {
         self.safe

@@ -12,6 +12,7 @@ pub mod options;
 mod prefix_template;
 pub mod refusal;
 mod refusal_log;
+mod shared;
 mod signatures;
 mod token_kind;
 
@@ -145,17 +146,13 @@ impl Issuers {
         self.refusals.record(refusal, (self.clock)());
     }
 
-    /// Names the issuers whose keys are missing or may be outdated. The cause is left out, as anybody can read this.
+    /// Says whether the keys of any issuer are missing or may be outdated. Anybody can read this, so it has neither a URL nor a cause.
     pub fn trouble(&self) -> Option<String> {
-        let troubles = self.all.iter().filter_map(|issuer| {
-            let url = &issuer.options.url;
-            if issuer.is_failing() {
-                Some(format!("cannot fetch the keys of the issuer {url}: see the log"))
-            } else {
-                issuer.why_keyless().map(|_| format!("the issuer {url} has no usable key: see the log"))
-            }
-        });
-        troubles.reduce(|one, other| format!("{one}; {other}"))
+        if self.all.iter().any(|issuer| issuer.is_failing()) {
+            return Some("cannot fetch the keys of an issuer: see the log".to_owned());
+        }
+        let is_any_keyless = self.all.iter().any(|issuer| issuer.why_keyless().is_some());
+        is_any_keyless.then(|| "an issuer has no usable key: see the log".to_owned())
     }
 
     /// The issuers that have a rule for a tenant that the caller may see.

@@ -7,7 +7,7 @@ use std::fmt::Display;
 
 use http::{HeaderValue, header};
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
-use plimsoll_domain::prefixes::{PREFIXES_MAX, PrefixLimits, Prefixes};
+use plimsoll_domain::prefixes::{PREFIXES_MAX, PrefixLimits, Prefixes, ends_with_separator};
 use plimsoll_domain::projection::{IdScope, Limits, Submission};
 use plimsoll_wire::problem::Kind;
 use thiserror::Error;
@@ -109,12 +109,14 @@ pub struct PrefixLists<Prefix> {
     pub both: Option<Vec<Prefix>>,
     /// Limits only writing.
     pub write: Option<Vec<Prefix>>,
+    /// Whether the operator has said that prefixes which look like slips are meant.
+    pub are_literal: bool,
 }
 
 impl PrefixLists<String> {
     /// The limits of a token with these scopes.
     pub fn into_limits(self, scopes: Scopes) -> Result<PrefixLimits, PrefixError> {
-        let PrefixLists { both, write } = self.parse(scopes, |text| ArtifactId::parse(text))?;
+        let PrefixLists { both, write, .. } = self.parse(scopes, |text| ArtifactId::parse(text))?;
         Ok(PrefixLimits::new(both.map(Prefixes::of), write.map(Prefixes::of)))
     }
 
@@ -125,12 +127,20 @@ impl PrefixLists<String> {
         parse: impl Fn(&str) -> Result<Prefix, Rule>,
     ) -> Result<PrefixLists<Prefix>, PrefixError> {
         let list = |field, texts: &Option<Vec<String>>| {
-            let parsed = texts.as_deref().map(|texts| parse_list(texts, scopes, &parse));
+            let parsed = texts.as_deref().map(|texts| {
+                let prefixes = parse_list(texts, scopes, &parse)?;
+                match texts.iter().find_map(|text| slip_in(text)).filter(|_| !self.are_literal) {
+                    Some(slip) => Err(format!(
+                        "{slip}. If it is meant as written, set literal_prefixes to true (--literal-prefixes for `plimsoll tokens create`)"
+                    )),
+                    None => Ok(prefixes),
+                }
+            });
             parsed.transpose().map_err(|rule| PrefixError { field, rule })
         };
-        let lists = PrefixLists { both: list("prefixes", &self.both)?, write: list("write_prefixes", &self.write)? };
+        let (both, write) = (list("prefixes", &self.both)?, list("write_prefixes", &self.write)?);
         self.check_write(scopes).map_err(|rule| PrefixError { field: "write_prefixes", rule })?;
-        Ok(lists)
+        Ok(PrefixLists { both, write, are_literal: self.are_literal })
     }
 
     fn check_write(&self, scopes: Scopes) -> Result<(), String> {
@@ -144,6 +154,19 @@ impl PrefixLists<String> {
             None => Ok(()),
         }
     }
+}
+
+/// Why a prefix hardly covers the artifacts that its author had in mind.
+pub fn slip_in(prefix: &str) -> Option<String> {
+    if prefix.contains(['*', ',']) {
+        return Some(format!(
+            "{prefix:?} is compared byte for byte, so * is no wildcard and a comma separates nothing: give each prefix on its own"
+        ));
+    }
+    let slip = || {
+        format!("{prefix:?} does not end with a separator, so it also covers \"{prefix}-other/\": write \"{prefix}/\"")
+    };
+    (!ends_with_separator(prefix)).then(slip)
 }
 
 fn parse_list<Prefix, Rule: Display>(

@@ -151,7 +151,7 @@ fn token(table: &Value) -> Result<BearerToken, BrokenRule> {
 }
 
 /// The keys of `[[tokens]]`.
-const TOKEN_KEYS: [&str; 6] = ["tenant", "secret", "scopes", "name", "prefixes", "write_prefixes"];
+const TOKEN_KEYS: [&str; 7] = ["tenant", "secret", "scopes", "name", "prefixes", "write_prefixes", "literal_prefixes"];
 
 /// Scopes as a line of tokens has them.
 fn scopes_text(value: &Value) -> Result<String, BrokenRule> {

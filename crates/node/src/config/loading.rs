@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
+use plimsoll_node_kernel::http::prefix_access::slip_in;
 
 use super::settings::SETTINGS;
 use super::validation_options::ValidationOptions;
@@ -14,6 +15,7 @@ use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::packages::PackageOptions;
 use crate::settings::{BOOTSTRAP, REPOSITORY, SEED, variable_of};
+use crate::typo::is_typo_of;
 use crate::{environments, repositories, validation};
 
 /// What people write for `true` and `false`. Each of them is also a valid name of a tenant.
@@ -67,6 +69,7 @@ impl Config {
         }
         config.check()?;
         config.check_anonymous_tenants(sources)?;
+        config.check_anonymous_prefixes(sources)?;
         config.complete_cluster_settings(sources)?;
         if let Some((path, deferred)) = deferred {
             config.apply_deferred(path, &deferred)?;
@@ -189,11 +192,26 @@ impl Config {
         Ok(())
     }
 
+    fn check_anonymous_prefixes(&self, sources: &Sources) -> Result<(), ConfigError> {
+        let prefixes = self.validation.anonymous_prefixes.listed().unwrap_or_default();
+        match prefixes.iter().find_map(|prefix| slip_in(prefix.as_str())) {
+            Some(slip) if !self.validation.are_anonymous_prefixes_literal => Err(ConfigError::Invalid {
+                setting: "anon_projections",
+                origin: sources.origin_of("anon_projections"),
+                rule: format!("{slip}. If it is meant as written, set anon_literal_prefixes to true"),
+            }),
+            _ => Ok(()),
+        }
+    }
+
     fn check(&self) -> Result<(), ConfigError> {
         let anonymous = [&self.anon_read, &self.anon_projections];
         let has_tokens = !self.tokens.is_empty() || !self.validation.issuers.is_empty() || self.can_manage_tokens();
         if !has_tokens && anonymous == [&AnonRead::Nothing; 2] {
             return Err(ConfigError::NoTokens);
+        }
+        if !anonymous.contains(&&AnonRead::Nothing) {
+            return Err(ConfigError::AnonReadOverrides);
         }
         let one_tenant = self.grants().next().is_none() || self.only_tenant().is_some();
         if anonymous.contains(&&AnonRead::OnlyTenant) && !one_tenant {
@@ -235,9 +253,25 @@ pub fn unknown_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<&'
     names
 }
 
+/// Refuses a variable that is almost that of a setting. With `PLIMSOLL_DATADIR`, a container would keep its data outside its volume.
+///
+/// # Errors
+/// The first such variable.
+pub fn refuse_misspelt_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<(), ConfigError> {
+    let keys = || SETTINGS.iter().map(|setting| setting.key).chain(["config", "restored", "reunite", "tokens_file"]);
+    // A script may number its own variables, as in `PLIMSOLL_TOKEN2`.
+    for written in unknown_variables(names).into_iter().filter(|name| !name.ends_with(char::is_numeric)) {
+        let written_key = written[VARIABLE_PREFIX.len()..].to_ascii_lowercase();
+        if let Some(key) = keys().find(|key| written_key == *key || is_typo_of(&written_key, key)) {
+            return Err(ConfigError::MisspeltVariable { written: written.to_owned(), meant: variable_of(key) });
+        }
+    }
+    Ok(())
+}
+
 /// Variables that are not the node's, and not wrong: what the command line takes besides settings, and what Kubernetes
 /// sets for a service named `plimsoll`.
-const OTHER_VARIABLES: [&str; 7] = ["CONFIG", "RESTORED", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
+const OTHER_VARIABLES: [&str; 8] = ["CONFIG", "RESTORED", "REUNITE", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
 
 fn is_unknown(name: &str) -> bool {
     let Some(rest) = name.strip_prefix(VARIABLE_PREFIX) else { return false };

@@ -1,5 +1,8 @@
 //! Tests of the settings.
 
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+
 use http::HeaderValue;
 
 use super::*;
@@ -42,7 +45,7 @@ fn the_cache_size_defaults_by_engine_unless_it_is_set() {
     assert_eq!(cache(&[("engine", "sled"), ("cache_mib", "96")]), 16 << 20);
     // The engine that is there, whatever the next one would be.
     let folder = tempfile::tempdir().unwrap();
-    std::fs::create_dir(folder.path().join("sled")).unwrap();
+    fs::create_dir(folder.path().join("sled")).unwrap();
     assert_eq!(cache(&[("data_dir", folder.path().to_str().unwrap())]), 4 << 20);
 }
 
@@ -113,8 +116,9 @@ fn a_node_without_tokens_needs_anonymous_reads_enabled() {
         let projections = load(&format!("anon_projections = {text}"), &[], &[]).unwrap().node_options();
         assert_eq!((projections.anonymous, projections.anonymous_projections.unwrap().as_str()), (None, tenant));
     }
-    let both = load("anon_read = \"a\"\nanon_projections = \"a\"", &[], &[]).unwrap();
-    assert!(both.warnings()[0].contains("anon_projections has no effect"));
+    let both = load("anon_read = \"a\"\nanon_projections = \"a\"", &[], &[]).unwrap_err();
+    assert!(both.contains("set only one of them"), "{both}");
+    assert!(load("anon_read = 'a'\nanon_projections = 'a'", &[], &[("anon_read", "false")]).is_ok());
 }
 
 #[test]
@@ -336,4 +340,108 @@ fn a_node_without_tokens_takes_the_tenant_of_a_repository_from_default_tenant() 
     let config = load(file, &[], &[("default_tenant", "acme")]).unwrap();
     assert_eq!(config.validation.repositories[0].settings.tenant.as_str(), "acme");
     assert_eq!(config.warnings(), Vec::<String>::new());
+}
+
+const SECRET: &str = "4f1c2e9a4f1c2e9a4f1c2e9a4f1c2e9a";
+
+fn load_tokens(text: &str) -> Result<Config, String> {
+    load("", &[("PLIMSOLL_TOKENS", &text.replace("SECRET", SECRET))], &[])
+}
+
+#[test]
+fn a_slip_in_a_list_of_tokens_creates_no_token() {
+    for (text, words) in [
+        ("acme:SECRET:read,write:alice", "token 2: begins with a scope"),
+        ("acme:SECRET:read, admin:continuous-integration", "join scopes with +"),
+        ("acme:SECRET:read,wirte:alice", "join scopes with +"),
+        ("acme:SECRET:read,write", "join scopes with +"),
+        ("acme:SECRET:projections:read,projections:write", "join scopes with +"),
+        ("acme:SECRET:projections:read,projection:write", "join scopes with +"),
+        ("acme:SECRET:read,projections:write:admin", "join scopes with +"),
+        ("acme:SECRET,read:alice", "join scopes with +"),
+        ("acme:read+write+admin", "scopes in place of its secret"),
+        ("acme:read:admin", "scopes in place of its secret"),
+        ("acme:projections:read", "scopes in place of its secret"),
+        ("SECRET:acme", "in place of its tenant or name"),
+        ("acme:alice:read:SECRET", "in place of its tenant or name"),
+        ("acme:SECRET:read write:alice", "joined by +"),
+        ("acme:SECRET:read:alice other:two", "must be tenant:secret"),
+    ] {
+        let error = load_tokens(text).unwrap_err();
+        assert!(error.contains(words) && !error.contains(SECRET), "{text}: {error}");
+    }
+}
+
+#[test]
+fn tenants_and_authors_can_have_the_names_of_scopes() {
+    for text in [
+        "admin:SECRET",
+        "acme:one:read,backup:SECRET:backup:backup",
+        "acme:one:read,ready:SECRET",
+        "acme:SECRET:read,other:two",
+        "acme:SECRET:read:deploy-bot-of-team-42",
+        "acme:one:read:continuous-integration",
+    ] {
+        assert!(load_tokens(text).is_ok(), "{text}");
+    }
+}
+
+#[test]
+fn a_guessable_secret_is_refused_unless_all_clients_are_local() {
+    let check = |secret: &str, flag| {
+        let config = load("", &[("PLIMSOLL_TOKENS", &format!("acme:{secret}"))], &[flag]).unwrap();
+        config.refuse_guessable_secrets().map_err(|error| error.to_string())
+    };
+    for secret in ["x", "replace-this-with-another-output"] {
+        for flag in [("listen", "0.0.0.0:7171"), ("listen", "[::]:7171"), ("grpc_listen", "192.0.2.1:7173")] {
+            assert!(check(secret, flag).unwrap_err().contains("openssl rand"), "{flag:?}");
+            assert_eq!(check(SECRET, flag), Ok(()));
+        }
+        assert_eq!(check(secret, ("listen", "[::1]:7171")), Ok(()));
+    }
+}
+
+#[test]
+fn a_key_that_all_users_can_read_is_refused_unless_it_is_a_mounted_secret_or_the_node_is_local() {
+    let folder = tempfile::tempdir().unwrap();
+    let key = folder.path().join("node.key");
+    fs::write(&key, "").unwrap();
+    let is_refused = |mode, flag| {
+        fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
+        [("cluster_key_file", key.as_path()), ("tls", folder.path())].map(|(setting, path)| {
+            load("", &[TOKEN], &[(setting, path.to_str().unwrap()), flag]).unwrap().refuse_open_keys().is_err()
+        })
+    };
+    let public = ("peer_listen", "0.0.0.0:7172");
+    assert_eq!(is_refused(0o644, public), [true; 2]);
+    assert_eq!(is_refused(0o644, ("listen", "0.0.0.0:7171")), [true; 2]);
+    assert_eq!(is_refused(0o640, public), [false; 2]);
+    assert_eq!(is_refused(0o644, ("peer_listen", "127.0.0.1:7172")), [false; 2]);
+    symlink(".", folder.path().join("..data")).unwrap();
+    assert_eq!(is_refused(0o644, public), [false; 2]);
+    assert_eq!(is_refused(0o666, public), [true; 2]);
+}
+
+#[test]
+fn a_prefix_in_the_settings_ends_with_a_separator_unless_it_is_literal() {
+    let token = "[[tokens]]\ntenant = 'acme'\nsecret = 'one'\nscopes = ['projections:read']\nprefixes = ['web']";
+    for (file, key) in
+        [(token, "literal_prefixes"), ("anon_projections = 'acme:docs/,acme:web'", "anon_literal_prefixes")]
+    {
+        let error = load(file, &[], &[]).unwrap_err();
+        assert!(error.contains("write \"web/\"") && error.contains(key), "{error}");
+        assert!(load(&format!("{file}\n{key} = true"), &[], &[]).is_ok());
+        assert!(load(&file.replace("web", "web/"), &[], &[]).is_ok());
+    }
+}
+
+#[test]
+fn a_variable_that_is_almost_a_setting_is_refused() {
+    for (written, meant) in [("DATADIR", "DATA_DIR"), ("SEEDS", "SEED"), ("RESTORE", "RESTORED"), ("tls", "TLS")] {
+        let error = refuse_misspelt_variables([format!("PLIMSOLL_{written}").as_str()]).unwrap_err().to_string();
+        assert!(error.contains(&format!("rename it to PLIMSOLL_{meant},")), "{error}");
+    }
+    let others = ["TOKEN", "TOKEN2", "TOKEN_FILE", "REUNITE", "ACK", "BIN", "URL_EU", "PEERS_SERVICE_HOST", "EU_PORT"];
+    let others = others.map(|name| format!("PLIMSOLL_{name}"));
+    assert_eq!(refuse_misspelt_variables(others.iter().map(String::as_str)), Ok(()));
 }

@@ -33,6 +33,7 @@ pub struct ValidationOptions {
     pub(crate) issuers: Vec<IssuerOptions>,
     /// The artifacts that `anon_projections` opens.
     pub(crate) anonymous_prefixes: Prefixes,
+    pub(crate) are_anonymous_prefixes_literal: bool,
     pub(crate) bootstrap: Bootstrap,
     /// Whether `bootstrap` was set. Otherwise it depends on the cluster key.
     pub(crate) is_bootstrap_set: bool,

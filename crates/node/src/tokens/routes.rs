@@ -32,6 +32,7 @@ use utoipa_axum::routes;
 
 use super::entropy::Entropy;
 use super::view;
+use crate::typo::is_typo_of;
 
 const TOKENS: List = List::with_letter(b'z');
 
@@ -96,7 +97,12 @@ async fn create_token(
         entropy.draw().map_err(|_| ApiError::new(Kind::Internal, "the operating system gives no random numbers"))?;
     let secret = NewSecret::of(random);
     let now = app.clock.time();
-    let entry = TokenEntry::created(secret.id, parse(request, &secret, manager.name.clone(), now)?);
+    let is_new_tenant_meant = request.new_tenant;
+    let token = parse(request, &secret, manager.name.clone(), now)?;
+    if !is_new_tenant_meant {
+        refuse_misspelt_tenant(&app, &token.tenant)?;
+    }
+    let entry = TokenEntry::created(secret.id, token);
 
     app.require_protocol(if entry.is_limited() { HAS_PREFIXES } else { MANAGES_TOKENS })?;
     require_replication(&app, "no token was created")?;
@@ -112,6 +118,25 @@ async fn create_token(
     Ok((StatusCode::CREATED, [(header::CACHE_CONTROL, "no-store")], json(&created)).into_response())
 }
 
+/// The writes of a token for a misspelt tenant would go where no other token can read them.
+fn refuse_misspelt_tenant(app: &App, tenant: &TenantId) -> Result<(), ApiError> {
+    let mut known = app.access.tenants();
+    // A tenant whose tokens have all expired or been revoked still has its data.
+    known.extend(
+        app.managed_tokens.read().set.after(None).filter_map(|entry| Some(entry.token.as_ref()?.tenant.clone())),
+    );
+    match known.iter().find(|known| is_typo_of(tenant.as_str(), known.as_str())) {
+        Some(similar) if !known.contains(tenant) => Err(invalid(
+            "tenant",
+            format!(
+                "{tenant} would be a new tenant, and is very close to the existing {similar}. If that is meant, set new_tenant to true \
+                 (--new-tenant for `plimsoll tokens create`)"
+            ),
+        )),
+        _ => Ok(()),
+    }
+}
+
 fn parse(request: NewToken, secret: &NewSecret, created_by: Actor, now: UnixNanos) -> Result<ManagedToken, ApiError> {
     let scopes: Scopes = request
         .scopes
@@ -125,7 +150,8 @@ fn parse(request: NewToken, secret: &NewSecret, created_by: Actor, now: UnixNano
             return Err(invalid("expires_in_s", format!("must be from 1 to {LIFETIME_MAX_S}, which is 100 years")));
         }
     };
-    let lists = PrefixLists { both: request.prefixes, write: request.write_prefixes };
+    let lists =
+        PrefixLists { both: request.prefixes, write: request.write_prefixes, are_literal: request.literal_prefixes };
     let limits = lists.into_limits(scopes).map_err(|error| invalid(error.field, error.rule))?;
     Ok(ManagedToken {
         name: Actor::parse(request.name).map_err(|rule| invalid("name", rule))?,

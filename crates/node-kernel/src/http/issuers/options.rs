@@ -6,13 +6,14 @@ use std::path::PathBuf;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Actor;
-use plimsoll_domain::prefixes::{PrefixLimits, Prefixes, ends_with_separator};
+use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use serde_json::Value as Json;
 use toml::Value as Toml;
 
 use super::claims::{Claims, claim_at, text_of};
 use super::prefix_template::PrefixTemplate;
 use super::refusal::{Refusal, quoted};
+use super::shared::SharedIssuer;
 use crate::http::prefix_access::PrefixLists;
 use crate::http::remote_server::Url;
 use crate::http::scopes::{Grant, Scopes, UnusedRule};
@@ -130,8 +131,12 @@ impl IssuerOptions {
 
     /// Warnings about rules that are valid, but hardly do what was meant.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        (1..).zip(&self.rules).flat_map(move |(place, rule)| {
-            rule.warnings().map(move |warning| format!("rule {place} of the issuer {} has {warning}", self.url))
+        let has_star = |rule: &Rule| rule.conditions.iter().any(|condition| condition.value.contains('*'));
+        (1..).zip(&self.rules).filter(move |(_, rule)| has_star(rule)).map(|(place, _)| {
+            format!(
+                "rule {place} of the issuer {} has a `*`, which is no wildcard: claims are compared exactly",
+                self.url
+            )
         })
     }
 }
@@ -156,15 +161,6 @@ impl Rule {
 
     fn claims_of_prefixes(&self) -> String {
         Vec::from_iter(BTreeSet::from_iter(self.templates().filter_map(PrefixTemplate::claim))).join(", ")
-    }
-
-    fn warnings(&self) -> impl Iterator<Item = String> {
-        let has_star = self.conditions.iter().any(|condition| condition.value.contains('*'));
-        let of_claims = has_star.then(|| "a `*`, which is no wildcard: claims are compared exactly".to_owned());
-        let open_ends = self.templates().map(PrefixTemplate::end).filter(|end| !ends_with_separator(end));
-        let of_prefixes =
-            open_ends.map(|end| format!("a prefix that ends with {end:?}, and so covers longer names too"));
-        of_claims.into_iter().chain(of_prefixes)
     }
 }
 
@@ -225,7 +221,7 @@ fn issuer(table: &Toml) -> Result<IssuerOptions, BrokenRule> {
     };
     let audiences = fields.value("audience", audiences)?.ok_or("audience: must be set")?;
     let token_type = fields.text("token_type", short_text)?;
-    let rules = fields::each("rule", fields.tables("rules", RULES_MAX)?, rule)?;
+    let rules = fields::each("rule", fields.tables("rules", RULES_MAX)?, |table| rule(table, SharedIssuer::at(&url)))?;
     if rules.is_empty() {
         return Err("rules: must have at least one [[issuers.rules]], or no token is accepted".into());
     }
@@ -262,9 +258,19 @@ pub(super) fn secure_url(text: &str) -> Result<Url, &'static str> {
     url.ok_or("must be an https:// URL; http:// is allowed only for a loopback address")
 }
 
-fn rule(table: &Toml) -> Result<Rule, BrokenRule> {
-    let fields =
-        Fields::new(table, &["claims", "tenant", "scopes", "prefixes", "write_prefixes", "author", "author_claim"]);
+fn rule(table: &Toml, shared_issuer: Option<&SharedIssuer>) -> Result<Rule, BrokenRule> {
+    let keys = [
+        "claims",
+        "allow_anyone",
+        "tenant",
+        "scopes",
+        "prefixes",
+        "write_prefixes",
+        "literal_prefixes",
+        "author",
+        "author_claim",
+    ];
+    let fields = Fields::new(table, &keys);
     // In TOML, a line that is appended to the file belongs to its last table.
     let fields = fields.map_err(|rule| format!("{rule}. Settings of the node belong above the first [[issuers]]"))?;
     let conditions = fields.value("claims", |claims| match claims {
@@ -276,6 +282,11 @@ fn rule(table: &Toml) -> Result<Rule, BrokenRule> {
         return Err(
             "claims: must name a claim other than iss and aud, or everybody with a token of this issuer gets in".into(),
         );
+    }
+    if !fields.boolean("allow_anyone")?.unwrap_or_default()
+        && let Some(issuer) = shared_issuer
+    {
+        require_owner(issuer, &conditions)?;
     }
     let scopes = fields.value("scopes", |list| {
         let names = fields::texts(list, 1.., |name| Some(name.to_owned()));
@@ -293,14 +304,27 @@ fn rule(table: &Toml) -> Result<Rule, BrokenRule> {
     Ok(Rule { conditions, tenant, scopes, prefixes, author })
 }
 
-/// Reads `prefixes` and `write_prefixes` of a rule, or of a token in the settings.
+fn require_owner(issuer: &SharedIssuer, conditions: &[Condition]) -> Result<(), BrokenRule> {
+    if conditions.iter().any(|condition| issuer.names_an_owner(&condition.path.join("."), &condition.value)) {
+        return Ok(());
+    }
+    Err(BrokenRule::from(format!(
+        "claims: anyone can get a token from this issuer, so the rule must name you in one of {}, or in a sub that does. There are no \
+         wildcards. To admit everybody, set allow_anyone = true",
+        issuer.owner_claims.join(", ")
+    )))
+}
+
+/// Reads `prefixes`, `write_prefixes` and `literal_prefixes` of a rule, or of a token in the settings.
 pub fn prefix_lists(table: &Toml) -> Result<PrefixLists<String>, BrokenRule> {
     let list = |key| {
         let Some(list) = table.get(key) else { return Ok(None) };
         let texts = fields::texts(list, .., |text| Some(text.to_owned()));
         texts.map(Some).ok_or_else(|| BrokenRule::new(r#"must be a list of texts, such as ["web/"]"#).at(key))
     };
-    Ok(PrefixLists { both: list("prefixes")?, write: list("write_prefixes")? })
+    let are_literal = table.get("literal_prefixes").map_or(Some(false), Toml::as_bool);
+    let are_literal = are_literal.ok_or("literal_prefixes: must be true or false")?;
+    Ok(PrefixLists { both: list("prefixes")?, write: list("write_prefixes")?, are_literal })
 }
 
 /// A table stands for a claim that is an object, and gives a condition for each of its values.

@@ -41,14 +41,6 @@ impl PrefixTemplate {
         }
     }
 
-    /// The text that it ends with.
-    pub(super) fn end(&self) -> &str {
-        match self {
-            Self::Fixed(prefix) => prefix.as_str(),
-            Self::WithClaim { after, .. } => after,
-        }
-    }
-
     /// A claim that is a list gives a prefix for each of its values.
     pub(super) fn prefixes(&self, claims: &Claims) -> Vec<ArtifactId> {
         let (before, claim, after) = match self {

@@ -6,7 +6,7 @@ use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_node_kernel::settings::rules::entries;
 
 use crate::config::AnonRead;
-use crate::config::Setting;
+use crate::config::{Setting, token_list};
 use crate::settings::TOKENS;
 
 pub(super) const SETTINGS: &[Setting] = &[
@@ -18,19 +18,13 @@ pub(super) const SETTINGS: &[Setting] = &[
                   `tenant:secret:scopes:name`, separated by commas. Scopes are `read`, `write`, `admin`, `backup`, `metrics`, \
                   `tokens`, `projections:read` and `projections:write`, joined by `+`; the default \
                   is `read+write`. The ledger records the name as the author of a change; the default is the name of the tenant. A \
-                  secret has 1 to 256 of the characters A-Z a-z 0-9 - . _ ~ + / and can end in `=` characters. Two tokens cannot have \
+                  secret has 1 to 256 of the characters A-Z a-z 0-9 - . _ ~ + / and can end in `=` characters. It needs at least 16 \
+                  unless the node listens only on loopback addresses. Two tokens cannot have \
                   the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same, and \
-                  can limit a token with the lists `prefixes` and `write_prefixes`. Use the same \
+                  can limit a token with the lists `prefixes` and `write_prefixes`, and `literal_prefixes`. Use the same \
                   value on every node, or `plimsoll tokens create` instead.",
         has_flag: false,
-        set: |config, text| {
-            let tokens = (1..).zip(entries(text)).map(|(place, token)| {
-                token
-                    .parse()
-                    .map_err(|rule: plimsoll_node_kernel::http::access::TokenRule| format!("token {place}: {rule}"))
-            });
-            config.set_tokens(tokens.collect::<Result<_, _>>()?)
-        },
+        set: |config, text| config.set_tokens(token_list::parse(text)?),
     },
     Setting {
         key: "default_tenant",
@@ -61,10 +55,23 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "TENANT",
         default: "false",
         meaning: "The tenant whose projections anyone can read without an API token. The tenant's other data stays private. The values \
-                  are the same as for `anon_read`. To open only some artifacts, list their prefixes: `acme:public/,acme:docs/`. If `anon_read` is also set, this setting has no effect.",
+                  are the same as for `anon_read`. To open only some artifacts, list their prefixes: `acme:public/,acme:docs/`. \
+                  It cannot be combined with `anon_read`.",
         has_flag: true,
         set: |config, text| {
             (config.anon_projections, config.validation.anonymous_prefixes) = anonymous_projections(text)?;
+            Ok(())
+        },
+    },
+    Setting {
+        key: "anon_literal_prefixes",
+        value: "BOOL",
+        default: "false",
+        meaning: "Whether `anon_projections` accepts a prefix that contains `*`, or does not end with a separator such as `/`. The prefix \
+                  `web` also opens `web-payroll/`.",
+        has_flag: true,
+        set: |config, text| {
+            config.validation.are_anonymous_prefixes_literal = text.parse().map_err(|_| "must be true or false")?;
             Ok(())
         },
     },

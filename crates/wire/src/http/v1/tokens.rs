@@ -30,6 +30,13 @@ pub struct NewToken {
     /// Limits only writing. Each must begin with one of `prefixes`, if the token has those.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_prefixes: Option<Vec<String>>,
+    /// Accepts prefixes that look like mistakes: those that contain `*` or `,`, and those that do not end with a separator such as `/`.
+    /// The prefix `web` also covers `web-payroll/`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub literal_prefixes: bool,
+    /// Accepts a new tenant whose name looks like a typing error for that of an existing one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub new_tenant: bool,
 }
 
 impl NewToken {
@@ -43,6 +50,8 @@ impl NewToken {
             expires_in_s: None,
             prefixes: None,
             write_prefixes: None,
+            literal_prefixes: false,
+            new_tenant: false,
         }
     }
 }

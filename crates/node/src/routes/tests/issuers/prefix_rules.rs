@@ -65,7 +65,7 @@ async fn rules_add_up_only_if_the_issuer_says_so_and_only_in_one_tenant() {
 }
 
 #[test]
-fn wrong_prefixes_in_a_rule_are_refused_and_doubtful_ones_get_a_warning() {
+fn wrong_prefixes_in_a_rule_are_refused() {
     let with = |rights: &str| parse(&format!("url = '{ISSUER}'\naudience = 'a'\n{}", rule("staff", "acme", rights)));
     for (rights, words) in [
         (format!("{BOTH}\nprefixes = 'web/'"), "prefixes: must be a list"),
@@ -76,6 +76,9 @@ fn wrong_prefixes_in_a_rule_are_refused_and_doubtful_ones_get_a_warning() {
         let error = with(&rights).unwrap_err();
         assert!(error.contains(words), "{error}");
     }
-    let warnings = |prefix: &str| with(&format!("{BOTH}\nprefixes = ['{prefix}']")).unwrap()[0].warnings().count();
-    assert_eq!(["web", "{groups}/spec", "web/", "{groups}/"].map(warnings), [1, 1, 0, 0]);
+    let is_accepted =
+        |prefix: &str, more: &str| with(&format!("{BOTH}\nwrite_prefixes = ['{prefix}']\n{more}")).is_ok();
+    let prefixes = ["web", "{groups}/spec", "web/*", "web/,api/", "web/", "{groups}/", "{groups}/spec-"];
+    assert_eq!(prefixes.map(|prefix| is_accepted(prefix, "")), [false, false, false, false, true, true, true]);
+    assert!(prefixes.iter().all(|prefix| is_accepted(prefix, "literal_prefixes = true")));
 }

@@ -341,6 +341,8 @@ async fn wrong_prefixes_are_refused_with_their_field() {
     for (field, mut request) in [
         ("prefixes", json!({"scopes": both, "prefixes": [""]})),
         ("prefixes", json!({"scopes": both, "prefixes": []})),
+        ("prefixes", json!({"scopes": both, "prefixes": ["a/", "web"]})),
+        ("write_prefixes", json!({"scopes": both, "prefixes": ["a/"], "write_prefixes": ["a/web"]})),
         ("prefixes", json!({"scopes": both, "prefixes": vec!["a/"; 65]})),
         ("prefixes", json!({"scopes": ["read"], "prefixes": ["a/"]})),
         ("write_prefixes", json!({"scopes": ["projections:write", "metrics"], "write_prefixes": ["a/"]})),

@@ -126,7 +126,7 @@ async fn the_keys_outlast_every_failure_of_the_issuer_which_status_and_metrics_s
         assert_eq!(node.status(&lasting(&key)).await, 200, "{failure:?}");
         // It may be a new key, which another node knows.
         assert_eq!(node.status(&lasting(&Key::new("two"))).await, 503, "{failure:?}");
-        assert!(issuers.trouble().unwrap().contains(ISSUER));
+        assert_eq!(issuers.trouble().unwrap(), "cannot fetch the keys of an issuer: see the log");
     }
     let mut metrics = String::new();
     issuers.render_metrics(&mut metrics);

@@ -126,3 +126,40 @@ fn a_wrong_setting_is_refused_by_its_name() {
     let starred = parse(&format!("{HEAD}{}", rule("{ sub = 'repo:acme/*' }", ""))).unwrap();
     assert!(starred[0].warnings().next().unwrap().contains("no wildcard"));
 }
+
+#[test]
+fn a_rule_for_an_issuer_that_anyone_can_use_must_name_an_owner() {
+    const GITHUB: &str = "https://token.actions.githubusercontent.com";
+    let with = |url: &str, claims: &str, more: &str| {
+        let rules = rule("{ sub = 'repo:acme/web:pull_request' }", "") + &rule(&format!("{{ {claims} }}"), more);
+        parse(&format!("url = '{url}'\nkeys_url = 'https://id.example/keys'\naudience = 'a'\n{rules}"))
+    };
+    for (url, claims) in [
+        (GITHUB, "ref = 'refs/heads/main', environment = 'production'"),
+        (GITHUB, "actor = 'ann'"),
+        (GITHUB, "job_workflow_ref = 'acme/ci/.github/workflows/a.yml@refs/heads/main'"),
+        (GITHUB, "sub = 'environment:repo'"),
+        (GITHUB, "sub = 'repo:*'"),
+        (GITHUB, "repository = '*/*'"),
+        (GITHUB, "repository_owner = ''"),
+        ("https://Token.Actions.GitHubUserContent.com.:443/", "ref = 'refs/heads/main'"),
+        ("https://gitlab.com/", "ref = 'main', ref_protected = true"),
+        ("accounts.google.com", "email_verified = true"),
+        ("https://agent.buildkite.com", "pipeline_slug = 'web'"),
+        ("https://app.terraform.io", "terraform_workspace_name = 'web'"),
+    ] {
+        let error = with(url, claims, "").unwrap_err();
+        assert!(error.contains("rule 2: claims: anyone can get a token"), "{url} {claims}: {error}");
+        assert!(with(url, claims, "allow_anyone = true").is_ok());
+    }
+    for (url, claims) in [
+        (GITHUB, "repository_id = 123456, ref = 'refs/heads/main'"),
+        (GITHUB, "sub = 'environment:production:repository_owner:acme'"),
+        ("https://token.actions.githubusercontent.com/acme", "ref = 'refs/heads/main'"),
+        ("https://gitlab.com", "namespace_path = 'acme'"),
+        ("https://gitlab.acme.example", "ref = 'main'"),
+        ("https://accounts.google.com", "hd = 'acme.example'"),
+    ] {
+        assert!(with(url, claims, "").is_ok(), "{url} {claims}");
+    }
+}
