@@ -47,6 +47,8 @@ class Client:
         self.directives = []
         self.write("acknowledged", "")
         self.use_token("smugglr.token")
+        # The token of the manual has no access to the ledger.
+        site["tokyo"].shell("plimsoll tokens create ledger --tenant acme --scope read,write > ledger.token")
         for name in THREE:
             self.write(f"{name}.curl", f"url http://{name}.example:7171/projections/transitions\n")
         self.process = site["laptop"].start("chroot", site["laptop"].root, "sh", "-euc", CLIENT)
@@ -64,13 +66,16 @@ class Client:
     def ask(self, name, command):
         return self.site[name].shell(f"plimsoll --token-file /run/homes/laptop/token {command}")
 
+    def ask_ledger(self, name, command):
+        return self.site[name].shell(f"plimsoll --token-file /run/homes/tokyo/ledger.token {command}")
+
     def acknowledged(self):
         return set((self.home / "acknowledged").read_text().split())
 
     def still_writes(self, name="tokyo"):
         wanted = len(self.acknowledged()) + 2
         self.directives.append(f"step-{len(self.directives)}")
-        self.ask(name, f"directives put {self.directives[-1]} - <<< text")
+        self.ask_ledger(name, f"directives put {self.directives[-1]} - <<< text")
         until("posts are acknowledged", lambda: self.process.poll() or len(self.acknowledged()) >= wanted)
         assert self.process.poll() is None, "a post was refused"
 
@@ -80,7 +85,8 @@ class Client:
 
     def has_lost_nothing(self, name):
         def has_all():
-            listed = self.ask(name, "--output json list --all") + self.ask(name, "--output json directives list")
+            listed = self.ask(name, "--output json list --all")
+            listed += self.ask_ledger(name, "--output json directives list")
             return {"spec-0", "spec-1", *self.acknowledged(), *self.directives} <= set(listed.split('"'))
 
         until(f"{name} has all acknowledged writes", has_all)
@@ -306,7 +312,7 @@ def test_a_cluster_goes_from_installation_to_restore_and_loses_no_write(site, de
     until_sound(site, FOUR)
     on_each(FOUR, client.has_lost_nothing)
     assert is_old_token_refused(site)
-    client.ask("lima", "directives put restored - <<< text")
+    client.ask_ledger("lima", "directives put restored - <<< text")
 
 
 def test_the_binary_alone_forms_a_cluster_rotates_its_key_and_restores_it(site):

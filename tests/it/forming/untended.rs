@@ -75,10 +75,10 @@ fn a_node_that_has_removed_the_majority_is_reunited_with_it_and_no_write_is_lost
     tokyo.start();
     tokyo.until_ready_for_posts();
     tokyo.post("of-the-minority");
-    let forgotten = tokyo.run(&format!("cluster forget {}", removed[0]));
-    assert_eq!(forgotten.code, 0, "{forgotten:?}");
-    assert_line(&forgotten.remarks, &["warning", "reaches only 1 of 3"]);
-    tokyo.succeeds(&format!("cluster forget {}", removed[1]));
+    for member in removed {
+        assert_line(&tokyo.fails(&format!("cluster forget {member}")), &["reaches only 1 of", "--yes"]);
+        tokyo.succeeds(&format!("cluster forget {member} --yes"));
+    }
 
     paris.start();
     lima.start();
@@ -127,9 +127,9 @@ fn routine_commands_keep_the_way_back_open_and_status_says_what_has_closed_it() 
 
     paris.start();
     tokyo.until_status_has(&["all equal"]);
-    run_with_token(&tokyo, "artifacts undo --prefix spec --dry-run");
+    run_with_token(&tokyo, "artifacts undo --prefix spec --literal-prefix --dry-run");
     assert_eq!(tokyo.status()["oldest_release"]["version"], "0.1.8");
-    run_with_token(&tokyo, "artifacts undo --prefix spec --yes");
+    run_with_token(&tokyo, "artifacts undo --prefix spec --literal-prefix --yes");
     tokyo.restart();
     for machine in [&tokyo, &paris] {
         machine.until_status_has(&["the oldest release that can read the data is 0.1.9, because of an undo, at 20"]);

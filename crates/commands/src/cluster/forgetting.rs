@@ -23,15 +23,15 @@ const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]
 pub(crate) struct ForgetArguments {
-    /// The id of the member, or its first digits, from `plimsoll status`. If the node reaches fewer than half of the members, the command
-    /// warns, and asks on a terminal.
+    /// The id of the member, or its first digits, from `plimsoll status`. Unless the node reaches most members, the command asks
+    /// first, because the node could be the one that is cut off.
     #[arg(value_name = "NODE", required_unless_present = "down_for", conflicts_with = "down_for")]
     node_id: Option<String>,
     /// Remove all members that have been down for at least this long, such as 30m, 12h or 7d. The command lists them and asks first. It
     /// refuses unless the node reaches most members, because the node could be the one that is cut off.
     #[arg(long, value_name = "TIME", value_parser = lifetime_in_seconds)]
     down_for: Option<u64>,
-    /// Do not ask before removing them.
+    /// Do not ask before removing them. Without a terminal, the command refuses where it would ask.
     #[arg(long)]
     yes: bool,
 }
@@ -39,7 +39,9 @@ pub(crate) struct ForgetArguments {
 pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &mut Printer) -> Result<(), Failure> {
     if let Some(wanted) = &arguments.node_id {
         let node_id = complete_id(client, wanted).await?;
-        warn_if_cut_off(client, &node_id, arguments.yes, printer).await?;
+        if !arguments.yes {
+            confirm_if_cut_off(client, &node_id, printer).await?;
+        }
         return forget(client, &[node_id], printer).await;
     }
     let down_for = Duration::from_secs(arguments.down_for.expect("clap requires it without a node"));
@@ -59,20 +61,25 @@ pub(crate) async fn run(client: &Client, arguments: &ForgetArguments, printer: &
     forget(client, &Vec::from_iter(dead.into_iter().map(|member| member.node_id)), printer).await
 }
 
-/// Scripts remove dead members at the last survivor too, so without a terminal this only warns.
-async fn warn_if_cut_off(client: &Client, node_id: &str, is_sure: bool, printer: &mut Printer) -> Result<(), Failure> {
+async fn confirm_if_cut_off(client: &Client, node_id: &str, printer: &mut Printer) -> Result<(), Failure> {
     // The removal reports its own errors.
     if node_id.len() != ID_DIGITS {
         return Ok(());
     }
-    let Ok(status) = client.cluster().await else { return Ok(()) };
+    let status = client.cluster_probed().await.map_err(Failure::request("list the members"))?;
     let is_present = |member: &ClusterMember| member.node_id == node_id && member.state() != MemberState::Gone;
     let reach = Reach::of(&status.members);
-    if !status.members.iter().any(is_present) || reach.reached * 2 >= reach.size {
+    if !status.members.iter().any(is_present) || reach.is_majority() {
         return Ok(());
     }
-    printer.remark(format!("warning: {reach}. If the member is still running, removing it here splits the cluster"));
-    if is_sure || !can_ask(printer) || is_confirmed("Are you sure that the member is lost for good?", printer)? {
+    let danger = format!("{reach}. If the member is still running, removing it here splits the cluster");
+    if !can_ask(printer) {
+        return Err(Failure::Refused {
+            detail: format!("{danger}. Ask another node, or add --yes if the member is lost for good"),
+        });
+    }
+    printer.remark(danger);
+    if is_confirmed("Are you sure that the member is lost for good?", printer)? {
         return Ok(());
     }
     Err(Failure::Refused { detail: "no member was removed".to_owned() })
@@ -89,6 +96,10 @@ impl Reach {
         let others = || others.iter().filter(|member| member.state() != MemberState::Gone);
         let reached = others().filter(|member| member.connected && member.silent_ms.is_none());
         Self { reached: reached.count() + 1, size: others().count() + 1 }
+    }
+
+    const fn is_majority(&self) -> bool {
+        self.reached * 2 > self.size
     }
 }
 
@@ -109,10 +120,9 @@ async fn forget(client: &Client, node_ids: &[String], printer: &mut Printer) -> 
     }
     printer.flush()?;
     if !matches!(timeout(VOTE_MOVE_TIME_MAX, until_votes_have_moved(client, node_ids)).await, Ok(Ok(()))) {
-        printer.remark(
-            "warning: a removed member may still have a vote in the ledger. Do not stop another voter until `plimsoll ledger status` \
-             no longer lists it",
-        );
+        let detail = "a removed member may still have a vote in the ledger. Do not stop another voter until `plimsoll ledger status` no \
+                      longer lists it";
+        return Err(Failure::Passing { detail: detail.to_owned() });
     }
     Ok(())
 }
@@ -139,7 +149,7 @@ async fn look_for_dead(client: &Client, down_for: Duration) -> Result<Vec<Cluste
 
 fn dead_members(mut others: Vec<ClusterMember>, down_for: Duration) -> Result<Vec<ClusterMember>, Failure> {
     let reach = Reach::of(&others);
-    if reach.reached * 2 <= reach.size {
+    if !reach.is_majority() {
         return Err(Failure::Refused { detail: format!("{reach}. Check the network, or ask another node") });
     }
     others.retain(|member| downtime(member) >= Some(down_for));

@@ -56,6 +56,8 @@ fn an_empty_or_contradictory_selection_is_refused() {
         ("redo", "select the writes to redo"),
         ("erase --field title", "select the writes to erase"),
         ("undo --prefix ''", "--prefix"),
+        ("undo --prefix sp", "--literal-prefix"),
+        ("erase --prefix spec --field title", "--literal-prefix"),
         ("undo --author '' --since 1h", "--author"),
         ("undo --since 1h --until 2h", "is later than --until"),
         ("undo --since 14:00", "such as"),
@@ -68,6 +70,16 @@ fn an_empty_or_contradictory_selection_is_refused() {
         assert!(refused.code == 2 && refused.remarks.contains(message), "{options}: {refused:?}");
     }
     assert_eq!(store.get("spec"), before);
+}
+
+#[test]
+fn the_redo_of_a_literal_prefix_is_literal_too() {
+    let store = Store::start(&[]);
+    store.post("ann", "spec", "t-1", status("draft"));
+    let undone = store.in_words("artifacts undo --prefix sp --literal-prefix --yes");
+    assert_eq!((undone.code, &*undone.answers), (0, "Undid 1 write.\n"));
+    store.follow_advice(&undone.remarks);
+    assert_eq!(store.get("spec")["status"], "draft");
 }
 
 #[test]

@@ -21,6 +21,9 @@ use crate::printer::{Printer, counted, shell_option};
 pub(crate) struct RepairArguments {
     #[command(flatten)]
     selection: Selection,
+    /// Accept a --prefix that does not end with a separator such as /. The prefix web also selects web-payroll/.
+    #[arg(long, requires = "prefix")]
+    literal_prefix: bool,
     /// Do not ask. This is required without a terminal.
     #[arg(long)]
     yes: bool,
@@ -81,6 +84,14 @@ pub(super) async fn repair(
     if selection.is_empty() && !action.has_text() {
         let options = "--author, --since, --until, --prefix, --artifact or --transition";
         return Err(Failure::Config { detail: format!("select the writes to {} with {options}", action.verb()) });
+    }
+    if let Some(prefix) = selection.open_prefix().filter(|_| !arguments.literal_prefix) {
+        return Err(Failure::Config {
+            detail: format!(
+                "--prefix {prefix:?} does not end with a separator, so it also selects \"{prefix}-other/\". Write \"{prefix}/\", \
+                 use --artifact for one artifact, or add --literal-prefix"
+            ),
+        });
     }
     let tried = format!("{} the writes", action.verb());
     let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(|error| failure(&tried, error))?;
@@ -154,6 +165,7 @@ impl Action<'_> {
     /// A command to copy into a shell.
     pub(super) fn command(&self, selection: &Selection) -> String {
         let mut options = selection.to_options();
+        options.extend(selection.open_prefix().map(|_| "--literal-prefix".to_owned()));
         if let Self::Erase { arguments, .. } = self {
             options.extend(arguments.field.iter().map(|field| shell_option("field", &field.to_string())));
             options.extend(

@@ -4,6 +4,7 @@ use clap::Args;
 use plimsoll_client::UnixNanos;
 use plimsoll_client::wire::http::v1::WriteSelection;
 use plimsoll_domain::id::{ArtifactId, Author, TransitionId};
+use plimsoll_domain::prefixes::ends_with_separator;
 
 use crate::failure::Failure;
 use crate::printer::shell_option;
@@ -56,6 +57,11 @@ impl Selection {
 
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// The prefix, if it also selects longer names: `web` does so with `web-payroll/`.
+    pub(super) fn open_prefix(&self) -> Option<&str> {
+        self.prefix.as_ref().map(ArtifactId::as_str).filter(|prefix| !ends_with_separator(prefix))
     }
 
     pub(super) fn check_times(&self) -> Result<(), Failure> {
