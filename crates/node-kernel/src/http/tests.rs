@@ -160,7 +160,7 @@ async fn cors_allows_only_the_configured_origins() {
     }
     let answer = ask_of(&api, "GET", "/nowhere", &preflight[..1]).await;
     let exposed = "accept-ranges,allow,content-disposition,content-range,etag,idempotency-key,location,preference-applied,\
-                   plimsoll-freshness,plimsoll-regions-degraded,plimsoll-regions-missing,plimsoll-staleness-ms,repr-digest,retry-after,upload-length,upload-offset,\
+                   plimsoll-copies,plimsoll-freshness,plimsoll-regions-degraded,plimsoll-regions-missing,plimsoll-staleness-ms,repr-digest,retry-after,upload-length,upload-offset,\
                    www-authenticate,plimsoll-node,x-request-id";
     assert_eq!(answer.header("access-control-expose-headers"), exposed);
     for path in ["/panic", &format!("/healthz?{}", "x".repeat(9_000))] {
