@@ -91,9 +91,8 @@ fn other_events_do_not_stand_for_those_of_the_backup() {
         succeeds(&back_up(&node, destination));
         is_refused(&back_up(&stale, destination));
         is_refused(&back_up(&unrelated, destination));
+        is_refused(&back_up(&copy, destination));
     }
-    is_refused(&back_up(&copy, &late));
-    succeeds(&back_up(&copy, &backups));
     succeeds(&back_up(&copy, &early));
 }
 
@@ -130,7 +129,7 @@ fn the_backup_before_a_damaged_one_counts() {
 }
 
 #[test]
-fn a_restored_cluster_may_follow_newer_backups_in_a_folder_but_an_unrelated_one_may_not() {
+fn a_cluster_that_was_restored_from_an_older_backup_does_not_displace_the_newer_ones() {
     let folder = tempfile::tempdir().unwrap();
     let [node, unrelated] = ["data", "unrelated"].map(|name| Start::on(&folder.path().join(name)).start().unwrap());
     let [backups, early, late] = ["backups", "early.tar", "late.tar"].map(|name| folder.path().join(name));
@@ -146,9 +145,10 @@ fn a_restored_cluster_may_follow_newer_backups_in_a_folder_but_an_unrelated_one_
         is_refused(&back_up(&unrelated, destination));
     }
     let copy = restored(&early, &folder.path().join("copy"), &[]);
-    succeeds(&back_up(&copy, &backups));
     succeeds(&back_up(&copy, &early));
     is_refused(&back_up(&copy, &late));
+    is_refused(&back_up(&copy, &backups));
+    succeeds(&operate(&copy.url, &["backup", text(&backups), "--accept-missing-writes"]));
 
     let removal = operate(&copy.url, &["backup", text(&backups), "--remove-older"]);
     assert!(removal.code == 1 && removal.remarks.contains("are of another cluster"), "{removal:?}");

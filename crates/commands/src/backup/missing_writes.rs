@@ -13,7 +13,6 @@ use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
 use plimsoll_client::wire::record::ledger::RecordedEvent;
 use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_client::{Client, Digest, UnixNanos};
-use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::{Amendments, FactKey, IdScope};
 use plimsoll_domain::tokens::TokenSet;
 use tokio::time::sleep;
@@ -37,7 +36,7 @@ pub(super) async fn refuse(
     let is_own = |saved: &&Manifest| saved.point.origin() == point.origin();
     let has_own = earlier.manifests().iter().any(|saved| is_own(&saved));
     for saved in earlier.manifests().iter().filter(|saved| !has_own || is_own(saved)) {
-        let mut search = Search::new(earlier.repository(), saved, point, destination);
+        let mut search = Search::new(earlier.repository(), saved, point);
         let missing = search.until_caught_up(client, point.clone()).await?;
         if missing != Missing::default() {
             return Err(search.refusal(missing, point, destination));
@@ -58,54 +57,37 @@ struct Missing {
     tokens: usize,
 }
 
-/// Whose backup the node is compared with.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Previous {
-    OwnCluster,
-    /// In a folder or a bucket, where the backups of other clusters are never removed.
-    OtherClusterKept,
-    /// In a file.
-    OtherClusterReplaced,
-}
-
 /// The search for the writes of one backup at one node.
 struct Search<'a> {
     repository: &'a Repository,
     saved: &'a Manifest,
-    previous: Previous,
+    /// Whether the backup is of the node's own cluster.
+    is_own: bool,
     /// The objects of `saved` with facts that were not found yet.
     unsettled: BTreeSet<&'a String>,
     received: Received,
     /// How far the node's facts were read.
     cursor: u64,
-    /// Whether the node has data from the backup's cluster, as it does after a restore.
-    is_related: bool,
     has_met_damage: bool,
 }
 
 impl<'a> Search<'a> {
-    fn new(repository: &'a Repository, saved: &'a Manifest, point: &BackupPoint, destination: &Location) -> Self {
-        let previous = match destination {
-            _ if saved.point.origin() == point.origin() => Previous::OwnCluster,
-            Location::Folder(_) | Location::Bucket(_) => Previous::OtherClusterKept,
-            Location::Archive(_) => Previous::OtherClusterReplaced,
-        };
+    fn new(repository: &'a Repository, saved: &'a Manifest, point: &BackupPoint) -> Self {
         let has_same_facts = saved.point.facts_digest == point.facts_digest;
         Self {
             repository,
             saved,
-            previous,
+            is_own: saved.point.origin() == point.origin(),
             unsettled: saved.facts.iter().filter(|_| !has_same_facts).collect(),
             received: Received::default(),
             cursor: 0,
-            is_related: has_same_facts && point.facts > 0,
             has_met_damage: false,
         }
     }
 
     async fn until_caught_up(&mut self, client: &Client, mut point: BackupPoint) -> Result<Missing, Failure> {
         // Every node gets a second look, because a fact that changes while it is read moves beyond the point.
-        let may_catch_up = self.previous == Previous::OwnCluster && point.cluster_id.is_some();
+        let may_catch_up = self.is_own && point.cluster_id.is_some();
         let mut pauses = PAUSES_MS.into_iter().take(if may_catch_up { PAUSES_MS.len() } else { 1 });
         loop {
             let missing = Missing {
@@ -113,10 +95,6 @@ impl<'a> Search<'a> {
                 events: self.missing_events(client, &point).await?,
                 tokens: self.missing_tokens(client, &point).await?,
             };
-            // The operator has chosen an older backup for a restore, and the newer ones stay.
-            if self.previous == Previous::OtherClusterKept && self.is_related {
-                return Ok(Missing::default());
-            }
             match pauses.next() {
                 Some(pause) if missing != Missing::default() => sleep(Duration::from_millis(pause)).await,
                 _ => return Ok(missing),
@@ -132,7 +110,6 @@ impl<'a> Search<'a> {
             let object = self.repository.object(&digest(name)?).await;
             let Some(object) = self.unless_lost(object)? else { continue };
             for mut stored in facts_of(&object)? {
-                self.is_related |= self.received.stamped_by.contains(&stored.fact.first.node);
                 if self.may_have_moved(stored.fact.last.time) {
                     stored.fact.last.time = UnixNanos::default();
                 }
@@ -152,7 +129,6 @@ impl<'a> Search<'a> {
             let page =
                 client.backup_facts(point, self.cursor).await.map_err(Failure::request("read the transitions"))?;
             let is_saved = self.unsettled.remove(&Digest::of(&page.records).to_string());
-            self.is_related |= is_saved;
             for stored in facts_of(&page.records)? {
                 // This saves memory. A fact that has changed stays, because another object may have its earlier version.
                 if !is_saved || may_have_changed(&stored) {
@@ -166,8 +142,7 @@ impl<'a> Search<'a> {
 
     /// A restore moves the times that were ahead of the backup's clock back, so those cannot be compared.
     fn may_have_moved(&self, time: UnixNanos) -> bool {
-        self.previous != Previous::OwnCluster
-            && UnixNanos::from_rfc3339(&self.saved.point.time).is_some_and(|saved_at| time > saved_at)
+        !self.is_own && UnixNanos::from_rfc3339(&self.saved.point.time).is_some_and(|saved_at| time > saved_at)
     }
 
     /// The least number. A tenant's events form a log, so a node with the backup's last event has the earlier ones too.
@@ -178,11 +153,6 @@ impl<'a> Search<'a> {
                 missing += saved.events;
                 continue;
             };
-            if self.previous == Previous::OtherClusterKept
-                && let Some(first) = self.saved_events(objects.events.first()).await?.first()
-            {
-                self.is_related |= self.has_event(client, point, running, first).await?;
-            }
             if running.events < saved.events {
                 missing += saved.events - running.events;
             } else if running.events_digest != saved.events_digest
@@ -220,7 +190,6 @@ impl<'a> Search<'a> {
         let saved = tokens::of_backup(self.repository, &self.saved.tokens).await;
         let saved = self.unless_lost(saved)?.unwrap_or_default();
         let running = if saved.is_empty() { TokenSet::default() } else { tokens::of_node(client, point).await? };
-        self.is_related |= saved.after(None).any(|entry| running.get(entry.id).is_some());
         Ok(saved.after(None).filter(|entry| running.lacks(entry)).count())
     }
 
@@ -240,7 +209,7 @@ impl<'a> Search<'a> {
         point: &BackupPoint,
         destination: &Location,
     ) -> Failure {
-        let (whose, advice) = if self.previous == Previous::OwnCluster {
+        let (whose, advice) = if self.is_own {
             ("a backup of this cluster", "Back up a node that has caught up")
         } else {
             ("the backup of another cluster", "If the node has lost its data, restore that backup")
@@ -263,7 +232,6 @@ struct Received {
     deleted_at: BTreeMap<FactKey, UnixNanos>,
     /// Of the few transitions that have any.
     amendments: BTreeMap<FactKey, Amendments>,
-    stamped_by: BTreeSet<NodeId>,
 }
 
 impl Received {
@@ -275,7 +243,6 @@ impl Received {
         } else if !fact.amendments.is_empty() {
             self.amendments.insert(key, fact.amendments.clone());
         }
-        self.stamped_by.insert(fact.first.node);
     }
 
     /// Whether the node has this version of a fact or a later one, or may have purged it.
@@ -312,6 +279,7 @@ fn may_have_changed(StoredFact { fact, .. }: &StoredFact) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use plimsoll_domain::id::NodeId;
     use plimsoll_domain::id::{ArtifactId, Author, TenantId};
     use plimsoll_domain::projection::{Body, Fact, Field, Repair, Signature, Transition};
     use plimsoll_domain::timestamp::Timestamp;
