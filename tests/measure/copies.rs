@@ -29,10 +29,11 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     table.at_most("one post: the ratio", TIME_RATIO_MAX, ratio, "");
     let ratio = compare(table, "posts/s on 64 connections", "post --connections 64", |found| found.per_second)?;
     table.at_least("posts/s: the ratio", RATE_RATIO_MIN, ratio, "");
+    // A node that stopped waiting under load would meet both limits.
+    table.at_most("posts that were acknowledged with one copy by default", 0.0, answered_alone(&cluster)?, "");
     let ratio = compare(table, "lines/s in batches", "batch --connections 6", |found| found.per_second)?;
     table.row("lines/s: the ratio", digits(ratio));
-    // A node that stopped waiting under load would meet both limits.
-    table.row("writes that were acknowledged with one copy by default", answered_alone(&cluster)?);
+    table.row("the same count after the batches", digits(answered_alone(&cluster)?));
     Ok(())
 }
 
@@ -45,9 +46,9 @@ fn bench(cluster: &Cluster, load: &str, ack: &str) -> Found {
     Found::in_report(&run.json(), arguments[2])
 }
 
-fn answered_alone(cluster: &Cluster) -> Result<String, String> {
+fn answered_alone(cluster: &Cluster) -> Result<f64, String> {
     let client = cluster.client(1, BOUND);
     let metrics = cluster.network.as_client(|| client.get("/metrics")).map_err(|error| error.to_string())?.text;
     let count = metrics.lines().find_map(|line| line.strip_prefix("plimsoll_writes_answered_alone_total "));
-    count.map(str::to_owned).ok_or_else(|| "the node does not count them".to_owned())
+    count.and_then(|count| count.parse().ok()).ok_or_else(|| "the node does not count them".to_owned())
 }

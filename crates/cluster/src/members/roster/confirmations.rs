@@ -12,6 +12,9 @@ use tokio::time::Instant;
 /// A confirmation that takes longer is slow. Disks and links within a region take a few milliseconds.
 pub(crate) const PROMPT_TIME_MAX: Duration = Duration::from_millis(100);
 
+/// A confirmation is not slow if it is late by this much for each fact that the member had to store, as during an import.
+const TIME_PER_FACT: Duration = Duration::from_micros(250);
+
 /// A member is slow after this many slow confirmations in a row. One stalled sync must not cost the next write its second copy.
 const SLOW_IN_A_ROW_MAX: u32 = 3;
 
@@ -32,12 +35,20 @@ pub(crate) struct Confirmations {
     sent_up_to: u64,
     /// Oldest first.
     gaps: VecDeque<Gap>,
-    /// The end of the page that is being timed, and when it was sent. With one page at a time, a single stall is one slow confirmation.
-    timed: Option<(u64, Instant)>,
+    /// With one page at a time, a single stall is one slow confirmation.
+    timed: Option<TimedPage>,
     slow_in_a_row: u32,
     slow_until: Option<Instant>,
     is_caught_up: bool,
     paused_until: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct TimedPage {
+    up_to: u64,
+    sent: Instant,
+    /// How many facts before its last one the member had still to confirm.
+    facts_before: u32,
 }
 
 /// A part of the feed that lacks a write, because a later fact has replaced it in the log.
@@ -80,7 +91,8 @@ impl Confirmations {
     pub(crate) fn record_page(&mut self, up_to: u64, end: u64, now: Instant) {
         self.sent_up_to = up_to;
         if up_to >= end {
-            self.timed.get_or_insert((up_to, now));
+            let facts_before = u32::try_from(up_to.saturating_sub(self.up_to + 1)).unwrap_or(u32::MAX);
+            self.timed.get_or_insert(TimedPage { up_to, sent: now, facts_before });
         }
         if planted::has(Bug::CopyCountedWhenSent) {
             self.up_to = up_to;
@@ -93,18 +105,15 @@ impl Confirmations {
         let complete = self.gaps.iter().map(|gap| gap.after).fold(sequence, u64::min);
         self.up_to = self.up_to.max(complete);
         self.is_caught_up |= sequence >= self.sent_up_to.max(own_facts_up_to);
-        match self.timed.take_if(|(up_to, _)| *up_to <= sequence) {
-            Some((_, sent)) if now - sent <= PROMPT_TIME_MAX => {
-                self.slow_in_a_row = 0;
-                self.slow_until = None;
-                self.is_caught_up = true;
-            }
-            Some(_) => {
-                self.slow_in_a_row = self.slow_in_a_row.saturating_add(1);
-                self.slow_until = (self.slow_in_a_row >= SLOW_IN_A_ROW_MAX).then_some(now + SLOW_FOR);
-            }
-            None => {}
+        let Some(page) = self.timed.take_if(|page| page.up_to <= sequence) else { return };
+        let time = now - page.sent;
+        if time <= PROMPT_TIME_MAX {
+            self.slow_in_a_row = 0;
+            self.is_caught_up = true;
+        } else if time > PROMPT_TIME_MAX + TIME_PER_FACT * page.facts_before {
+            self.slow_in_a_row = self.slow_in_a_row.saturating_add(1);
         }
+        self.slow_until = (self.slow_in_a_row >= SLOW_IN_A_ROW_MAX).then_some(now + SLOW_FOR);
     }
 
     /// Records that the wait of a write has timed out. The member is waited for again after the pause, if it has caught up by then.
@@ -154,6 +163,15 @@ mod tests {
         let later = now + SLOW + SLOW_FOR;
         assert!(member.is_prompt(later));
         assert!(!confirm(&mut member, 4, later, SLOW), "one slow confirmation shows that it has not recovered");
+    }
+
+    #[test]
+    fn large_pages_make_a_member_neither_slow_nor_prompt_again() {
+        let now = Instant::now();
+        let mut member = caught_up(now);
+        assert!((1..=5).all(|page| confirm(&mut member, page * 2_000, now, SLOW * 3)));
+        assert!(!(10_001..=10_003).all(|sequence| confirm(&mut member, sequence, now, SLOW)));
+        assert!(!confirm(&mut member, 12_000, now, SLOW * 3));
     }
 
     #[test]
