@@ -74,6 +74,22 @@ fn a_report_does_not_displace_another_service_unless_it_says_so() {
 }
 
 #[test]
+fn images_are_told_apart_by_their_folders_but_not_by_their_registries() {
+    let team = Team::start(1);
+    let commit = team.push("One");
+    team.find(&commit);
+    for (what, code) in [
+        ("one.example/payments/api:1.0", 0),
+        ("one.example/search/api:2.0", 5),
+        (&commit, 5),
+        ("other.example:5000/mirror/payments/api:1.1", 0),
+        ("payments/api:1.2", 0),
+    ] {
+        assert_eq!(team.run(&["deployed", what, "--to", "eu"]).code, code, "{what}");
+    }
+}
+
+#[test]
 fn a_wrong_report_names_its_field() {
     let team = Team::start(1);
     let open = json!({"name": "site", "producer": "ci", "subject": "acme/web@4f1c2e9", "retention_class": "transient"});

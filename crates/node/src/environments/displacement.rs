@@ -27,6 +27,14 @@ pub(super) struct Build<'a> {
     pub(super) is_package: bool,
 }
 
+impl<'a> Build<'a> {
+    /// The subject of a package is free text, such as `build:17`.
+    fn image(self) -> Option<ImageRef<'a>> {
+        let text = self.subject.as_str();
+        ImageRef::parse(text).filter(|_| !self.is_package && text.contains(':'))
+    }
+}
+
 pub(super) struct Services<'a> {
     pub(super) repositories: &'a Repositories,
     pub(super) tenant: &'a TenantId,
@@ -48,17 +56,18 @@ impl Services<'_> {
             (Service::Repository(old), Service::Image(new)) => {
                 self.configured.is_some() || is_same_name(old.as_str(), new)
             }
-            (Service::Image(old), Service::Image(new)) => self.configured.is_some() || is_same_name(old, new),
-            // An image may have any name, and the report shows only now what it is built from.
-            (Service::Image(_), Service::Repository(_)) => true,
+            (Service::Image(old), Service::Image(new)) => self.configured.is_some() || is_same_image(old, new),
+            (Service::Image(old), Service::Repository(new)) => {
+                let is_linked_now = reported.image().is_some_and(|image| is_same_image(old, image.name));
+                self.configured.is_some() || is_same_name(old, new.as_str()) || is_linked_now
+            }
         };
         (!is_allowed).then_some([old, new])
     }
 
-    fn of(&self, Build { subject, is_package }: Build<'_>) -> Option<Service> {
+    fn of(&self, build: Build<'_>) -> Option<Service> {
+        let (subject, image) = (build.subject, build.image());
         let text = subject.as_str();
-        // The subject of a package is free text, such as `build:17`.
-        let image = ImageRef::parse(text).filter(|_| !is_package && text.contains(':'));
         let named = match CommitRef::at_end_of(text) {
             Some(commit) => commit.named().cloned(),
             None => TagRef::parse(text).filter(|_| image.is_none()).map(|tag| tag.repository),
@@ -78,6 +87,14 @@ impl Services<'_> {
     fn full_name(&self, name: &RepositoryName) -> RepositoryName {
         self.followed(name).and_then(|followed| followed.name.as_ref()).unwrap_or(name).clone()
     }
+}
+
+/// One name may lack folders of the other, because a registry or its mirror puts its own in front.
+fn is_same_image(one: &str, other: &str) -> bool {
+    let is_folder = |part: &&str| !part.contains(['.', ':']);
+    let [one, other] = [one, other].map(|name| name.rsplit_once('/').unwrap_or(("", name)));
+    let [of_one, of_other] = [one.0, other.0].map(|path| path.rsplit_terminator('/').take_while(is_folder));
+    one.1 == other.1 && of_one.zip(of_other).all(|(one, other)| one == other)
 }
 
 fn has(followed: &Followed, subject: &Subject) -> bool {
