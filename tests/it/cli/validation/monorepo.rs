@@ -73,6 +73,19 @@ fn a_project_is_not_green_while_a_passed_build_is_analyzed() {
 }
 
 #[test]
+fn a_worker_that_stops_during_the_analysis_of_a_passed_build_returns_the_attempt() {
+    let shop = Project::start("");
+    let commit = shop.push("Begin", "true");
+    let analyze = r#"touch "$SHARED/began"; sleep 60"#;
+    let mut worker = Background::start(shop.command(&["worker", QUEUE, "--analyze", analyze, "--", "./ci/test.sh"]));
+    until("the analysis runs", || shop.path("began").exists());
+    worker.signal("TERM");
+    worker.wait();
+    shop.run(&["worker", QUEUE, "--once", "--analyze", &WRITE.replace("0.5", "0"), "--", "./ci/test.sh"]);
+    assert_eq!(wait_code(&shop, &commit, "search"), 0);
+}
+
+#[test]
 fn a_stale_or_broken_file_gives_no_verdicts_and_why_names_the_cause() {
     let shop = Project::start("");
     shop.push("Begin", &WRITE.replace("search", "checkout"));

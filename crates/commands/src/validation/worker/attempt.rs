@@ -63,11 +63,13 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         let Assignment { queue, request, attempt, head, .. } = self.assignment;
         let name = format!("{} (request {request}, attempt {attempt})", short(head));
         self.worker.printer.remark(format!("plimsoll: building {name}"));
-        let ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
+        let mut ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
         let mut results =
             self.has_exited_by_itself.then(|| ProjectResults::of_build(self.worker, self.assignment, self.secret));
         if let Some(results) = results.take_if(|_| ending.outcome == AttemptOutcome::Succeeded) {
-            self.heartbeat.during(results.complete_before_success(self.worker, self.deadline)).await;
+            if !self.heartbeat.during(results.complete_before_success(self.worker, self.deadline)).await {
+                ending = Ending::returned();
+            }
         } else if let Some(results) = &mut results {
             self.heartbeat.during(results.send_early()).await;
         }

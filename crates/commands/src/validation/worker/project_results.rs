@@ -48,13 +48,18 @@ impl<'a> ProjectResults<'a> {
     }
 
     /// Does the rest before the outcome of a build that has passed. Until its results arrive, such a build counts as green for every
-    /// project. The attempt is still open, so the analysis has to end by its `deadline`.
-    pub(super) async fn complete_before_success(mut self, worker: &mut Worker<'_>, deadline: Instant) {
+    /// project. The attempt is still open, so the analysis has to end by its `deadline`. Returns `false` if the worker was stopped first.
+    pub(super) async fn complete_before_success(mut self, worker: &mut Worker<'_>, deadline: Instant) -> bool {
         // After a green build, there may be nothing to analyze.
         if let Some(script) = worker.arguments.analyze.as_ref().filter(|_| self.file.is_none()) {
-            self.file = self.analyze(worker, script, deadline).await.unwrap_or_else(|cause| Some(failed(&cause)));
+            self.file = match self.analyze(worker, script, deadline).await {
+                Ok(file) => file,
+                Err(_) if worker.shutdown.is_requested() => return false,
+                Err(cause) => Some(failed(&cause)),
+            };
         }
         self.record(worker).await;
+        true
     }
 
     /// Does the rest after any other outcome. A build that is repeated gets no analysis, because the verdict would have to wait for it.
