@@ -354,6 +354,7 @@ fn a_slip_in_a_list_of_tokens_creates_no_token() {
         ("acme:SECRET:read,write:alice", "token 2: begins with a scope"),
         ("acme:SECRET:read, admin:continuous-integration", "join scopes with +"),
         ("acme:SECRET:read,wirte:alice", "join scopes with +"),
+        ("acme:SECRET:read,wrte:deployment-pipeline", "join scopes with +"),
         ("acme:SECRET:read,write", "join scopes with +"),
         ("acme:SECRET:projections:read,projections:write", "join scopes with +"),
         ("acme:SECRET:projections:read,projection:write", "join scopes with +"),

@@ -30,7 +30,7 @@ fn continues_the_scopes(entry: &str) -> bool {
         [first] => is_scope(first),
         [first, name] => {
             let is_misspelt = || Scopes::from_bits(u16::MAX).names().iter().any(|scope| is_typo_of(first, scope));
-            is_scope(first) || name.len() < SECRET_BYTES_SAFE && (is_misspelt() || is_typo_of(first, "projections"))
+            is_scope(first) || !looks_random(name) && (is_misspelt() || is_typo_of(first, "projections"))
         }
         _ => false,
     }
