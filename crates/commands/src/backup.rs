@@ -171,9 +171,18 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
             }
             printer.remark(doubt);
         }
+        let of_backups = withdrawals.clone();
         let silent = comparison::print(&chosen, compare, &mut withdrawals, global, printer).await?;
         if *check {
-            chosen.check(&withdrawals, printer).await
+            // The nodes are usually stopped before the restore, so the check does not count on them.
+            chosen.check(&of_backups, printer).await?;
+            if chosen.count_withdrawn(&withdrawals).await? > chosen.count_withdrawn(&of_backups).await? {
+                printer.remark(
+                    "a compared node has erasures or revocations that no backup records. Back it up to this source before you stop it, \
+                     or the restore brings those values and tokens back",
+                );
+            }
+            Ok(())
         } else if let Some(url) = silent.first() {
             let detail = format!(
                 "the erasures and revocations of {url} cannot be read. To restore without them, remove it from --compare"

@@ -72,8 +72,15 @@ fn the_erasures_of_a_compared_node_are_applied() {
     let with_silent_node = format!("{},{NOWHERE}", leak.node.url);
     let refused = leak.restore_first("copy", &["--compare", &with_silent_node]);
     assert!(refused.code == 5 && refused.remarks.contains("remove it from --compare"), "{refused:?}");
-    succeeds(&leak.restore_first("copy", &["--check", "--compare", &with_silent_node]));
+    let check = || {
+        let checked = leak.restore_first("checked", &["--check", "--compare", &with_silent_node]);
+        succeeds(&checked);
+        ["no backup records", "leaves out values"].map(|words| checked.remarks.contains(words))
+    };
+    assert_eq!(check(), [true, false]);
     assert_eq!(leak.restored_title("copy", &["--compare", &leak.node.url]), "Search");
+    leak.back_up(&leak.node, &[]);
+    assert_eq!(check(), [false, true]);
 }
 
 #[test]

@@ -321,6 +321,12 @@ impl Backup {
         Ok(())
     }
 
+    /// How many values and tokens of this backup a restore would leave out.
+    pub(super) async fn count_withdrawn(&self, withdrawals: &Withdrawals) -> anyhow::Result<usize> {
+        let revoked = tokens::valid_where(&self.tokens().await?, system_time(), |id| withdrawals.revokes(id));
+        Ok(revoked.len() + self.count_erased_values(withdrawals).await?)
+    }
+
     async fn count_erased_values(&self, withdrawals: &Withdrawals) -> anyhow::Result<usize> {
         let mut erased = BTreeSet::new();
         if withdrawals.has_erasures() {

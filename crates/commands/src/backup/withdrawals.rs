@@ -22,6 +22,7 @@ pub(super) struct Revived {
     pub(super) tokens: bool,
 }
 
+#[derive(Clone)]
 pub(super) struct Withdrawals {
     /// The cluster of the backup that is restored.
     origin: String,
