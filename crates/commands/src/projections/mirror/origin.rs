@@ -168,7 +168,7 @@ fn refusal(database: &Database, statuses: &str) -> Failure {
     let file = database.file().display();
     let detail = format!(
         "{file} has {statuses}. Its rows were left alone. Check the token and the URL, or choose another file. To replace the rows with \
-         those of this source, run the command once with --replace-rows"
+         those of this source, keep a copy of the file, and run the command once with --replace-rows"
     );
     Failure::Refused { detail }
 }
