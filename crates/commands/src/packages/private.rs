@@ -12,8 +12,24 @@ use crate::failure::Failure;
 /// Everything in a folder with such a name is private.
 const FOLDERS: [&str; 8] = [".aws", ".env", ".envs", ".git", ".gnupg", ".hg", ".ssh", ".svn"];
 
-const FILES: [&str; 8] =
-    [".envrc", ".git-credentials", ".netrc", ".pgpass", ".pypirc", "id_ecdsa", "id_ed25519", "id_rsa"];
+/// The ends of the paths of private files.
+const FILES: [&str; 12] = [
+    ".docker/config.json",
+    ".envrc",
+    ".git-credentials",
+    ".kube/config",
+    ".netrc",
+    ".npmrc",
+    ".pgpass",
+    ".pypirc",
+    "id_dsa",
+    "id_ecdsa",
+    "id_ed25519",
+    "id_rsa",
+];
+
+/// A copy with such an ending is as private as its original.
+const COPY_ENDINGS: [&str; 6] = [".backup", ".bak", ".old", ".orig", ".save", "~"];
 
 /// With one of these words in its name, a `.env` file is a template.
 const TEMPLATE_WORDS: [&str; 7] = ["dist", "example", "sample", "schema", "template", "tmpl", "tpl"];
@@ -46,13 +62,17 @@ pub(super) fn private_part(path: &str) -> Option<&str> {
         }
         end += '/'.len_utf8();
     }
-    let name = path.rsplit('/').next()?.to_ascii_lowercase();
-    (FILES.contains(&name.as_str()) || is_environment(&name)).then_some(path)
+    let lower = format!("/{}", path.to_ascii_lowercase());
+    let original = COPY_ENDINGS.iter().find_map(|ending| lower.strip_suffix(ending)).unwrap_or(&lower);
+    let is_listed = FILES.iter().any(|file| original.strip_suffix(file).is_some_and(|folder| folder.ends_with('/')));
+    let name = original.rsplit('/').next()?;
+    (is_listed || name.ends_with(".tfstate") || is_environment(name)).then_some(path)
 }
 
-/// Such as `.env.production` or `production.env`.
+/// Such as `.env.production`, `production.env` or `.dev.vars`.
 fn is_environment(name: &str) -> bool {
-    let after = name.strip_prefix(".env").filter(|after| !after.starts_with(char::is_alphanumeric));
+    let after = name.strip_prefix(".env").or_else(|| name.strip_prefix(".dev.vars"));
+    let after = after.filter(|after| !after.starts_with(char::is_alphanumeric));
     let rest = after.or_else(|| name.strip_suffix(".env"));
     rest.is_some_and(|rest| !rest.split(['.', '-', '_']).any(|word| TEMPLATE_WORDS.contains(&word)))
 }
@@ -72,6 +92,18 @@ mod tests {
         }
         assert_eq!(private_part(".env/production"), Some(".env"));
         assert_eq!(private_part("größe/.git/objects/ab"), Some("größe/.git"));
+    }
+
+    #[test]
+    fn the_credentials_of_tools_and_copies_of_private_files_are_private() {
+        let of_tools = [".npmrc", ".docker/config.json", "home/.kube/config", "id_dsa", ".dev.vars", "terraform.tfstate"];
+        let copies = ["prod.env.bak", "terraform.tfstate.backup", "id_rsa.old", ".netrc~"];
+        for path in of_tools.into_iter().chain(copies) {
+            assert_eq!(private_part(path), Some(path));
+        }
+        for path in ["config.json", ".docker/Dockerfile", "my.kube/config", ".dev.vars.example", "app.env.js", "a.bak"] {
+            assert_eq!(private_part(path), None, "{path}");
+        }
     }
 
     #[test]
