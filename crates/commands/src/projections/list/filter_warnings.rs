@@ -7,15 +7,10 @@ use super::ListArguments;
 use crate::failure::Failure;
 use crate::printer::{Printer, shell_option};
 
-/// The words of the warnings about an operator, and about an item of a text that was not split. They have no suggestion.
-const MISTAKES: [&str; 2] = ["no comparisons", "not a list"];
-
 /// Refuses a filter that was meant otherwise, because a script would take its empty list for the truth. An attribute that no artifact has
 /// at present is no mistake.
 pub(super) fn refuse_mistakes(warnings: &[FilterWarning], arguments: &ListArguments) -> Result<(), Failure> {
-    let is_mistake = |warning: &&FilterWarning| {
-        !warning.suggestion.is_empty() || MISTAKES.iter().any(|words| warning.detail.contains(words))
-    };
+    let is_mistake = |warning: &&FilterWarning| warning.mistake || !warning.suggestion.is_empty();
     let mistakes = Vec::from_iter(warnings.iter().filter(is_mistake).map(text));
     if mistakes.is_empty() || arguments.literal {
         return Ok(());
@@ -34,7 +29,7 @@ pub(super) fn print(warnings: &[FilterWarning], printer: &mut Printer) -> Result
     Ok(())
 }
 
-fn text(FilterWarning { detail, suggestion }: &FilterWarning) -> String {
+fn text(FilterWarning { detail, suggestion, .. }: &FilterWarning) -> String {
     let options = Vec::from_iter(suggestion.iter().map(|parameter| option_for(parameter)));
     if options.is_empty() { detail.clone() } else { format!("{detail} Did you mean {}?", options.join(" ")) }
 }

@@ -50,7 +50,7 @@ fn in_words(Condition { test, text }: Condition<'_>) -> Markup {
 
 pub(super) fn warnings(warnings: &[FilterWarning]) -> Markup {
     html! {
-        @for FilterWarning { detail, suggestion } in warnings {
+        @for FilterWarning { detail, suggestion, .. } in warnings {
             p.notice.of-filter {
                 span.odd { (parts::icon("odd")) } " " bdi { (detail) }
                 @if !suggestion.is_empty() { " Did you mean " code { (suggestion.join("&")) } " in the address?" }

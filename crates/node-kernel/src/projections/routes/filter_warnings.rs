@@ -269,7 +269,7 @@ impl<'a> SuspectAttribute<'a> {
         } else {
             return None;
         }
-        Some(FilterWarning { detail, suggestion })
+        Some(FilterWarning { detail, suggestion, mistake: true })
     }
 
     fn about_name(&self, mut detail: String) -> FilterWarning {
@@ -286,8 +286,10 @@ impl<'a> SuspectAttribute<'a> {
             ));
         } else if name.ends_with(OPERATORS) || name.contains(WILDCARD) {
             detail += &format!(" {NO_OPERATORS}");
+        } else {
+            return FilterWarning { detail, suggestion, mistake: false };
         }
-        FilterWarning { detail, suggestion }
+        FilterWarning { detail, suggestion, mistake: true }
     }
 }
 
@@ -306,7 +308,7 @@ impl SuspectStatus<'_> {
         } else {
             detail += &format!(" {NO_OPERATORS}");
         }
-        FilterWarning { detail, suggestion }
+        FilterWarning { detail, suggestion, mistake: true }
     }
 }
 

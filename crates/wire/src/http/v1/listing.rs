@@ -74,6 +74,9 @@ pub struct FilterWarning {
     /// The parameters that were probably meant, each as `PARAMETER=VALUE`. It may be empty.
     #[schema(example = json!(["except_attribute=owner=ann"]))]
     pub suggestion: Vec<String>,
+    /// Whether the filter itself looks wrong. It is false if the filter only names an attribute that no artifact has at present.
+    #[serde(default)]
+    pub mistake: bool,
 }
 
 /// How many artifacts have which value of an attribute.

@@ -91,6 +91,8 @@ async fn a_filter_that_is_not_understood_gets_a_warning() {
             let warning = &read(&node, &format!("{route}{query}")).await["warnings"][0];
             assert!(warning["detail"].as_str().is_some_and(|text| text.contains(detail)), "{route}{query}: {warning}");
             assert_eq!(warning["suggestion"], suggestion, "{route}{query}");
+            let is_only_unused = ["except_attribute=onwer=ann", "prefix=e&attribute=owner=ann"].contains(&query);
+            assert_eq!(warning["mistake"], !is_only_unused, "{route}{query}");
         }
     }
     let sorted = read(&node, "/projections?order=-attribute:Owner").await;
