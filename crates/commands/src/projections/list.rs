@@ -67,7 +67,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let columns_max = if printer.is_terminal() { VALUE_COLUMNS_MAX } else { usize::MAX };
     let cells = |summary: &ProjectionSummary| row(summary, &arguments.show, columns_max);
     print_pages_with_columns(&arguments.pages, fetch, |page| (page.items, page.next), header, cells, printer).await?;
-    past::warn_if_unknown(&unknown.take(), printer)?;
+    past::check_known(&unknown.take(), arguments.allow_incomplete, printer)?;
     filter_warnings::print(&warnings.take(), printer)?;
     if let ([status], Format::Text) = (arguments.status.as_slice(), printer.format()) {
         printer.flush()?;
@@ -122,7 +122,7 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
     let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
     printer.answer(&groups, || Lines::of(&table(rows)))?;
-    past::warn_if_unknown(&groups.unknown.unwrap_or_default(), printer)?;
+    past::check_known(&groups.unknown.unwrap_or_default(), arguments.allow_incomplete, printer)?;
     filter_warnings::print(&groups.warnings, printer)?;
     // The counts come without staleness headers.
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
@@ -153,7 +153,7 @@ async fn count_by(
     if values.distinct > values.items.len() as u64 {
         printer.remark(format!("These are the {} most frequent of {} values.", values.items.len(), values.distinct));
     }
-    past::warn_if_unknown(&values.unknown.unwrap_or_default(), printer)?;
+    past::check_known(&values.unknown.unwrap_or_default(), arguments.allow_incomplete, printer)?;
     filter_warnings::print(&values.warnings, printer)?;
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }

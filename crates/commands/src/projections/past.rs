@@ -32,8 +32,8 @@ pub(super) fn add_unknown(all: &mut UnknownPast, page: Option<&UnknownPast>) {
     all.artifact_ids.truncate(NAMED_MAX);
 }
 
-/// Warns that a list of the past may lack artifacts.
-pub(super) fn warn_if_unknown(unknown: &UnknownPast, printer: &mut Printer) -> Result<(), Failure> {
+/// Names the artifacts that a list of the past may lack, and then fails, unless the user has allowed that.
+pub(super) fn check_known(unknown: &UnknownPast, allow_incomplete: bool, printer: &mut Printer) -> Result<(), Failure> {
     if unknown.count == 0 {
         return Ok(());
     }
@@ -48,5 +48,9 @@ pub(super) fn warn_if_unknown(unknown: &UnknownPast, printer: &mut Printer) -> R
         lines.extend((unnamed > 0).then(|| format!("  and {unnamed} more")));
         lines
     });
-    flushed
+    if allow_incomplete {
+        return flushed;
+    }
+    let detail = "the result may be incomplete. Narrow the --prefix, or accept it with --allow-incomplete".to_owned();
+    Err(Failure::Refused { detail })
 }

@@ -48,13 +48,15 @@ fn an_unknown_past_is_named_and_not_guessed() {
     }
     assert_eq!(store.run("artifacts delete a-purged z-purged").code, 0);
     until("they are purged", || store.logged("") == ["kept", "deleted", "deleted"]);
-    for options in ["", "--count", "--all --limit 1", "--sort since"] {
-        let list = store.in_words(&format!("list --as-of 2024-03-01 {options}"));
+    for options in ["", "--count", "--count-by owner", "--all --limit 1", "--sort since"] {
+        let failed = store.in_words(&format!("list --as-of 2024-03-01 {options}"));
+        assert!(failed.code == 5 && failed.remarks.contains("--allow-incomplete"), "{failed:?}");
+        let list = store.in_words(&format!("list --as-of 2024-03-01 --allow-incomplete {options}"));
         assert!(list.code == 0 && !list.answers.contains("purged"), "{list:?}");
         assert_has(&list.remarks, "leaves out 2 artifacts");
         assert_has(&list.remarks, ":\n  a-purged\n  z-purged\n");
     }
-    let list = store.run("list --as-of 2024-03-01 --all");
+    let list = store.run("list --as-of 2024-03-01 --all --allow-incomplete");
     assert_eq!(list.problem(), json!({"unknown": {"count": 2, "artifact_ids": ["a-purged", "z-purged"]}}));
     assert_eq!(store.run("get a-purged --as-of 2024-03-01").problem()["type"], "urn:plimsoll:problem:past-unknown");
     let undo = store.in_words("artifacts undo --artifact a-purged --deletions --yes").answers;

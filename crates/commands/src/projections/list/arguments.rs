@@ -58,7 +58,8 @@ pub(crate) struct ListArguments {
     #[arg(long, value_name = "NAME", value_parser = AttributeName::parse)]
     #[arg(conflicts_with_all = ["count", "show", "sort", "position", "limit", "page"])]
     pub(super) count_by: Option<AttributeName>,
-    /// Show the counts even if there are too many artifacts or values to count them all.
+    /// Accept counts of too many artifacts or values to count them all, and a result of --as-of that leaves out artifacts whose past is
+    /// unknown.
     #[arg(long)]
     pub(super) allow_incomplete: bool,
     /// Include all changes up to this feed position, which `watch` prints when it starts. This leaves no gap between the list and the feed.
