@@ -6,7 +6,10 @@
 use super::FileLog;
 
 /// The names of default branches, the likeliest first.
-const USUAL_NAMES: [&str; 4] = ["main", "master", "trunk", "develop"];
+const USUAL_NAMES: [&str; 2] = ["main", "master"];
+
+/// These often stand beside a default branch, which a clone of a single branch would not show.
+const RARER_NAMES: [&str; 2] = ["trunk", "develop"];
 
 /// What a CI system says about the job that is running.
 #[derive(Debug)]
@@ -64,9 +67,12 @@ impl FileLog {
         }
         let naming = ["--symbolic-full-name", "--verify", "--quiet", "--end-of-options", revision.unwrap_or("HEAD")];
         let named = branch_of(self.answer("rev-parse", &naming).await);
-        // In a bare repository, HEAD names the default branch.
-        if revision.is_some() || self.answer("rev-parse", &["--is-bare-repository"]).await.as_deref() == Some("true") {
+        if revision.is_some() {
             return Origin { url, branch: named.or(default), standing: Standing::Meant };
+        }
+        if self.answer("rev-parse", &["--is-bare-repository"]).await.as_deref() == Some("true") {
+            let standing = self.standing_in_bare(remote.as_deref(), named.as_deref()).await;
+            return Origin { url, branch: named.or(default), standing };
         }
         let (local, fetched) = (self.branches("refs/heads/").await, self.branches(&at_remote).await);
         let last_fetch = self.last_fetch().await;
@@ -92,6 +98,14 @@ impl FileLog {
             None => clone.here(default, &local).await,
         };
         Origin { url, branch: branch.or(named), standing }
+    }
+
+    /// In a bare repository, HEAD names the default branch, unless the remote names another one, as after `clone --bare --branch`.
+    async fn standing_in_bare(&self, remote: Option<&str>, named: Option<&str>) -> Standing {
+        let Some(remote) = remote else { return Standing::Meant };
+        let Some((default, _)) = self.head_at(remote).await else { return Standing::Meant };
+        let is_on = named == Some(&default) || self.is_on_line_of(&format!("refs/heads/{default}")).await == Some(true);
+        if is_on { Standing::Meant } else { Standing::Off(default) }
     }
 
     pub(super) async fn remote(&self) -> Option<String> {
@@ -186,7 +200,8 @@ impl Branches<'_> {
     }
 
     fn usual_among(&self, branches: &[String]) -> Option<String> {
-        let exists = |name: &&str| self.of_job == Some(name) || branches.iter().any(|branch| branch == name);
-        USUAL_NAMES.into_iter().find(exists).map(str::to_owned)
+        let is_listed = |name: &&str| branches.iter().any(|branch| branch == name);
+        let usual = USUAL_NAMES.into_iter().find(|name| self.of_job == Some(name) || is_listed(name));
+        usual.or_else(|| RARER_NAMES.into_iter().find(is_listed).filter(|_| branches.len() > 1)).map(str::to_owned)
     }
 }

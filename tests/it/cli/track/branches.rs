@@ -167,7 +167,7 @@ fn a_job_that_cannot_reach_its_remote_goes_by_the_variables_of_its_ci_system() {
 #[test]
 fn without_any_other_sign_a_usual_name_is_the_default_branch() {
     let project = forge();
-    for (name, code) in [("master", 0), ("idea", 5)] {
+    for (name, code) in [("master", 0), ("idea", 5), ("develop", 5), ("trunk", 5)] {
         let folder = checkout(&project, &format!("+stable:refs/remotes/origin/{name}"), &commit_of(&project, "merged"));
         project.git_in(&folder, UNREACHABLE);
         assert_eq!(track_with(&project, &folder, &[]).code, code, "{name}");
@@ -188,5 +188,16 @@ fn a_repository_without_a_remote_publishes_its_main_or_only_branch() {
     project.git(&["switch", "main"]);
     project.commit(&[]);
     project.track_all(&["a.md"]);
+    assert_eq!(project.statuses(), ["a=proposed"]);
+}
+
+#[test]
+fn a_bare_clone_of_an_unmerged_branch_is_refused() {
+    let project = forge();
+    for (branch, code) in [("idea", 5), ("unmerged", 5), ("merged", 0), ("stable", 0)] {
+        let folder = project.folder.path().join(branch);
+        project.git(&["clone", "--bare", "--branch", branch, text(&project.root()), text(&folder)]);
+        assert_eq!(track_with(&project, &folder, &[]).code, code, "{branch}");
+    }
     assert_eq!(project.statuses(), ["a=proposed"]);
 }
