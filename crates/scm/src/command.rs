@@ -129,6 +129,16 @@ impl GitCommand {
         self
     }
 
+    /// Adds keys and their values to the configuration. Both may hold secrets, so they go into variables, after those of the user.
+    pub(crate) fn secret_settings(mut self, settings: &[(&str, &str)]) -> Self {
+        let inherited = std::env::var("GIT_CONFIG_COUNT").ok().and_then(|count| count.parse().ok()).unwrap_or(0_usize);
+        for (index, (key, value)) in (inherited..).zip(settings) {
+            self.command.env(format!("GIT_CONFIG_KEY_{index}"), key).env(format!("GIT_CONFIG_VALUE_{index}"), value);
+        }
+        self.command.env("GIT_CONFIG_COUNT", (inherited + settings.len()).to_string());
+        self
+    }
+
     /// Reads this file in place of the user's settings.
     pub(crate) fn global_config(mut self, file: &Path) -> Self {
         self.command.env("GIT_CONFIG_GLOBAL", file);

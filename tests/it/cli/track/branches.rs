@@ -201,3 +201,35 @@ fn a_bare_clone_of_an_unmerged_branch_is_refused() {
     }
     assert_eq!(project.statuses(), ["a=proposed"]);
 }
+
+#[test]
+fn jobs_of_other_ci_systems_need_no_remote_on_a_default_branch_with_a_usual_name() {
+    let project = forge();
+    let commit = commit_of(&project, "merged");
+    let folder = checkout(&project, &format!("--depth=1 {commit}"), "FETCH_HEAD");
+    project.git_in(&folder, UNREACHABLE);
+    for (of_commit, of_branch, prefix, of_pull_request) in [
+        ("BUILD_SOURCEVERSION", "BUILD_SOURCEBRANCH", "refs/heads/", ("BUILD_SOURCEBRANCH", "refs/pull/1/merge")),
+        ("BUILDKITE_COMMIT", "BUILDKITE_BRANCH", "", ("BUILDKITE_PULL_REQUEST", "1")),
+        ("CIRCLE_SHA1", "CIRCLE_BRANCH", "", ("CIRCLE_PR_NUMBER", "1")),
+        ("BITBUCKET_COMMIT", "BITBUCKET_BRANCH", "", ("BITBUCKET_PR_ID", "1")),
+    ] {
+        let job = |branch: &str, more: &[(&str, &str)]| {
+            let branch = format!("{prefix}{branch}");
+            track_with(&project, &folder, &[&[(of_commit, &*commit), (of_branch, &*branch)], more].concat()).code
+        };
+        assert_eq!([job("main", &[]), job("develop", &[]), job("main", &[of_pull_request])], [0, 5, 5], "{of_commit}");
+    }
+}
+
+#[test]
+fn the_remote_is_asked_with_the_settings_that_only_this_clone_includes() {
+    let project = forge();
+    let folder = checkout(&project, &format!("--depth=1 {}", commit_of(&project, "merged")), "FETCH_HEAD");
+    project.git_in(&folder, UNREACHABLE);
+    let access = project.folder.path().join("access");
+    fs::write(&access, format!("[url \"file://{}\"]\ninsteadOf = /nowhere\n", text(&project.root()))).unwrap();
+    project.git_in(&folder, &format!("config includeIf.gitdir:{}/.git.path {}", text(&folder), text(&access)));
+    let done = track_with(&project, &folder, &[]);
+    assert_eq!(done.code, 0, "{done:?}");
+}
