@@ -4,7 +4,8 @@
 //! The node recognises the repeats and orders by time, so runs may come in any order, or at once.
 //!
 //! 1. [`Timelines`] replays the commits: the changes of each artifact's status, through moves.
-//!    [`ownership()`] tells whether an artifact in the store is from another repository.
+//!    [`ownership()`] tells whether an artifact in the store is from another repository, and [`close_gaps`] drops the losses of a status
+//!    that were repaired before a run saw them.
 //! 2. [`transitions`] gives each change its id and its time.
 //! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
 //! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
@@ -13,6 +14,7 @@
 
 mod commits;
 mod former_names;
+mod gaps;
 mod ids;
 mod links;
 mod metadata;
@@ -30,6 +32,7 @@ mod timeline;
 
 pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
 pub use self::former_names::FormerName;
+pub use self::gaps::close_gaps;
 pub use self::links::Links;
 pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
 pub use self::moved_attributes::moved_attributes;

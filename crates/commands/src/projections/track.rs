@@ -28,21 +28,21 @@ use crate::printer::Printer;
 
 pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut report = Report::begin(arguments, printer);
-    let repository = Repository::read(arguments, &mut report).await?;
-    let timelines = &repository.timelines;
-    report.files(timelines);
     let client = &client.with_ack(arguments.replication.ack);
     let store = Store { client, progress: report.progress(), undone: BTreeSet::new() };
+    let (repository, stored) = Repository::read(arguments, &store, &mut report).await?;
+    let timelines = &repository.timelines;
+    report.files(timelines);
     let mut run = Run {
         arguments,
         repository: &repository,
         store,
-        stored: BTreeMap::new(),
+        stored,
         foreign: BTreeSet::new(),
         report,
         new: 0,
     };
-    run.read_and_check_ownership().await?;
+    run.check_ownership().await?;
     run.post_history().await?;
     run.read_back().await?;
     let differences = run.settle().await?;
@@ -93,18 +93,12 @@ impl<'a> Run<'a> {
         if self.arguments.force { Force::Yes } else { Force::No }
     }
 
-    /// Also the ids of templates, of files without a status and of former names, which an earlier run may have posted.
     fn all_ids(&self) -> Vec<&'a str> {
-        let Timelines { artifacts, templates, without_status, gone_without_status, .. } = &self.repository.timelines;
-        let mut ids: BTreeSet<&String> = artifacts.iter().map(|timeline| &timeline.artifact).collect();
-        ids.extend(templates.iter().chain(without_status.values()).chain(gone_without_status));
-        ids.extend(artifacts.iter().flat_map(|timeline| &timeline.former_names).map(|name| &name.artifact));
-        ids.into_iter().map(String::as_str).collect()
+        self.repository.timelines.all_ids()
     }
 
-    /// Reads the store, and refuses to write to the documents of another repository.
-    async fn read_and_check_ownership(&mut self) -> Result<(), Failure> {
-        self.stored = self.store.read(self.all_ids()).await?;
+    /// Refuses to write to the documents of another repository.
+    async fn check_ownership(&mut self) -> Result<(), Failure> {
         if self.arguments.force {
             return Ok(());
         }

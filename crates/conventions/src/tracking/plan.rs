@@ -141,7 +141,7 @@ impl Settling {
 
     /// The latest transition for the last change, and those that stand above it. `None` if it is not visible.
     fn last_and_above(&self) -> Option<(&StatusTransition, &[StatusTransition])> {
-        let Change { revision, status } = self.timeline.last();
+        let Change { revision, status, .. } = self.timeline.last();
         let is_of_commit = |id: &str| ids::commit_digits(id).is_some_and(|digits| revision.commit.starts_with(digits));
         let history = &self.stored.visible.statuses;
         let index = history.iter().position(|stored| stored.status == *status && is_of_commit(&stored.id))?;
@@ -156,7 +156,7 @@ impl Settling {
             (Some(retired), Date::Past(moved_at)) => self.stored.is_retired() && retired.at < moved_at,
             _ => false,
         };
-        let change = Change { revision, status: self.timeline.status().to_owned() };
+        let change = Change { revision, status: self.timeline.status().to_owned(), is_loss: false };
         let id = ids::of_status(&self.timeline.artifact, &change.revision.commit, &change.status, Reason::Move);
         let is_posted = self.stored.find(&id).is_some();
         if !is_posted && !is_removed && !was_retired {
@@ -223,7 +223,7 @@ impl Settling {
 
     /// Whether the winner is an undelete that would have restored the last change, had that been posted in time.
     fn has_repeated_an_older_commit(&self, winner: &StatusTransition) -> bool {
-        let Change { revision, status } = self.timeline.last();
+        let Change { revision, status, .. } = self.timeline.last();
         let last = ids::of_status(&self.timeline.artifact, &revision.commit, status, Reason::Change);
         let hidden_winner = self.stored.retired.as_ref().and_then(|retired| retired.hidden.statuses.first());
         command_ids::is_of_undelete(&winner.id) && hidden_winner.is_some_and(|hidden| hidden.id == last)

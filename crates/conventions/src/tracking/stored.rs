@@ -127,6 +127,12 @@ impl Stored {
         self.visible.statuses.iter().any(|transition| command_ids::is_of_undelete(&transition.id))
     }
 
+    /// Whether the last value that `track` has posted for this attribute is a list.
+    pub fn has_tracked_list(&self, name: &str) -> bool {
+        let mut own = self.visible.metadata.iter().filter(|transition| command_ids::is_of_track(&transition.id));
+        own.find_map(|transition| transition.attributes.get(name)).is_some_and(Value::is_array)
+    }
+
     pub fn has_pending_ref(&self) -> bool {
         fold_refs(&self.visible.refs).values().any(Option::is_none)
     }
@@ -166,8 +172,13 @@ impl Stored {
     }
 
     pub fn find(&self, id: &str) -> Option<&StatusTransition> {
+        self.statuses().find(|transition| transition.id == id)
+    }
+
+    /// The visible ones, and then the hidden ones.
+    pub(super) fn statuses(&self) -> impl Iterator<Item = &StatusTransition> {
         let hidden = self.retired.iter().flat_map(|retired| &retired.hidden.statuses);
-        self.visible.statuses.iter().chain(hidden).find(|transition| transition.id == id)
+        self.visible.statuses.iter().chain(hidden)
     }
 }
 

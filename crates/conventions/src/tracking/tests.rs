@@ -93,8 +93,9 @@ impl Run {
     fn on(&self, store: &mut Store) -> (usize, Vec<Cause>) {
         let line = self.line();
         let (mut new, mut causes) = (0, Vec::new());
-        for timeline in self.timelines().artifacts {
+        for mut timeline in self.timelines().artifacts {
             let stored = store.0.entry(timeline.artifact.clone()).or_default();
+            close_gaps(&mut timeline, stored);
             new += transitions(&timeline, Some(stored)).iter().filter(|transition| stored.accept(transition)).count();
             let Settlement { corrections, difference } = settle(&timeline, stored, &line, self.force);
             new += corrections.iter().filter(|correction| stored.accept(correction)).count();
@@ -284,11 +285,21 @@ fn a_file_that_exists_is_never_left_removed() {
 }
 
 #[test]
-fn a_lost_status_is_unknown_until_it_comes_back_whatever_the_order_of_the_runs() {
+fn a_lost_status_is_unknown_until_a_run_sees_that_it_is_back() {
     let steps = [(1, "a=final"), (2, "a="), (3, "a=final")];
     assert_eq!(Store::after(&[whole(&steps[..1]), whole(&steps[..2])]).shown(), "a=unknown@2");
     assert_eq!(Store::after(&[whole(&steps[..2]), whole(&steps)]).shown(), "a=final@3");
-    assert_eq!(Store::after(&[whole(&steps), whole(&steps[..2])]).shown(), "a=final@3");
+    assert_eq!(Store::after(&[whole(&steps), whole(&steps[..2]), whole(&steps)]).shown(), "a=final@3");
+}
+
+#[test]
+fn a_loss_that_was_repaired_before_a_run_saw_it_leaves_a_status_that_was_set_by_hand() {
+    let steps = [(1, "a=draft"), (3, "a="), (4, "a=draft"), (5, "a="), (6, "a=draft")];
+    let mut store = Store::after(&[whole(&steps[..1])]);
+    store.post("by-hand", "approved", 2 * SECOND);
+    assert_eq!((whole(&steps).on(&mut store).0, store.shown().as_str()), (0, "a=approved@2"));
+    // This file has not lost its status.
+    assert_eq!(Store::after(&[whole(&[(1, "a=draft"), (2, "a=unknown"), (3, "a=draft")])]).shown(), "a=draft@3");
 }
 
 #[test]

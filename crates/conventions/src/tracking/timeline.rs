@@ -1,6 +1,6 @@
 //! From the commits that change files to the changes of each artifact's status.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use plimsoll_domain::id::Title;
@@ -61,6 +61,8 @@ pub struct Timeline {
 pub(super) struct Change {
     pub(super) revision: Revision,
     pub(super) status: String,
+    /// Whether the file exists and has lost its status.
+    pub(super) is_loss: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -184,6 +186,15 @@ impl Timeline {
 }
 
 impl Timelines {
+    /// Also the ids of templates, of files without a status and of former names, which an earlier run may have posted.
+    pub fn all_ids(&self) -> Vec<&str> {
+        let Self { artifacts, templates, without_status, gone_without_status, .. } = self;
+        let mut ids: BTreeSet<&String> = artifacts.iter().map(|timeline| &timeline.artifact).collect();
+        ids.extend(templates.iter().chain(without_status.values()).chain(gone_without_status));
+        ids.extend(artifacts.iter().flat_map(|timeline| &timeline.former_names).map(|name| &name.artifact));
+        ids.into_iter().map(String::as_str).collect()
+    }
+
     /// `commits` begins with the oldest.
     pub fn of(commits: &[FileCommit], documents: &Documents, naming: Naming<'_>, now: UnixNanos) -> Self {
         let is_shallow = commits.first().is_some_and(|commit| commit.is_cut_off);
@@ -390,7 +401,8 @@ impl Files<'_> {
             _ => None,
         };
         if let Some(status) = status.filter(|status| self.changes.last().is_none_or(|last| last.status != *status)) {
-            self.changes.push(Change { revision: revision.clone(), status });
+            let is_loss = self.file.as_ref().is_some_and(|file| !file.has_status);
+            self.changes.push(Change { revision: revision.clone(), status, is_loss });
             self.arrival = None;
         }
     }

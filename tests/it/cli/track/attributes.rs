@@ -241,6 +241,8 @@ fn values_that_look_like_lists_are_split_unless_the_user_objects() {
     assert_eq!(remarks(&project.track(&TRACK), "looks_like_list", "name"), ["labels"]);
     assert_eq!(stored(&project, "a"), json!({"labels": ["web (old, new)", "api"]}));
     assert_eq!(stored(&project, "b"), json!({"labels": ["api"]}));
+    // Alone, this file would not look like a list.
+    assert_eq!(project.track(&["a.md", "--attributes", "labels"]).json()["attributes"], 0);
     assert_eq!(project.track(&["*.md", "--split", "labels"]).remarks, "");
     assert_eq!(track(&project, &["--no-split", "Labels"]), 2);
     assert_eq!(stored(&project, "a"), json!({"labels": "web (old, new), api"}));

@@ -7,7 +7,7 @@ use plimsoll_conventions::documents::{
     Document, Field, FieldSurvey, Format, READ_BYTES_MAX, Shape, WantedFields, example_of_list,
 };
 use plimsoll_conventions::tracking::{
-    BlobId, Documents, FileCommit, Line, Links, Naming, Timeline, Timelines, current_files,
+    BlobId, Documents, FileCommit, Line, Links, Naming, Stored, Timeline, Timelines, close_gaps, current_files,
 };
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeName, AttributeValue};
@@ -16,6 +16,7 @@ use plimsoll_scm::{FileLog, ScmError, Standing};
 
 use super::arguments::TrackArguments;
 use super::report::{Progress, Report};
+use super::store::Store;
 use super::{ci_job, task_lists};
 use crate::failure::Failure;
 use crate::printer::shell_word;
@@ -34,7 +35,8 @@ pub(super) struct Repository {
 }
 
 impl Repository {
-    pub(super) async fn read(arguments: &TrackArguments, report: &mut Report<'_>) -> Result<Self, Failure> {
+    /// Also returns what the store has of the documents, because that decides which fields are lists, and which losses of a status count.
+    pub(super) async fn read(arguments: &TrackArguments, store: &Store<'_>, report: &mut Report<'_>) -> Result<(Self, BTreeMap<String, Stored>), Failure> {
         let mut wanted = arguments.wanted_fields()?;
         let folder = arguments.repository.display().to_string();
         let cannot =
@@ -72,11 +74,16 @@ impl Repository {
         let default_status = arguments.default_status.as_ref();
         let mut documents = reader.documents(&field, &wanted, default_status).await.map_err(cannot)?;
         let mut timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
-        let lists = find_lists(&timelines, arguments, report);
+        let stored = store.read(timelines.all_ids()).await?;
+        let lists = find_lists(&timelines, &stored, arguments, report);
         if !lists.is_empty() {
             wanted.extend(lists.into_iter().map(|name| (name, Shape::List)));
             documents = reader.documents(&field, &wanted, default_status).await.map_err(cannot)?;
             timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
+        }
+        for timeline in &mut timelines.artifacts {
+            let stored = &stored[&timeline.artifact];
+            close_gaps(timeline, stored);
         }
         let has_own_status = |document: &Document| document.status.is_some() && !document.has_default_status;
         let is_field_used = documents.values().any(has_own_status);
@@ -99,7 +106,7 @@ impl Repository {
             report.task_lists(&pathspec);
         }
         let links = arguments.link.clone().or_else(|| Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref()));
-        Ok(Self { timelines, line: Line::new(line), links, remote: origin.url, log: reader.log })
+        Ok((Self { timelines, line: Line::new(line), links, remote: origin.url, log: reader.log }, stored))
     }
 }
 
@@ -124,18 +131,26 @@ fn check_standing(standing: &Standing, arguments: &TrackArguments, report: &mut 
     })
 }
 
-/// Finds and reports the fields that were read as one text, although their values look like lists.
-fn find_lists(timelines: &Timelines, arguments: &TrackArguments, report: &mut Report<'_>) -> Vec<AttributeName> {
+/// Finds the fields that were read as one text, although they look like lists or are stored as lists. A run for a few files may lack the
+/// values that made an earlier run split a field.
+fn find_lists(timelines: &Timelines, stored: &BTreeMap<String, Stored>, arguments: &TrackArguments, report: &mut Report<'_>) -> Vec<AttributeName> {
     let mut texts = BTreeMap::<&AttributeName, Vec<&str>>::new();
-    for (name, reading) in timelines.artifacts.iter().flat_map(Timeline::attributes) {
-        if let Ok(Some(AttributeValue::Text(text))) = reading {
+    let mut stored_as_lists = BTreeSet::new();
+    for timeline in &timelines.artifacts {
+        for (name, reading) in timeline.attributes() {
+            let Ok(Some(AttributeValue::Text(text))) = reading else { continue };
             texts.entry(name).or_default().push(text);
+            if stored[&timeline.artifact].has_tracked_list(name.as_str()) {
+                stored_as_lists.insert(name);
+            }
         }
     }
     let mut lists = Vec::new();
     for (name, texts) in texts.into_iter().filter(|(name, _)| !arguments.no_split.contains(name)) {
         if let Some(example) = example_of_list(texts.into_iter()) {
             report.looks_like_list(name.as_str(), example);
+            lists.push(name.clone());
+        } else if stored_as_lists.contains(name) {
             lists.push(name.clone());
         }
     }
