@@ -25,6 +25,7 @@ mod moves;
 mod naming;
 mod ownership;
 mod plan;
+mod remote_mark;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -41,6 +42,7 @@ pub use self::moved_status::moved_status;
 pub use self::naming::Naming;
 pub use self::ownership::{Ownership, ownership};
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, statuses_lost_before_clone, transitions};
+pub use self::remote_mark::RemoteMark;
 pub use self::stored::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };

@@ -15,7 +15,7 @@ use std::num::NonZeroUsize;
 
 use plimsoll_client::Client;
 use plimsoll_conventions::tracking::{
-    self, Difference, Force, History, MetadataTransition, MovedRefs, StatusTransition, Stored, Timeline, Timelines,
+    self, Difference, Force, History, MetadataTransition, MovedRefs, RemoteMark, StatusTransition, Stored, Timeline, Timelines,
 };
 
 pub(crate) use self::arguments::TrackArguments;
@@ -49,6 +49,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.post_moved_statuses().await?;
     run.read_erasures().await?;
     let titles = run.post_titles().await?;
+    run.take_over().await?;
     run.name_unusable_values();
     let attributes = run.post_attributes().await?;
     run.post_moved_attributes().await?;
@@ -209,6 +210,7 @@ impl<'a> Run<'a> {
             )
         };
         let mut transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
+        self.add_remote_mark(&mut transitions).await?;
         if matches!(self.post_metadata(&transitions).await?, MetadataPosted::NotBeforeUpgrade) {
             self.report.titles_await_upgrade();
             return Ok(0);
@@ -219,6 +221,27 @@ impl<'a> Run<'a> {
             self.remember(transition);
         }
         Ok(transitions.len())
+    }
+
+    fn remote_mark(&self) -> Option<RemoteMark> {
+        RemoteMark::of(self.repository.remote.as_ref()?)
+    }
+
+    /// A transition that was posted without a mark and then undone keeps its id, so that it stays undone.
+    async fn add_remote_mark(&mut self, transitions: &mut [MetadataTransition]) -> Result<(), Failure> {
+        let Some(mark) = self.remote_mark() else { return Ok(()) };
+        self.store.read_undone(transitions.iter().map(|one| (&*one.artifact, &*one.id)).collect()).await?;
+        for transition in transitions.iter_mut().filter(|one| !self.store.is_undone(&one.artifact, &one.id)) {
+            mark.add_to(transition);
+        }
+        Ok(())
+    }
+
+    /// With `--force`, records this remote also for the documents that have got no new title or link.
+    async fn take_over(&mut self) -> Result<(), Failure> {
+        let Some(mark) = self.remote_mark().filter(|_| self.arguments.force) else { return Ok(()) };
+        let repeats = self.timelines().iter().filter_map(|timeline| mark.takeover(&self.stored[&timeline.artifact]));
+        self.post_metadata(&repeats.collect::<Vec<_>>()).await.map(drop)
     }
 
     /// A value that this run has posted may have displaced one that was set by hand, which a later step then copies.

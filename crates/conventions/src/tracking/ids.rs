@@ -66,6 +66,11 @@ pub(super) fn of_attributes(
     derive(commit, &[artifact, commit, &json!(attributes).to_string(), &time.to_text()])
 }
 
+/// For a transition that repeats the one of `track` with this id.
+pub(super) fn of_repeat(id: &str) -> Option<String> {
+    Some(derive(commit_digits(id)?, &[id]))
+}
+
 pub(super) fn of_moved_mark(artifact: &str, key: &RefKey, mark: RefMark, time: UnixNanos) -> String {
     let mark = match mark {
         RefMark::Removed => "removed",
@@ -104,7 +109,7 @@ fn derive(commit: &str, parts: &[&str]) -> String {
     format!("{TRACK_PREFIX}{commit:.COMMIT_DIGITS$}-{}", digest(parts))
 }
 
-fn digest(parts: &[&str]) -> String {
+pub(super) fn digest(parts: &[&str]) -> String {
     blake3::hash(parts.join("\0").as_bytes()).to_hex()[..DIGEST_DIGITS].to_owned()
 }
 

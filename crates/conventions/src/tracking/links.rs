@@ -88,6 +88,11 @@ fn pages_at(origin: &str) -> Option<&'static str> {
     FORGES.iter().find(|(name, _)| origin.contains(name)).map(|(_, pages)| *pages)
 }
 
+/// The path of a remote's repository, if it is on a host whose name does not tell the kind of forge.
+pub(super) fn path_at_unknown_forge(remote: &str) -> Option<&str> {
+    web_address(remote).filter(|(origin, _)| pages_at(origin).is_none()).map(|(_, path)| path)
+}
+
 /// Whether a link leads to a file in the repository of a remote. `None` if the two addresses do not tell.
 pub(super) fn is_in_repository(link: &str, remote: &str) -> Option<bool> {
     let (link, remote) = (link.to_lowercase(), remote.to_lowercase());

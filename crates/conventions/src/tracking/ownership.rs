@@ -1,6 +1,6 @@
 //! Whether an artifact in the store was posted from this repository, or from another one that has a file with the same name.
 //!
-//! The store does not record a repository. But an artifact has a link to its file, and the ids of its transitions name their commits.
+//! An artifact has a link to its file or a [`RemoteMark`], and the ids of its transitions name their commits.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,9 @@ use plimsoll_domain::command_ids;
 use super::commits::Line;
 use super::ids;
 use super::links::{Links, is_in_repository};
+use super::metadata::{attribute_transitions, metadata_transition};
+use super::plan::{Force, transitions};
+use super::remote_mark::RemoteMark;
 use super::stored::{History, Stored};
 use super::timeline::Timeline;
 
@@ -18,6 +21,8 @@ pub enum Ownership {
     Own,
     /// This link of it leads to another repository.
     Foreign { link: String },
+    /// It was posted from a clone with another remote.
+    OtherRemote,
     /// It is from this repository only if that has one of these commits, which the tracked line lacks.
     Unproven {
         /// The first digits of each.
@@ -40,17 +45,22 @@ pub fn ownership(
     let link = metadata().find(|transition| transition.url.is_some()).filter(|one| command_ids::is_of_track(&one.id));
     let link = link.and_then(|transition| transition.url.as_deref());
     let other_link = link.filter(|link| links.is_none_or(|links| !links.could_give(link)));
-    // The link of a deleted file is never replaced, so it keeps the former name of a renamed repository.
+    // The link and the mark of a deleted file are never replaced, so they keep the former name of a renamed repository.
     let is_link_current = timeline.is_none_or(|timeline| timeline.has_status() || timeline.status() != winner.status);
     match (link.zip(remote).and_then(|(link, remote)| is_in_repository(link, remote)), other_link) {
         (Some(true), _) => return Ownership::Own,
         (Some(false), Some(link)) if is_link_current => return Ownership::Foreign { link: link.to_owned() },
         _ => {}
     }
+    let has_same_mark = remote.and_then(RemoteMark::of).and_then(|mark| mark.matches(stored));
+    if has_same_mark == Some(false) && is_link_current {
+        return Ownership::OtherRemote;
+    }
     let hidden = stored.retired.iter().map(|retired| &retired.hidden);
     let has_other_link = links.is_some() && other_link.is_some();
-    // A fork has the early commits of its original, so only the latest status tells it from a repository with a new `--link`.
-    let counted = if has_other_link { 1 } else { usize::MAX };
+    // A fork has the early commits of its original, so only the commit of the latest status is proof. But an old checkout lacks that too.
+    let is_old_checkout = || timeline.is_some_and(|timeline| has_nothing_new(timeline, stored, line, links));
+    let counted = if !has_other_link && (has_same_mark == Some(true) || is_old_checkout()) { usize::MAX } else { 1 };
     let commits: BTreeSet<&str> =
         [&stored.visible].into_iter().chain(hidden).flat_map(commits_in).take(counted).collect();
     if commits.is_empty() || commits.iter().any(|digits| line.find(digits).is_some()) {
@@ -63,6 +73,12 @@ pub fn ownership(
         commits: commits.into_iter().map(str::to_owned).collect(),
         looks_different: has_other_title || has_other_link,
     }
+}
+
+fn has_nothing_new(timeline: &Timeline, stored: &Stored, line: &Line, links: Option<&Links>) -> bool {
+    transitions(timeline, Some(stored)).iter().all(|transition| stored.find(&transition.id).is_some())
+        && metadata_transition(timeline, stored, line, links, Force::No).is_none()
+        && attribute_transitions(timeline, stored, line, Force::No).is_empty()
 }
 
 /// Those of the statuses come first, beginning with the latest.

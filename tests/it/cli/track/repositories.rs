@@ -138,3 +138,39 @@ fn a_renamed_repository_or_a_fork_takes_over_with_one_forced_run() {
         project.track_all(&["*.md", "--prefix", "mirror/", "--link", "https://github.com/acme/web/blob/main/{path}"]);
     }
 }
+
+#[test]
+fn a_copy_that_lacks_the_latest_status_is_refused_once_it_would_change_the_document() {
+    let project = Project::new();
+    project.commit(&[("a.md", "draft")]);
+    let copy = project.clone_with("--quiet");
+    project.git_in(&copy, "remote remove origin");
+    project.commit(&[("a.md", "accepted")]);
+    project.track_all(&["*.md"]);
+    assert_eq!(project.track_in(&copy, &["*.md"]).code, 0);
+    std::fs::write(copy.join("a.md"), "Status: rejected\n").unwrap();
+    project.git_in(&copy, "commit --all --message reject");
+    assert_refused(&project.track_in(&copy, &["*.md"]));
+    assert_eq!(project.statuses(), ["a=accepted"]);
+}
+
+#[test]
+fn shallow_clones_without_credentials_are_told_apart_by_their_remotes_until_one_takes_over() {
+    let project = Project::new();
+    let job = |name: &str, status: &str, options: &[&str]| {
+        project.write("a.md", &format!("# Queues\n\nStatus: {status}\n"));
+        project.commit(&[]);
+        let clone = project.clone_with("--depth=1");
+        project.git_in(&clone, &format!("remote set-url origin https://git.example/acme/{name}"));
+        project.track_in(&clone, &[&["*.md"], options].concat())
+    };
+    assert_eq!(job("web", "draft", &[]).code, 0);
+    assert_refused(&job("api", "rejected", &[]));
+    assert_eq!(project.statuses(), ["a=draft"]);
+    for (owner, other) in [("api", "web"), ("web", "api")] {
+        assert_eq!(job(owner, "review", &["--force"]).code, 0);
+        assert_eq!(job(owner, "accepted", &[]).code, 0);
+        assert_refused(&job(other, "rejected", &[]));
+    }
+    assert_eq!(project.statuses(), ["a=accepted"]);
+}

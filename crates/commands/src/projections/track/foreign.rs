@@ -16,6 +16,7 @@ pub(super) async fn find(repository: &Repository, stored: &BTreeMap<String, Stor
         match ownership(timelines.get(id).copied(), stored, line, remote.as_deref(), links.as_ref()) {
             Ownership::Own => {}
             Ownership::Foreign { link } => drop(foreign.insert(id.clone(), format!("its link is {link}"))),
+            Ownership::OtherRemote => drop(foreign.insert(id.clone(), "it was posted from another remote".to_owned())),
             Ownership::Unproven { commits, looks_different } => unproven.push((id, commits, looks_different)),
         }
     }
@@ -33,8 +34,8 @@ pub(super) async fn find(repository: &Repository, stored: &BTreeMap<String, Stor
         let sign = match &at_remote {
             Some(at_remote) if commits.iter().any(|digits| at_remote.find(digits).is_some()) => continue,
             None if log.is_shallow() && !looks_different => continue,
-            None if log.is_shallow() => "its title or link differs, and this shallow clone has none of its commits",
-            _ => "this repository has none of its commits",
+            None if log.is_shallow() => "its title or link differs, and this shallow clone lacks the commit of its status",
+            _ => "this repository lacks the commit of its status",
         };
         foreign.insert(id.clone(), sign.to_owned());
     }
