@@ -96,12 +96,14 @@ mod tests {
 
     #[test]
     fn the_credentials_of_tools_and_copies_of_private_files_are_private() {
-        let of_tools = [".npmrc", ".docker/config.json", "home/.kube/config", "id_dsa", ".dev.vars", "terraform.tfstate"];
+        let of_tools =
+            [".npmrc", ".docker/config.json", "home/.kube/config", "id_dsa", ".dev.vars", "terraform.tfstate"];
         let copies = ["prod.env.bak", "terraform.tfstate.backup", "id_rsa.old", ".netrc~"];
         for path in of_tools.into_iter().chain(copies) {
             assert_eq!(private_part(path), Some(path));
         }
-        for path in ["config.json", ".docker/Dockerfile", "my.kube/config", ".dev.vars.example", "app.env.js", "a.bak"] {
+        for path in ["config.json", ".docker/Dockerfile", "my.kube/config", ".dev.vars.example", "app.env.js", "a.bak"]
+        {
             assert_eq!(private_part(path), None, "{path}");
         }
     }

@@ -15,7 +15,8 @@ use std::num::NonZeroUsize;
 
 use plimsoll_client::Client;
 use plimsoll_conventions::tracking::{
-    self, Difference, Force, History, MetadataTransition, MovedRefs, RemoteMark, StatusTransition, Stored, Timeline, Timelines,
+    self, Difference, Force, History, MetadataTransition, MovedRefs, RemoteMark, StatusTransition, Stored, Timeline,
+    Timelines,
 };
 
 pub(crate) use self::arguments::TrackArguments;
@@ -33,15 +34,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     let (repository, stored) = Repository::read(arguments, &store, &mut report).await?;
     let timelines = &repository.timelines;
     report.files(timelines);
-    let mut run = Run {
-        arguments,
-        repository: &repository,
-        store,
-        stored,
-        foreign: BTreeSet::new(),
-        report,
-        new: 0,
-    };
+    let mut run = Run { arguments, repository: &repository, store, stored, foreign: BTreeSet::new(), report, new: 0 };
     run.check_ownership().await?;
     run.post_history().await?;
     run.read_back().await?;

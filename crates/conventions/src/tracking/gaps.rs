@@ -23,7 +23,8 @@ pub fn close_gaps(timeline: &mut Timeline, stored: &Stored) {
 fn has_gap(stored: &Stored, loss: &Change, back: &Change) -> bool {
     let is_in_gap = |one: &StatusTransition| {
         let times = loss.revision.time()..=back.revision.time();
-        ids::commit_digits(&one.id).is_some_and(|digits| loss.revision.commit.starts_with(digits) || times.contains(&one.time))
+        ids::commit_digits(&one.id)
+            .is_some_and(|digits| loss.revision.commit.starts_with(digits) || times.contains(&one.time))
     };
     stored.statuses().any(|one| one.status == UNKNOWN && is_in_gap(one))
 }

@@ -6,7 +6,13 @@ use plimsoll_scm::CiJob;
 use serde_json::Value;
 
 pub(super) fn from_environment() -> Option<CiJob> {
-    at_gitlab().or_else(at_github).or_else(at_jenkins).or_else(at_azure).or_else(at_buildkite).or_else(at_circleci).or_else(at_bitbucket)
+    at_gitlab()
+        .or_else(at_github)
+        .or_else(at_jenkins)
+        .or_else(at_azure)
+        .or_else(at_buildkite)
+        .or_else(at_circleci)
+        .or_else(at_bitbucket)
 }
 
 fn at_gitlab() -> Option<CiJob> {
@@ -22,11 +28,7 @@ fn at_github() -> Option<CiJob> {
         let event: Value = serde_json::from_slice(&fs::read(variable("GITHUB_EVENT_PATH")?).ok()?).ok()?;
         event["repository"]["default_branch"].as_str().map(str::to_owned)
     };
-    Some(CiJob {
-        commit: variable("GITHUB_SHA")?,
-        branch: branch_in("GITHUB_REF"),
-        default_branch: default_branch(),
-    })
+    Some(CiJob { commit: variable("GITHUB_SHA")?, branch: branch_in("GITHUB_REF"), default_branch: default_branch() })
 }
 
 /// Jenkins names the default branch only in the jobs for that branch.
@@ -36,7 +38,11 @@ fn at_jenkins() -> Option<CiJob> {
 }
 
 fn at_azure() -> Option<CiJob> {
-    Some(CiJob { commit: variable("BUILD_SOURCEVERSION")?, branch: branch_in("BUILD_SOURCEBRANCH"), default_branch: None })
+    Some(CiJob {
+        commit: variable("BUILD_SOURCEVERSION")?,
+        branch: branch_in("BUILD_SOURCEBRANCH"),
+        default_branch: None,
+    })
 }
 
 /// A pull request from a fork can have a branch with the name of the default branch, and a tag is given as a branch too.

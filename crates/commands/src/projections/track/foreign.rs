@@ -34,7 +34,9 @@ pub(super) async fn find(repository: &Repository, stored: &BTreeMap<String, Stor
         let sign = match &at_remote {
             Some(at_remote) if commits.iter().any(|digits| at_remote.find(digits).is_some()) => continue,
             None if log.is_shallow() && !looks_different => continue,
-            None if log.is_shallow() => "its title or link differs, and this shallow clone lacks the commit of its status",
+            None if log.is_shallow() => {
+                "its title or link differs, and this shallow clone lacks the commit of its status"
+            }
             _ => "this repository lacks the commit of its status",
         };
         foreign.insert(id.clone(), sign.to_owned());

@@ -36,7 +36,11 @@ pub(super) struct Repository {
 
 impl Repository {
     /// Also returns what the store has of the documents, because that decides which fields are lists, and which losses of a status count.
-    pub(super) async fn read(arguments: &TrackArguments, store: &Store<'_>, report: &mut Report<'_>) -> Result<(Self, BTreeMap<String, Stored>), Failure> {
+    pub(super) async fn read(
+        arguments: &TrackArguments,
+        store: &Store<'_>,
+        report: &mut Report<'_>,
+    ) -> Result<(Self, BTreeMap<String, Stored>), Failure> {
         let mut wanted = arguments.wanted_fields()?;
         let folder = arguments.repository.display().to_string();
         let cannot =
@@ -133,7 +137,12 @@ fn check_standing(standing: &Standing, arguments: &TrackArguments, report: &mut 
 
 /// Finds the fields that were read as one text, although they look like lists or are stored as lists. A run for a few files may lack the
 /// values that made an earlier run split a field.
-fn find_lists(timelines: &Timelines, stored: &BTreeMap<String, Stored>, arguments: &TrackArguments, report: &mut Report<'_>) -> Vec<AttributeName> {
+fn find_lists(
+    timelines: &Timelines,
+    stored: &BTreeMap<String, Stored>,
+    arguments: &TrackArguments,
+    report: &mut Report<'_>,
+) -> Vec<AttributeName> {
     let mut texts = BTreeMap::<&AttributeName, Vec<&str>>::new();
     let mut stored_as_lists = BTreeSet::new();
     for timeline in &timelines.artifacts {
