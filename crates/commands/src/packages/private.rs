@@ -48,7 +48,7 @@ pub(super) fn check(found: &Folder, included: &[String]) -> Result<(), Failure> 
     refuse_any(
         "nothing was pushed, because these files may be private",
         BTreeSet::from_iter(refused).into_iter().map(str::to_owned),
-        "Leave them out with --exclude PATTERN or --gitignore. If every reader may have them, add --include-private PATTERN",
+        "Leave them out with --exclude PATTERN. If every reader may have them, add --include-private PATTERN",
     )
 }
 
