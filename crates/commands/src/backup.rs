@@ -177,10 +177,9 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
             // The nodes are usually stopped before the restore, so the check does not count on them.
             chosen.check(&of_backups, printer).await?;
             if chosen.count_withdrawn(&withdrawals).await? > chosen.count_withdrawn(&of_backups).await? {
-                printer.remark(
-                    "a compared node has erasures or revocations that no backup records. Back it up to this source before you stop it, \
-                     or the restore brings those values and tokens back",
-                );
+                let warning = "a compared node has erasures or revocations that no backup records. Back it up to this source before \
+                               you stop it, or the restore brings those values and tokens back";
+                printer.remark_or(&serde_json::json!({"warning": warning}), || warning);
             }
             Ok(())
         } else if let Some(url) = silent.first() {

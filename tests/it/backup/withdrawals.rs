@@ -75,7 +75,7 @@ fn the_erasures_of_a_compared_node_are_applied() {
     let check = || {
         let checked = leak.restore_first("checked", &["--check", "--compare", &with_silent_node]);
         succeeds(&checked);
-        ["no backup records", "leaves out values"].map(|words| checked.remarks.contains(words))
+        [checked.remarks.contains("no backup records"), checked.lines().last().unwrap()["applied_erasures"] == 1]
     };
     assert_eq!(check(), [true, false]);
     assert_eq!(leak.restored_title("copy", &["--compare", &leak.node.url]), "Search");
