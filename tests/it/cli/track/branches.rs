@@ -168,7 +168,9 @@ fn a_job_that_cannot_reach_its_remote_goes_by_the_variables_of_its_ci_system() {
 fn without_any_other_sign_a_usual_name_is_the_default_branch() {
     let project = forge();
     for (name, code) in [("master", 0), ("idea", 5), ("develop", 5), ("trunk", 5)] {
-        let folder = checkout(&project, &format!("+stable:refs/remotes/origin/{name}"), &commit_of(&project, "merged"));
+        // Without `--refmap`, git would also create `origin/stable`.
+        let only_branch = format!("--refmap= +stable:refs/remotes/origin/{name}");
+        let folder = checkout(&project, &only_branch, &commit_of(&project, "merged"));
         project.git_in(&folder, UNREACHABLE);
         assert_eq!(track_with(&project, &folder, &[]).code, code, "{name}");
     }
