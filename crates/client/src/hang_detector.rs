@@ -12,6 +12,7 @@ use futures_util::future::{Either, select};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use http::StatusCode;
+use plimsoll_domain::back_off::BackOff;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -62,13 +63,12 @@ impl HangDetector {
     }
 
     async fn until_hung(&self, pool: &EndpointPool, at: EndpointIndex) {
-        let mut pause = PATIENCE;
+        let mut pauses = BackOff::new(PATIENCE, PROBE_PAUSE_MAX);
         loop {
-            sleep(pause).await;
+            sleep(pauses.failed()).await;
             if self.is_hung(pool, at).await {
                 return;
             }
-            pause = (pause * 2).min(PROBE_PAUSE_MAX);
         }
     }
 

@@ -84,11 +84,14 @@ impl Proxy {
         while !answer.ends_with(b"\r\n\r\n") && answer.len() < ANSWER_BYTES_MAX {
             answer.push(stream.read_u8().await?);
         }
-        let answer = String::from_utf8_lossy(&answer);
-        let status = answer.lines().next().unwrap_or_default();
-        if status.split(' ').nth(1).is_some_and(|code| code.starts_with('2')) {
-            return Ok(());
-        }
+        // Only the status line matters. The library has read it even if it then fails on the headers, for which it gets no room.
+        let mut response = httparse::Response::new(&mut []);
+        let _ = response.parse(&answer);
+        let status = match (response.version, response.code) {
+            (_, Some(200..300)) => return Ok(()),
+            (Some(version), Some(code)) => format!("HTTP/1.{version} {code} {}", response.reason.unwrap_or_default()),
+            _ => "something other than HTTP".to_owned(),
+        };
         Err(io::Error::new(io::ErrorKind::ConnectionRefused, format!("it answers {status:.80} for {target}")))
     }
 
@@ -121,6 +124,21 @@ mod tests {
         assert!(Proxies::new("ftp://proxy.example", "").of("forge.example").is_err());
         assert!(Proxies::new("proxy.example", "*").of("192.0.2.1").unwrap().is_none());
         assert!(Proxies::new("socks5://proxy.example", "").of("forge.example").unwrap().unwrap().server().is_err());
+    }
+
+    #[tokio::test]
+    async fn a_tunnel_opens_on_success_and_leaves_what_follows_the_answer() {
+        let proxy = Proxies::new("proxy.example:3128", "").of("forge.example").unwrap().unwrap();
+        for (answer, is_open) in [
+            ("HTTP/1.0 200 Connection established\r\nProxy-Agent: a\r\n", true),
+            ("HTTP/1.1 200\r\n", true),
+            ("SSH-2.0 200\r\n", false),
+        ] {
+            let (mut ours, mut theirs) = tokio::io::duplex(1_000);
+            theirs.write_all(format!("{answer}\r\nx").as_bytes()).await.unwrap();
+            assert_eq!(proxy.tunnel(&mut ours, ("forge.example", 443)).await.is_ok(), is_open, "{answer}");
+            assert_eq!(ours.read_u8().await.unwrap(), b'x');
+        }
     }
 
     #[tokio::test]

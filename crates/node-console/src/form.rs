@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use percent_encoding::percent_decode_str;
-
 /// Unlike the API, the console ignores unknown fields: chat programs and mail add some to links.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Form(BTreeMap<String, Vec<String>>);
 
 impl Form {
     pub(crate) fn parse(text: &str) -> Self {
-        let decode = |text: &str| percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned();
         let mut fields: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (name, value) in text.split('&').filter_map(|pair| pair.split_once('=')) {
-            fields.entry(decode(name)).or_default().push(decode(value));
+        for (name, value) in form_urlencoded::parse(text.as_bytes()).into_owned() {
+            fields.entry(name).or_default().push(value);
         }
         Self(fields)
     }
