@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use plimsoll_domain::shell::shell_word;
 use serde::{Deserialize, Serialize};
 
 use crate::assertions::{self, ledger_outage};
@@ -63,20 +64,10 @@ impl Source {
     #[must_use]
     pub fn arguments(&self) -> String {
         match self {
-            Self::File { path, .. } => quoted(path),
+            Self::File { path, .. } => shell_word(path),
             Self::Ready { name } => name.clone(),
             Self::Standard { nodes, seconds } => format!("--nodes {nodes} --seconds {seconds}"),
         }
-    }
-}
-
-/// A word of a command line, in quotes if a shell would take it apart.
-fn quoted(word: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./+:,@%".contains(&byte);
-    if !word.is_empty() && word.bytes().all(is_plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
     }
 }
 
@@ -271,7 +262,7 @@ mod tests {
     fn a_source_is_named_as_a_shell_takes_it() {
         let file = |path: &str| Source::File { path: path.to_owned(), text: String::new() }.arguments();
         assert_eq!(file("sim/a.toml"), "sim/a.toml");
-        assert_eq!(file("it's a.toml"), r"'it'\''s a.toml'");
+        assert_eq!(file("it's a.toml"), r#""it's a.toml""#);
         assert_eq!(Source::Standard { nodes: 5, seconds: 8 }.arguments(), "--nodes 5 --seconds 8");
     }
 

@@ -145,7 +145,7 @@ test("the activity page filters writes, and its command undoes exactly those", a
   await filter({ "Id begins with": prefix });
   assert.deepEqual(await listed(), ["it's $HOME/b", "it's $HOME/a"]);
   const undo = await command("undo");
-  assert.match(undo, /^plimsoll artifacts undo --author job --since \S+Z --prefix 'it'\\''s {2}\$HOME\/'$/);
+  assert.match(undo, /^plimsoll artifacts undo --author job --since \S+Z --prefix "it's {2}"'\$HOME\/'$/);
   assert.equal(await tab.innerText("#undo code"), undo);
   await isSound(tab);
 

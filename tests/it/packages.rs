@@ -345,13 +345,13 @@ fn push_refuses_an_invalid_folder() {
     let refused = push(&[]);
     assert!(refused.code == 2 && refused.remarks.contains("README.md and Readme.MD"), "{refused:?}");
     fs::remove_file(site.join("Readme.MD")).unwrap();
+    fs::write(site.join(".gitignore"), b"*.log\ngeh\xe4lter.csv\n").unwrap();
+    let refused = push(&["--gitignore"]);
+    assert!(refused.code == 2 && refused.remarks.contains("line 2 is not UTF-8"), "{refused:?}");
+    assert_eq!(node.get("/packages").json()["items"], json!([]));
     // As some editors of Windows save it.
     let patterns: Vec<u8> = "\u{feff}*.log\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     fs::write(site.join(".gitignore"), patterns).unwrap();
-    let refused = push(&["--gitignore"]);
-    assert!(refused.code == 2 && refused.remarks.contains("UTF-8"), "{refused:?}");
-    assert_eq!(node.get("/packages").json()["items"], json!([]));
-    fs::write(site.join(".gitignore"), "\u{feff}*.log\r\n").unwrap();
     assert_eq!(push(&["--gitignore"]).json()["file_count"], 6);
     assert!(node.stop().success());
 }

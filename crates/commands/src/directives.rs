@@ -8,10 +8,11 @@ use plimsoll_client::wire::http::v1::{
     DirectiveRevision, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective, PutPullRequestState,
 };
 use plimsoll_client::{Client, Consistency, VersionPrecondition};
+use plimsoll_domain::text::decode;
 use serde_json::json;
 
 use crate::failure::Failure;
-use crate::input::open;
+use crate::input::open_bytes;
 use crate::options::{ConsistencyArguments, PageArguments};
 use crate::printer::pagination::{Layout, all_items, print_pages};
 use crate::printer::table::to_the_second;
@@ -228,10 +229,11 @@ fn written_text(written: &DirectiveWritten) -> String {
 }
 
 fn text_of(file: &Path) -> Result<String, Failure> {
-    let mut text = String::new();
-    let cannot = |error| Failure::Config { detail: format!("cannot read {} as text: {error}", file.display()) };
-    open(file)?.read_to_string(&mut text).map_err(cannot)?;
-    Ok(text)
+    let mut bytes = Vec::new();
+    let cannot =
+        |error: std::io::Error| Failure::Config { detail: format!("cannot read {} as text: {error}", file.display()) };
+    open_bytes(file)?.read_to_end(&mut bytes).map_err(cannot)?;
+    Ok(decode(&bytes).map_err(|error| cannot(error.into()))?.into_owned())
 }
 
 async fn get(

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_client::BackOff;
+use plimsoll_domain::duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::exit::Exit;
@@ -52,11 +53,24 @@ pub(crate) async fn wait<Value>(
     }
 }
 
-/// Reads the `--timeout` of a wait.
+/// Reads the `--timeout` of a wait. A number without a unit counts seconds.
 pub(crate) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
-    let units = [('s', 1.0), ('m', 60.0), ('h', 3_600.0), ('d', 86_400.0)];
-    let with_unit = units.into_iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)));
-    let (number, unit_s) = with_unit.unwrap_or((text, 1.0));
-    let time = number.parse().ok().and_then(|number: f64| Duration::try_from_secs_f64(number * unit_s).ok());
+    let unit = if text.parse::<f64>().is_ok() { "s" } else { "" };
+    let time = duration::parse(&format!("{text}{unit}"));
     time.filter(|time| *time <= TIMEOUT_MAX).ok_or("must be a time of up to 7 days, such as 90, 90s, 30m or 2h")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_needs_no_unit_and_has_a_limit() {
+        for (text, millis) in [("0", 0), ("0.5", 500), ("90", 90_000), ("90s", 90_000), ("7d", 604_800_000)] {
+            assert_eq!(parse_timeout(text), Ok(Duration::from_millis(millis)), "{text}");
+        }
+        for text in ["", "-1", "inf", "1m30", "8d"] {
+            assert!(parse_timeout(text).is_err(), "{text}");
+        }
+    }
 }

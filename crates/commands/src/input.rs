@@ -1,11 +1,12 @@
 //! Files of text that users name on the command line, and their answers to questions.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
 
 use anyhow::Context as _;
 use encoding_rs_io::DecodeReaderBytesBuilder;
+use plimsoll_domain::text::decode;
 
 use crate::failure::Failure;
 use crate::printer::{Format, Printer};
@@ -15,18 +16,25 @@ pub(crate) fn is_standard_input(file: &Path) -> bool {
     file.as_os_str() == "-"
 }
 
-/// Opens a file of text, or standard input. It is read as UTF-8, also where its mark says that it is UTF-16, and without the mark.
+/// Reads a whole file of text.
+pub(crate) fn read_text(file: &Path) -> io::Result<String> {
+    Ok(decode(&fs::read(file)?)?.into_owned())
+}
+
+/// Opens a file of text that may be large, or standard input. It is read as UTF-8, also where its mark says that it is UTF-16, and without
+/// the mark.
 pub(crate) fn open(file: &Path) -> Result<Box<dyn Read + Send>, Failure> {
-    let decode = |bytes: Box<dyn Read + Send>| {
-        let decoder =
-            DecodeReaderBytesBuilder::new().bom_override(true).strip_bom(true).utf8_passthru(true).build(bytes);
-        Box::new(decoder) as Box<dyn Read + Send>
-    };
+    let bytes = open_bytes(file)?;
+    Ok(Box::new(DecodeReaderBytesBuilder::new().bom_override(true).strip_bom(true).utf8_passthru(true).build(bytes)))
+}
+
+/// Opens a file, or standard input.
+pub(crate) fn open_bytes(file: &Path) -> Result<Box<dyn Read + Send>, Failure> {
     if is_standard_input(file) {
-        return Ok(decode(Box::new(io::stdin())));
+        return Ok(Box::new(io::stdin()));
     }
     match File::open(file) {
-        Ok(opened) => Ok(decode(Box::new(opened))),
+        Ok(opened) => Ok(Box::new(opened)),
         Err(error) => Err(Failure::Config { detail: format!("cannot open {}: {error}", file.display()) }),
     }
 }

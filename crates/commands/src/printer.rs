@@ -18,9 +18,10 @@ use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use parking_lot::Mutex;
 use plimsoll_client::{Retry, Switch, SwitchReason};
+pub(crate) use plimsoll_domain::shell::{shell_argument, shell_option, shell_word};
 use serde::Serialize;
 
-pub(crate) use self::lines::{Lines, one_line, shell_option, shell_word};
+pub(crate) use self::lines::{Lines, one_line};
 use self::lines::{plain, plain_json};
 use crate::failure::Failure;
 

@@ -29,6 +29,7 @@ use tracing_subscriber::EnvFilter;
 
 use self::telemetry::Telemetry;
 use crate::failure::Failure;
+use crate::input::read_text;
 use crate::printer::Printer;
 use crate::{own_files, version};
 
@@ -216,7 +217,7 @@ fn load(arguments: &ServeArguments, variables: &[(String, String)]) -> Result<Co
     let mut variables = variables.to_vec();
     if let Some(path) = &arguments.tokens_file {
         let text = read(path)?;
-        let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.trim_start().starts_with('#'));
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
         variables.retain(|(name, _)| name != TOKENS_VARIABLE);
         variables.push((TOKENS_VARIABLE.to_owned(), lines.collect::<Vec<_>>().join(",")));
     }
@@ -231,8 +232,7 @@ fn load(arguments: &ServeArguments, variables: &[(String, String)]) -> Result<Co
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    fs::read_to_string(path)
-        .map_err(|error| Failure::Config { detail: format!("cannot read {}: {error}", path.display()) })
+    read_text(path).map_err(|error| Failure::Config { detail: format!("cannot read {}: {error}", path.display()) })
 }
 
 /// Gives the node the API tokens that the settings have now.

@@ -4,6 +4,7 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{ApiToken, MemberName, NewToken, TokenState};
+use plimsoll_domain::duration;
 use plimsoll_domain::tokens::TokenId;
 
 use crate::failure::Failure;
@@ -238,13 +239,9 @@ fn list_of(members: &[MemberName]) -> String {
 }
 
 pub(crate) fn lifetime_in_seconds(text: &str) -> Result<u64, &'static str> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
-    let seconds = units
-        .into_iter()
-        .find_map(|(unit, seconds)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(seconds));
-    seconds
+    duration::parse_whole_seconds(text)
         .filter(|seconds| *seconds > 0)
-        .ok_or("must be a whole number above 0 with a unit, such as 90d, 12h, 30m or 45s")
+        .ok_or("must be a time with a unit, above 0 and in whole seconds, such as 90d, 12h, 30m or 45s")
 }
 
 #[cfg(test)]
@@ -291,7 +288,8 @@ mod tests {
     #[test]
     fn a_lifetime_needs_a_unit() {
         assert_eq!(lifetime_in_seconds("90d"), Ok(7_776_000));
-        for wrong in ["90", "0d", "1.5h", "-1d", "d", "999999999999999999d"] {
+        assert_eq!(lifetime_in_seconds("1.5h"), Ok(5_400));
+        for wrong in ["90", "0d", "1.5s", "-1d", "d", "999999999999999999d"] {
             assert!(lifetime_in_seconds(wrong).is_err(), "{wrong}");
         }
     }

@@ -62,6 +62,7 @@ use self::parts::Parts;
 pub(crate) use self::tasks::title_at;
 pub use self::templates::is_template;
 pub use self::text::READ_BYTES_MAX;
+use self::text::Text;
 use self::written::Written;
 
 /// What a version of a file says about itself.
@@ -76,6 +77,8 @@ pub struct Document {
     /// One for each name that was asked for.
     pub attributes: BTreeMap<AttributeName, Reading>,
     pub fingerprint: Fingerprint,
+    /// Whether it has bytes that could not be decoded, and were read as U+FFFD.
+    pub has_replaced_bytes: bool,
 }
 
 impl Document {
@@ -86,7 +89,7 @@ impl Document {
 
     /// Also reads these fields of its header.
     pub fn read_with_attributes(bytes: &[u8], format: Format, field: &Field, wanted: &WantedFields) -> Self {
-        let text = text::decode(bytes);
+        let Text { text, has_replaced_bytes } = text::decode(bytes);
         let parts = Parts::of(&text, format);
         let labels = field.labels_in(&text);
         let declared = || labels.iter().find_map(|label| parts.declared_status(label));
@@ -114,12 +117,13 @@ impl Document {
             is_index,
             attributes: attributes::select(header, wanted),
             fingerprint,
+            has_replaced_bytes,
         }
     }
 
     /// Gives it this status if it has none. `bytes` are those that it was read from: an image is no document.
     pub fn set_default_status(&mut self, status: &Status, bytes: &[u8]) {
-        if self.status.is_none() && !text::decode(bytes).contains('\0') {
+        if self.status.is_none() && !text::decode(bytes).text.contains('\0') {
             self.status = Some(status.clone());
             self.has_default_status = true;
         }
@@ -127,7 +131,7 @@ impl Document {
 
     /// The names of the fields that have values in the header of a file.
     pub fn field_names(bytes: &[u8], format: Format, field: &Field) -> Vec<AttributeName> {
-        let text = text::decode(bytes);
+        let text = text::decode(bytes).text;
         let mut header = header::read(&Parts::of(&text, format), format, &field.labels_in(&text));
         header.retain(|_, value| *value != Written::Empty);
         header.keys().filter_map(|name| AttributeName::parse(name).ok()).collect()

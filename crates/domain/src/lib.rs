@@ -13,6 +13,7 @@
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 //! - [`tokens`]: the API tokens that a cluster manages.
 //! - [`back_off`]: the pause before a retry.
+//! - [`text`], [`duration`] and [`shell`]: how all crates decode text, read durations and quote words for a shell.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 //! - [`coverage`]: rare branches that a simulation has to reach.
 
@@ -24,14 +25,17 @@ pub mod clock_history;
 pub mod command_ids;
 pub mod coverage;
 mod digester;
+pub mod duration;
 pub mod id;
 pub mod ledger;
 mod newtype;
 pub mod planted;
 pub mod prefixes;
 pub mod projection;
+pub mod shell;
 pub mod skew;
 pub mod split_mix;
+pub mod text;
 pub mod timestamp;
 pub mod tokens;
 pub mod whereabouts;

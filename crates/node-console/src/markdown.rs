@@ -26,7 +26,6 @@ const HTML_BYTES_MAX: usize = 4 << 20;
 ///
 /// A text that exceeds a budget is shown as it was written.
 pub(crate) fn render(text: &str, title: &str, directive: &str) -> Markup {
-    let text = text.trim_start_matches('\u{feff}');
     formatted(text, title, directive).unwrap_or_else(|| {
         maud::html! {
             h1 { (title) }
@@ -234,7 +233,7 @@ mod tests {
 
     #[test]
     fn there_is_one_title_and_no_gap_between_levels() {
-        assert_eq!(body("\u{feff}# A\n### B\n##### C\n# D"), "<h1>A</h1><h2>B</h2><h3>C</h3><h2>D</h2>");
+        assert_eq!(body("# A\n### B\n##### C\n# D"), "<h1>A</h1><h2>B</h2><h3>C</h3><h2>D</h2>");
         assert_eq!(render("---\na: b\n---\n# A", "T", "").into_string().matches("<h1>").count(), 1);
         assert!(body("---\na: b\n---\n# A").ends_with("<h1>A</h1>"));
         assert_eq!(render("## A", "<T>", "").into_string(), "<h1>&lt;T&gt;</h1><h2>A</h2>");

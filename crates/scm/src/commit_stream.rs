@@ -1,13 +1,14 @@
 //! Reads whole messages from a mirror. They can add up to gigabytes, so only one is in memory at a time.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use plimsoll_conventions::history::{Appender, Commits, NewCommit, Refs, TooManyCommits};
+use plimsoll_domain::text::{Decoded, decode_lossy};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
 use crate::local::LocalRepository;
+use crate::replaced_bytes::ReplacedBytes;
 use crate::repository::ScmError;
 
 /// Id, parents, date, authorship and message. Git never prints a NUL inside a field.
@@ -53,6 +54,7 @@ pub(crate) async fn read_new(
 
 fn append(mut appender: Appender, mut chunks: mpsc::Receiver<Vec<u8>>) -> Result<Appender, TooManyCommits> {
     let (mut fields, mut place) = (<[Field; FIELDS]>::default(), 0);
+    let mut replaced = ReplacedBytes::default();
     while let Some(chunk) = chunks.blocking_recv() {
         for part in chunk.split_inclusive(|byte| *byte == 0) {
             let text = part.strip_suffix(&[0]).unwrap_or(part);
@@ -60,18 +62,22 @@ fn append(mut appender: Appender, mut chunks: mpsc::Receiver<Vec<u8>>) -> Result
             place += part.len() - text.len();
             if place == FIELDS {
                 let [_header, id, parents, date, authorship, message] = fields.each_mut().map(Field::text);
+                if authorship.has_replaced_bytes || message.has_replaced_bytes {
+                    replaced.add(&id.text);
+                }
                 appender.add(&NewCommit {
-                    id: &id,
-                    parents: &parents,
-                    committed_at_s: date.parse().unwrap_or(0),
-                    authorship: &authorship,
-                    message: &message,
+                    id: &id.text,
+                    parents: &parents.text,
+                    committed_at_s: date.text.parse().unwrap_or(0),
+                    authorship: &authorship.text,
+                    message: &message.text,
                 })?;
                 fields.iter_mut().for_each(|field| field.0.clear());
                 place = 0;
             }
         }
     }
+    replaced.report();
     Ok(appender)
 }
 
@@ -94,20 +100,11 @@ impl Field {
         self.0[half - 1] = b'\n';
     }
 
-    /// Bytes that are no UTF-8 are taken for Latin-1, as `git commit` does.
-    fn text(&mut self) -> Cow<'_, str> {
+    fn text(&mut self) -> Decoded<'_> {
         if self.0.len() > FIELD_BYTES_MAX {
             self.cut_middle();
         }
-        if let Ok(text) = str::from_utf8(&self.0) {
-            return Cow::Borrowed(text);
-        }
-        let mut text = String::with_capacity(self.0.len());
-        for chunk in self.0.utf8_chunks() {
-            text.push_str(chunk.valid());
-            text.extend(chunk.invalid().iter().copied().map(char::from));
-        }
-        Cow::Owned(text)
+        decode_lossy(&self.0)
     }
 }
 
@@ -122,14 +119,9 @@ mod tests {
             field.push(b"title\n");
             (0..megabytes).for_each(|_| field.push(&vec![b'x'; 1 << 20]));
             field.push(b"\ntrailer");
-            let text = field.text();
+            let text = field.text().text;
             assert!(text.starts_with("title\nx") && text.ends_with("x\ntrailer"));
             assert_eq!(text.len(), FIELD_BYTES_MAX);
         }
-    }
-
-    #[test]
-    fn only_invalid_bytes_are_latin_1() {
-        assert_eq!(Field(b"Gr\xf6\xdfe \xe2\x82\xac".to_vec()).text(), "Größe €");
     }
 }

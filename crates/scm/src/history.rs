@@ -7,6 +7,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use tokio::task::spawn_blocking;
 
 use crate::local::LocalRepository;
+use crate::replaced_bytes::ReplacedBytes;
 use crate::repository::ScmError;
 
 /// Id, parents, date, author and message. Git never prints a NUL inside a field.
@@ -47,12 +48,23 @@ pub(crate) async fn describe(mirror: &LocalRepository, line: &[CommitId]) -> Res
             merged: Vec::new(),
         });
     }
+    report_replaced_bytes(&commits);
     if !has_merges {
         return Ok(commits);
     }
     let graph = graph(mirror, &line[0], base.as_ref()).await?;
     let commits = spawn_blocking(move || with_merged(commits, &graph)).await;
     commits.map_err(|error| ScmError::failed(format!("cannot list the merged commits: {error}")))
+}
+
+fn report_replaced_bytes(commits: &[Commit]) {
+    let mut replaced = ReplacedBytes::default();
+    for Commit { id, title, author, .. } in commits {
+        if [title, author].iter().any(|label| label.as_str().contains(char::REPLACEMENT_CHARACTER)) {
+            replaced.add(id.as_str());
+        }
+    }
+    replaced.report();
 }
 
 /// The commits of `base..head`, newest first. Each line has a commit and its parents.

@@ -20,6 +20,7 @@ mod location;
 mod mirror;
 mod process;
 mod remote;
+mod replaced_bytes;
 mod repository;
 mod room;
 mod token;

@@ -1,8 +1,10 @@
 //! The access token for an https URL.
 
+use std::io;
 use std::path::Path;
 
 use data_encoding::BASE64;
+use plimsoll_domain::text::decode;
 use tokio::fs::File;
 use tokio::io::AsyncReadExt as _;
 
@@ -24,15 +26,16 @@ pub(crate) struct Token {
 impl Token {
     /// Reads a file that contains `token` or `user:token`.
     pub(crate) async fn read(path: &Path) -> Result<Self, ScmError> {
-        let (mut text, name) = (String::new(), path.display());
-        let reading = async { File::open(path).await?.take(FILE_BYTES_MAX).read_to_string(&mut text).await };
-        reading.await.map_err(|error| ScmError::failed(format!("cannot read the token file {name}: {error}")))?;
-        Self::parse(&text)
+        let (mut bytes, name) = (Vec::new(), path.display());
+        let unreadable = |error: io::Error| ScmError::failed(format!("cannot read the token file {name}: {error}"));
+        let reading = async { File::open(path).await?.take(FILE_BYTES_MAX).read_to_end(&mut bytes).await };
+        reading.await.map_err(unreadable)?;
+        Self::parse(&decode(&bytes).map_err(|error| unreadable(error.into()))?)
             .ok_or_else(|| ScmError::failed(format!("the token file {name} must have one line: TOKEN or USER:TOKEN")))
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let line = text.trim_start_matches('\u{feff}').trim();
+        let line = text.trim();
         let (user, secret) = line.split_once(':').unwrap_or((DEFAULT_USER, line));
         let is_valid = !secret.is_empty() && !line.contains(char::is_control);
         is_valid.then(|| Self {

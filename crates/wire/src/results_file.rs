@@ -7,6 +7,7 @@ use std::fmt;
 use std::io::{self, Read};
 
 use plimsoll_domain::ledger::validation::{CommitId, Degree, LISTED_PROJECTS_MAX, ProjectName, ResultsFile};
+use plimsoll_domain::text::{NotText, decode};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -21,8 +22,8 @@ pub enum ResultsError {
     Unreadable(#[from] io::Error),
     #[error("the file is larger than {} MiB", FILE_BYTES_MAX >> 20)]
     TooLarge,
-    #[error("line {0} is not UTF-8")]
-    NotUtf8(usize),
+    #[error(transparent)]
+    NotText(#[from] NotText),
     #[error("the file is empty")]
     Empty,
     #[error(r#"line 1: the file must be a JSON object with the key "projects""#)]
@@ -55,24 +56,16 @@ pub fn read_text(file: impl Read) -> Result<String, ResultsError> {
     if file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)? > FILE_BYTES_MAX {
         return Err(ResultsError::TooLarge);
     }
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            let line = |offset: usize| bytes[..offset].split(|byte| *byte == b'\n').count();
-            let text = str::from_utf8(&bytes).map_err(|error| ResultsError::NotUtf8(line(error.valid_up_to())))?;
-            return Ok(text.to_owned());
-        }
-    };
-    Ok(String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>()))
+    Ok(decode(&bytes)?.into_owned())
 }
 
 pub fn parse(text: &str) -> Result<ResultsFile, ResultsError> {
-    let text = text.trim_start_matches('\u{feff}');
+    // A script may send the text with the byte order mark of its file.
+    let text = decode(text.as_bytes())?;
     let File { projects, others, base } = match text.trim_start().chars().next() {
         _ if text.len() > FILE_BYTES_MAX => return Err(ResultsError::TooLarge),
         None => return Err(ResultsError::Empty),
-        Some('{') => serde_json::from_str(text)?,
+        Some('{') => serde_json::from_str(&text)?,
         Some(_) => return Err(ResultsError::NoObject),
     };
     let are_others_unaffected = others.is_some_and(|others| others.trim().eq_ignore_ascii_case("unaffected"));
@@ -189,6 +182,7 @@ mod tests {
         ] {
             assert_eq!(read(marked.replace(old, new)).as_ref(), Ok(&clean), "{new}");
         }
+        assert_eq!(parse(&marked).unwrap(), clean);
         for unit in [u16::to_le_bytes, u16::to_be_bytes] {
             assert_eq!(read(marked.encode_utf16().flat_map(unit).collect::<Vec<_>>()).as_ref(), Ok(&clean));
         }
@@ -209,7 +203,7 @@ mod tests {
             let error = read(CLEAN.replace(old, new)).unwrap_err();
             assert!(error.starts_with(&format!("line {line},")) && error.contains(cause), "{error}");
         }
-        assert_eq!(read(b"{\n\"caf\xe9\"").unwrap_err(), "line 2 is not UTF-8");
+        assert_eq!(read(b"{\n\"caf\xe9\"").unwrap_err(), "line 2 is not UTF-8: save the file as UTF-8");
     }
 
     #[test]

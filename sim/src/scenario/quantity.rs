@@ -8,8 +8,6 @@ pub(crate) const DURATION: &str = "a duration in whole milliseconds, as \"250ms\
 /// What a bandwidth must be.
 pub(crate) const BANDWIDTH: &str = "a bandwidth, as \"500kB/s\", \"10MB/s\" or \"100Mbit/s\"";
 
-const UNITS_MS: [(&str, u64); 4] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-
 const UNITS_BANDWIDTH: [(&str, f64); 7] = [
     ("kbit/s", 125.0),
     ("Mbit/s", 125_000.0),
@@ -28,17 +26,11 @@ fn number(text: &str) -> Option<f64> {
     text.parse().ok().filter(|_| is_number && text.len() <= 15)
 }
 
-/// A duration: a number and `ms`, `s`, `m` or `h`. None if it is none, or not of whole milliseconds.
+/// A duration with a unit. `None` also if it is not a whole number of milliseconds that fits into 64 bits.
 #[must_use]
 pub fn duration(text: &str) -> Option<Duration> {
-    let (number_text, unit) = text.split_at(text.find(|letter: char| letter.is_ascii_alphabetic())?);
-    let (_, unit_ms) = UNITS_MS.iter().find(|(name, _)| *name == unit)?;
-    let (whole, part) = number_text.split_once('.').unwrap_or((number_text, "0"));
-    number(number_text)?;
-    let scale = 10_u64.checked_pow(u32::try_from(part.len()).ok()?)?;
-    let parts = part.parse::<u64>().ok()?.checked_mul(*unit_ms)?;
-    let millis = whole.parse::<u64>().ok()?.checked_mul(*unit_ms)?.checked_add(parts / scale)?;
-    (parts % scale == 0).then(|| Duration::from_millis(millis))
+    let duration = plimsoll_domain::duration::parse(text)?;
+    (duration == Duration::from_millis(duration.as_millis().try_into().ok()?)).then_some(duration)
 }
 
 /// A duration that may be negative, in milliseconds.
@@ -93,10 +85,12 @@ mod tests {
     #[test]
     fn durations_have_units() {
         let millis = |text| duration(text).map(|duration| duration.as_millis());
-        for (text, expected) in [("250ms", 250), ("1.5s", 1_500), ("2m", 120_000), ("0.25h", 900_000), ("0s", 0)] {
+        for (text, expected) in
+            [("250ms", 250), ("1.5s", 1_500), ("2m", 120_000), ("0.25h", 900_000), ("0s", 0), ("5 s", 5_000)]
+        {
             assert_eq!(millis(text), Some(expected), "{text}");
         }
-        for text in ["", "5", "s", "5 s", "1.5ms", "1e3s", "-1s", "+1s", ".5s", "5.s", "1.2.3s", "9999999999999999h"] {
+        for text in ["", "5", "s", "1.5ms", "1e3s", "-1s", "+1s", ".5s", "5.s", "1.2.3s", "9999999999999999h"] {
             assert_eq!(millis(text), None, "{text}");
         }
         assert_eq!(signed_millis("-1.5s"), Some(-1_500));

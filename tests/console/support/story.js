@@ -151,7 +151,7 @@ export function views({ site, red }) {
     "artifact-retired": [
       `/console/artifact?id=${encodeURIComponent(RETIRED)}`,
       /Deleted .* ago in us by ops/,
-      `plimsoll artifacts undelete -- 'specs/it'\\''s retired'`,
+      `plimsoll artifacts undelete "specs/it's retired"`,
       "approved, with acme/web#31 by ops",
     ],
     "artifact-undone": [

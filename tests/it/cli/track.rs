@@ -106,6 +106,25 @@ fn files_that_cannot_have_an_id_are_skipped_until_they_are_renamed() {
 }
 
 #[test]
+fn bytes_that_are_not_utf_8_are_replaced_and_reported_and_do_not_stop_a_run() {
+    let project = Project::new();
+    let wide: Vec<u8> = "\u{feff}status: Geprüft\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(project.root().join("wide.md"), wide).unwrap();
+    fs::write(project.root().join("latin.md"), b"status: Gepr\xfcft\n").unwrap();
+    project.commit(&[]);
+    let first = project.track(&["."]);
+    assert_eq!(first.code, 0, "{first:?}");
+    assert_eq!(remarks(&first, "replaced_bytes", "path"), ["latin.md"]);
+    assert_eq!(project.statuses(), ["latin=Gepr\u{fffd}ft", "wide=Geprüft"]);
+
+    project.commit(&[("latin.md", "Geprüft")]);
+    let second = project.track(&["."]);
+    assert_eq!(second.code, 0, "{second:?}");
+    assert_eq!(remarks(&second, "replaced_bytes", "commit"), remarks(&first, "replaced_bytes", "commit"));
+    assert_eq!(project.statuses(), ["latin=Geprüft", "wide=Geprüft"]);
+}
+
+#[test]
 fn symbolic_links_and_submodules_are_no_documents() {
     let project = Project::new();
     project.commit(&[("a.md", "draft"), ("b.md", "draft")]);

@@ -7,6 +7,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::{fmt, iter};
 
+use plimsoll_domain::text::{decode, decode_lossy};
 use ring::hkdf::{HKDF_SHA256, Salt};
 use thiserror::Error;
 
@@ -127,8 +128,8 @@ impl ClusterKeys {
         let mut bytes = Vec::new();
         let mut file = File::open(path).map_err(unreadable)?.take(FILE_BYTES_MAX);
         file.read_to_end(&mut bytes).map_err(unreadable)?;
-        match str::from_utf8(&bytes) {
-            Ok(text) if file.limit() > 0 && !text.contains('\0') => Self::parse(text),
+        match decode(&bytes) {
+            Ok(text) if file.limit() > 0 && !text.contains('\0') => Self::parse(&text),
             _ => Err(KeyError::NotText),
         }
     }
@@ -138,7 +139,8 @@ impl ClusterKeys {
         let mut keys = Vec::new();
         for (number, line) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
             // Files that were joined may have a byte order mark in any line.
-            let line = line.trim_start_matches('\u{feff}').trim();
+            let decoded = decode_lossy(line.as_bytes());
+            let line = decoded.text.trim();
             if !line.is_empty() && !line.starts_with('#') {
                 keys.push(ClusterKey::parse(line, number)?);
             }

@@ -1,12 +1,12 @@
 //! The token of a command: a fixed one, or the current content of a file.
 
-use std::fs::{self, File};
-use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use data_encoding::BASE64URL_NOPAD;
-use encoding_rs_io::DecodeReaderBytes;
 use serde_json::Value;
+
+use crate::input::read_text;
 
 /// Nodes take tokens of up to 16 KiB. A much longer file is the wrong one.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
@@ -82,9 +82,7 @@ fn content(path: &Path) -> Result<String, Defect> {
     if metadata.len() > FILE_BYTES_MAX {
         return Err(Defect::NoToken);
     }
-    let mut bytes = Vec::new();
-    DecodeReaderBytes::new(File::open(path)?).read_to_end(&mut bytes)?;
-    match String::from_utf8_lossy(&bytes).trim() {
+    match read_text(path)?.trim() {
         "" => Err(Defect::Empty),
         secret if secret.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(secret.to_owned()),
         _ => Err(Defect::NoToken),
@@ -125,6 +123,7 @@ mod tests {
     #[test]
     fn a_file_without_a_token_is_refused_with_the_cause_and_without_its_content() {
         assert!(read(b"\n").unwrap_err().ends_with("is empty"));
+        assert!(read(b"sesam\xe9").unwrap_err().ends_with("line 1 is not UTF-8: save the file as UTF-8"));
         let refusal = read(b"sesame\nsesame").unwrap_err();
         assert!(refusal.contains("only the token") && !refusal.contains("sesame"), "{refusal}");
     }

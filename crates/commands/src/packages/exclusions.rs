@@ -2,7 +2,6 @@
 //!
 //! Names are compared in Unicode's normal form C, whatever form the folder and the patterns have.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -13,6 +12,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::folder::cannot_read;
 use crate::failure::Failure;
+use crate::input::read_text;
 
 /// Which files count.
 #[derive(Debug, Default)]
@@ -87,13 +87,12 @@ impl Exclusions {
 
 /// Reads a `.gitignore` file, if there is one. A pattern that cannot be read would leave nothing out, and so is an error.
 fn read(file: &Path, within: &Path) -> Result<Option<Gitignore>, Failure> {
-    let bytes = match fs::read(file) {
+    let text = match read_text(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         read => read.map_err(|error| cannot_read(file, &error))?,
     };
-    let text = String::from_utf8(bytes).map_err(|_| cannot_read(file, &"it is not UTF-8: save it as UTF-8"))?;
     // Some editors end lines with a carriage return alone. All would be one pattern, which leaves nothing out.
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut patterns = GitignoreBuilder::new(within);
     for (number, line) in (1..).zip(text.lines()) {
         let added = patterns.add_line(None, &line.nfc().collect::<String>());
@@ -104,6 +103,8 @@ fn read(file: &Path, within: &Path) -> Result<Option<Gitignore>, Failure> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

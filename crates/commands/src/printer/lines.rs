@@ -84,18 +84,6 @@ pub(crate) fn one_line(text: &str) -> String {
     escaped(text, |_| false)
 }
 
-/// A text as one argument of a command that people copy into a shell.
-pub(crate) fn shell_word(text: &str) -> String {
-    let is_plain = text.chars().all(|letter| letter.is_alphanumeric() || "/._-".contains(letter));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
-}
-
-/// An option with its value, to copy into a shell.
-pub(crate) fn shell_option(name: &str, value: &str) -> String {
-    let separator = if value.starts_with('-') { '=' } else { ' ' };
-    format!("--{name}{separator}{}", shell_word(value))
-}
-
 /// A text of several lines, some of which users may have written.
 pub(super) fn plain(text: &str) -> String {
     escaped(&text.replace("\r\n", "\n"), |character| matches!(character, '\n' | '\t'))

@@ -10,7 +10,7 @@ use plimsoll_domain::projection::{RefMark, comparable_url};
 use super::history::happened_at;
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
-use crate::printer::{shell_option, shell_word};
+use crate::printer::{shell_argument, shell_option};
 
 /// The most that a node puts on a page.
 pub(super) const PAGE_ITEMS: u32 = 1_000;
@@ -210,8 +210,7 @@ pub(super) fn count_refs(count: usize) -> String {
 
 /// A command about an artifact, to copy into a shell.
 pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
-    let end_of_options = if artifact_id.starts_with('-') { "-- " } else { "" };
-    format!("plimsoll artifacts {command} {end_of_options}{}", shell_word(artifact_id))
+    format!("plimsoll artifacts {command} {}", shell_argument(artifact_id))
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ struct Values {
 
 impl FieldSurvey {
     pub fn add(&mut self, bytes: &[u8], format: Format) {
-        let text = text::decode(bytes);
+        let text = text::decode(bytes).text;
         let parts = Parts::of(&text, format);
         self.documents += 1;
         self.with_status += usize::from(parts.status(&Field::status().labels_in(&text)).is_some());

@@ -348,12 +348,22 @@ fn another_field_takes_the_place_of_the_status() {
 }
 
 #[test]
-fn utf_16_and_latin_1_are_read() {
+fn utf_16_is_read() {
     let units = || "\u{feff}status: Geprüft\r\n".encode_utf16();
-    let (little, big) = (units().flat_map(u16::to_le_bytes).collect(), units().flat_map(u16::to_be_bytes).collect());
-    for bytes in [little, big, b"status: Gepr\xfcft".to_vec()] {
+    let (little, big): (Vec<u8>, Vec<u8>) =
+        (units().flat_map(u16::to_le_bytes).collect(), units().flat_map(u16::to_be_bytes).collect());
+    for bytes in [little, big] {
         assert_eq!(read(&bytes, "status").as_deref(), Some("Geprüft"));
     }
+}
+
+#[test]
+fn bytes_that_cannot_be_decoded_are_replaced_and_noted() {
+    let is_noted = |bytes: &[u8]| Document::read(bytes, Format::Text, &Field::status()).has_replaced_bytes;
+    let latin_1 = b"status: Gepr\xfcft";
+    assert_eq!((read(latin_1, "status").as_deref(), is_noted(latin_1)), (Some("Gepr\u{fffd}ft"), true));
+    let cut_within_a_character = format!("status: ab\n{}", "ü".repeat(READ_BYTES_MAX / 2));
+    assert!(!is_noted(cut_within_a_character.as_bytes()) && !is_noted(b"\x89PNG\r\n\x1a\n\0"));
 }
 
 proptest! {

@@ -1,38 +1,23 @@
 //! From the bytes of a file to its text.
 
+use plimsoll_domain::text::{Decoded, decode_lossy};
+
 /// How much of a file is read.
 pub const READ_BYTES_MAX: usize = 256 << 10;
 
-/// The text with `\n` as its only line end. If the file was cut, so is its last line, which may end within a word.
-pub(super) fn decode(bytes: &[u8]) -> String {
-    let mut text = characters(&bytes[..bytes.len().min(READ_BYTES_MAX)]);
-    if text.contains('\r') {
-        text = text.replace("\r\n", "\n").replace('\r', "\n");
-    }
+pub(super) struct Text {
+    /// With `\n` as its only line end. If the file was cut, so is its last line, which may end within a word.
+    pub(super) text: String,
+    pub(super) has_replaced_bytes: bool,
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Text {
+    let Decoded { text, has_replaced_bytes, .. } = decode_lossy(&bytes[..bytes.len().min(READ_BYTES_MAX)]);
+    let mut text = if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.into_owned() };
     if bytes.len() >= READ_BYTES_MAX {
         text.truncate(text.rfind('\n').unwrap_or_default());
     }
-    text
-}
-
-/// UTF-16 needs a byte order mark. Bytes that are no UTF-8 are taken for Latin-1.
-fn characters(bytes: &[u8]) -> String {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
-            if let Ok(text) = str::from_utf8(rest) {
-                return text.to_owned();
-            }
-            let mut text = String::with_capacity(rest.len());
-            for chunk in rest.utf8_chunks() {
-                text.push_str(chunk.valid());
-                text.extend(chunk.invalid().iter().copied().map(char::from));
-            }
-            text
-        }
-    }
+    // A character that was cut in half is gone with the last line. And an image is no text.
+    let has_replaced_bytes = has_replaced_bytes && text.contains(char::REPLACEMENT_CHARACTER) && !text.contains('\0');
+    Text { text, has_replaced_bytes }
 }

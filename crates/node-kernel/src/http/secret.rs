@@ -6,6 +6,8 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
+use plimsoll_domain::text::decode;
+
 /// The most bytes of a secret in a setting.
 pub const BYTES_MAX: usize = 256;
 
@@ -33,8 +35,8 @@ impl Secret {
     pub fn read(path: &Path) -> io::Result<Self> {
         let mut bytes = Vec::new();
         File::open(path)?.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
-        let text = str::from_utf8(&bytes).ok().filter(|text| text.len() <= FILE_BYTES_MAX).unwrap_or_default();
-        Self::parse_up_to(FILE_BYTES_MAX, text.trim_start_matches('\u{feff}').trim()).ok_or_else(|| {
+        let text = if bytes.len() <= FILE_BYTES_MAX { decode(&bytes)? } else { "".into() };
+        Self::parse_up_to(FILE_BYTES_MAX, text.trim()).ok_or_else(|| {
             io::Error::other(format!("it must have one line of 1 to {FILE_BYTES_MAX} printable ASCII characters"))
         })
     }

@@ -11,6 +11,7 @@ use plimsoll_conventions::history::has_version;
 use plimsoll_domain::ledger::environments::{Command, Source, Target, Timeline};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::{self, Actor, Expected};
+use plimsoll_domain::text::decode_lossy;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, TagRef, commit_digits_in, tags_for};
 use plimsoll_node_kernel::http::remote_server::{Dialer, Keep, Unanswered, Url};
@@ -124,7 +125,7 @@ impl VersionPoller {
         if answer.status != StatusCode::OK {
             return Err(PollError::Status(answer.status));
         }
-        let body = String::from_utf8_lossy(&answer.body);
+        let body = decode_lossy(&answer.body).text;
         match &self.settings.version_field {
             Some(path) => field_of(&body, path).ok_or_else(|| PollError::NoField(path.clone())),
             None => Ok(body.into_owned()),
@@ -178,7 +179,7 @@ impl VersionPoller {
 
 /// `git.commit.id` is a path, or one key with dots.
 fn field_of(body: &str, path: &str) -> Option<String> {
-    let json: Value = serde_json::from_str(body.trim_start_matches('\u{feff}')).ok()?;
+    let json: Value = serde_json::from_str(body).ok()?;
     let value = json.get(path).or_else(|| json.pointer(&format!("/{}", path.replace('.', "/"))))?;
     value.as_str().map(str::to_owned)
 }
@@ -186,7 +187,7 @@ fn field_of(body: &str, path: &str) -> Option<String> {
 /// The tags that a text may name. Most answers have other numbers too, such as `"api_version": "1.0"`, and an old tag `v1.0` may match. So
 /// only the service's own version is read: its field in JSON, the first version in other text, and none in HTML.
 fn tags_in(text: &str) -> BTreeSet<String> {
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = text.trim();
     let texts = match serde_json::from_str(text) {
         Ok(json @ (Value::Object(_) | Value::Array(_))) => own_versions(&json),
         _ if text.starts_with('<') => Vec::new(),
@@ -287,7 +288,7 @@ mod tests {
     #[test]
     fn a_field_is_found_by_its_path_or_by_a_key_with_dots() {
         for body in ["{\"git\": {\"id\": \"4f1c2e9\"}}", "\u{feff}{\"git.id\": \"4f1c2e9\"}\r\n"] {
-            assert_eq!(field_of(body, "git.id").as_deref(), Some("4f1c2e9"));
+            assert_eq!(field_of(&decode_lossy(body.as_bytes()).text, "git.id").as_deref(), Some("4f1c2e9"));
         }
         assert_eq!([field_of("<html>", "git"), field_of("{\"git\": {}}", "git")], [None, None]);
     }

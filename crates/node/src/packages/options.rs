@@ -3,6 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
+use plimsoll_domain::duration;
 use plimsoll_domain::ledger::packages::RetentionClass;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node_kernel::settings::rules::entries;
@@ -76,19 +77,9 @@ fn time_of(text: &str) -> Result<Option<Duration>, String> {
     if text == "forever" {
         return Ok(None);
     }
-    let rule = || format!("{text:?} must be forever, or a whole number of s, m, h or d, from 1s to 36500d");
-    let digits = text.trim_end_matches(|unit: char| unit.is_ascii_alphabetic());
-    let unit = match &text[digits.len()..] {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return Err(rule()),
-    };
-    let seconds = digits.parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
-    match seconds {
+    match duration::parse_whole_seconds(text) {
         Some(seconds @ 1..=3_153_600_000) => Ok(Some(Duration::from_secs(seconds))),
-        _ => Err(rule()),
+        _ => Err(format!("{text:?} must be forever, or a time with a unit, in whole seconds from 1s to 36500d")),
     }
 }
 
@@ -109,7 +100,7 @@ mod tests {
             "short:",
             "short:0s",
             "short:1",
-            "short:1w",
+            "short:1.5s",
             "short:-1d",
             "short:36501d",
             "a:1d,a:2d",

@@ -175,21 +175,21 @@ async fn a_partial_clone_is_followed() {
 }
 
 #[tokio::test]
-async fn messages_are_read_in_any_encoding_and_of_any_length() {
+async fn messages_of_any_length_are_read_and_invalid_bytes_are_replaced() {
     let source = Source::new();
     source.commit("First");
     let long = |megabytes: usize| format!("Größe\n\n{}", "a line.\n".repeat(megabytes << 17)).into_bytes();
+    let invalid = ["", "encoding unheard-of\n"].map(|header| raw_commit(&source, header, b"Gr\xf6\xdfe\n"));
     let commits = [
-        raw_commit(&source, "", b"Gr\xf6\xdfe\n"),
         raw_commit(&source, "encoding ISO-8859-1\n", b"Gr\xf6\xdfe\n"),
-        raw_commit(&source, "encoding unheard-of\n", b"Gr\xf6\xdfe\n"),
         raw_commit(&source, "", &long(1)),
         raw_commit(&source, "", &long(9)),
     ];
     let empty = raw_commit(&source, "", b"");
     let mut follower = follow(&source, &source.location());
     follower.fetch().await;
-    assert_eq!(commits.map(|commit| follower.title(&commit)), ["Größe"; 5]);
+    assert_eq!(commits.map(|commit| follower.title(&commit)), ["Größe"; 3]);
+    assert_eq!(invalid.map(|commit| follower.title(&commit)), ["Gr\u{fffd}\u{fffd}e"; 2]);
     assert_eq!((follower.commits.len(), follower.title(&empty).as_str()), (7, ""));
 }
 

@@ -49,7 +49,7 @@ fn templates_and_former_names_in_the_store_are_named_with_the_command_that_retir
     project.git(&["mv", "it's old.md", "new.md"]);
     project.commit(&[]);
     let command = remarks(&project.track(&["*.md"]), "leftovers", "command");
-    assert_eq!(command, [r"plimsoll artifacts delete 0000-template 'it'\''s old'"]);
+    assert_eq!(command, [r#"plimsoll artifacts delete 0000-template "it's old""#]);
     assert_eq!(run(&project.node.url, &["delete", "0000-template", "it's old"]).lines().len(), 2);
     assert_eq!(project.track(&["*.md"]).remarks, "");
     assert_eq!(project.statuses(), ["new=Accepted"]);

@@ -137,7 +137,7 @@ fn no_dev_dependency_adds_a_feature_to_a_library() {
 #[test]
 fn the_crates_with_rules_have_only_pure_dependencies() {
     for (folder, pure) in [
-        ("domain", "blake3 serde_json smol_str thiserror time unicode-normalization uuid"),
+        ("domain", "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid"),
         ("conventions", "blake3 percent-encoding plimsoll-domain quick-xml saphyr-parser serde_json thiserror toml"),
     ] {
         let manifest = fs::read_to_string(root().join("crates").join(folder).join("Cargo.toml")).unwrap();

@@ -2,7 +2,6 @@
 //!
 //! Its key lasts as long as the run, so its tokens work nowhere else.
 
-use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
@@ -18,6 +17,7 @@ use tokio::task::JoinSet;
 
 use crate::dev::nodes::TENANT;
 use crate::failure::Failure;
+use crate::input::read_text;
 
 const AUDIENCE: &str = "plimsoll";
 
@@ -52,10 +52,9 @@ impl Issuer {
         let Some(path) = rules else { return Ok(("the rules of dev run".into(), issuer + &usual_rules())) };
         let unusable =
             |cause: String| Failure::Config { detail: format!("cannot use the rules in {}: {cause}", path.display()) };
-        let text = fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
-        let rules = text.trim_start_matches('\u{feff}');
-        check_rules(rules).map_err(unusable)?;
-        Ok((path.to_owned(), issuer + rules))
+        let rules = read_text(path).map_err(|error| unusable(error.to_string()))?;
+        check_rules(&rules).map_err(unusable)?;
+        Ok((path.to_owned(), issuer + &rules))
     }
 
     /// The given claims replace those that the issuer would set.

@@ -1,6 +1,6 @@
 //! What `track` tells: progress and remarks on the error output, and one line as its answer.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
 use indicatif::ProgressBar;
@@ -20,6 +20,9 @@ use crate::projections::post::redo_command;
 
 /// An undo of a whole run must not bury the result of the next one.
 const NAMED_UNDONE_MAX: usize = 10;
+
+/// Nobody can correct old versions, so each run reports these files again.
+const NAMED_WITH_REPLACED_BYTES_MAX: usize = 3;
 
 pub(super) struct Report<'a> {
     arguments: &'a TrackArguments,
@@ -226,6 +229,21 @@ impl<'a> Report<'a> {
             self.printer.remark(format!(
                 "{others} undone; --verbose names each, and redo can select them by --prefix or --author"
             ));
+        }
+    }
+
+    /// Names files with bytes that could not be decoded, each given as its path and a commit.
+    pub(super) fn replaced_bytes(&mut self, files: &BTreeMap<String, &str>) {
+        let names_all = self.arguments.verbose || self.printer.format() == Format::Json;
+        let named = if names_all { files.len() } else { NAMED_WITH_REPLACED_BYTES_MAX };
+        for (path, commit) in files.iter().take(named) {
+            self.printer.remark_or(&json!({"kind": "replaced_bytes", "path": path, "commit": commit}), || {
+                format!("{path}: in commit {commit:.12}, some bytes are not UTF-8, and are read as \u{fffd}")
+            });
+        }
+        if files.len() > named {
+            let others = counted((files.len() - named) as u64, "more file");
+            self.printer.remark(format!("{others} with bytes that are not UTF-8; --verbose names each"));
         }
     }
 

@@ -77,6 +77,7 @@ impl Repository {
         let field = arguments.field.clone().or(found_field).unwrap_or_else(Field::status);
         let default_status = arguments.default_status.as_ref();
         let mut documents = reader.documents(&field, &wanted, default_status).await.map_err(cannot)?;
+        report.replaced_bytes(&reader.with_replaced_bytes(&documents));
         let mut timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
         let stored = store.read(timelines.all_ids()).await?;
         let lists = find_lists(&timelines, &stored, arguments, report);
@@ -257,6 +258,20 @@ impl Reader<'_> {
         };
         self.read(versions, keep).await?;
         Ok(documents)
+    }
+
+    /// The paths of the documents with bytes that could not be decoded, each with the last commit that wrote such a version.
+    fn with_replaced_bytes(&self, documents: &Documents) -> BTreeMap<String, &str> {
+        let mut found = BTreeMap::new();
+        for commit in &self.commits {
+            for change in commit.changes.iter().filter(|change| self.naming.is_document(&change.path)) {
+                let document = change.blob.clone().and_then(|blob| documents.get(&(blob, Format::of(&change.path))));
+                if document.is_some_and(|document| document.has_replaced_bytes) {
+                    found.insert(String::from_utf8_lossy(&change.path).into_owned(), commit.id.as_str());
+                }
+            }
+        }
+        found
     }
 
     /// Calls `each` once for each blob, in each format that its paths have.

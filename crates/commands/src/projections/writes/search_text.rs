@@ -3,14 +3,16 @@
 use std::io::Read as _;
 use std::path::Path;
 
+use plimsoll_domain::text::decode;
+
 use crate::failure::Failure;
-use crate::input::{is_standard_input, open};
+use crate::input::{is_standard_input, open_bytes};
 
 /// The most that a node accepts.
 const TEXT_BYTES_MAX: usize = 4_096;
 
-/// Leaves room for empty lines around the longest text.
-const FILE_BYTES_MAX: u64 = 2 * TEXT_BYTES_MAX as u64;
+/// Leaves room for empty lines around the longest text, also in UTF-16.
+const FILE_BYTES_MAX: u64 = 4 * TEXT_BYTES_MAX as u64;
 
 const TOO_LONG: &str = "has more than 4096 bytes. A part of the value is enough";
 
@@ -20,26 +22,26 @@ pub(super) fn read(file: &Path) -> Result<String, Failure> {
     let name = if is_standard_input(file) { "standard input".to_owned() } else { file.display().to_string() };
     let refuse = |rule: &str| Failure::Config { detail: format!("--containing-file: {name} {rule}") };
     // The argument may be the secret itself, given by mistake.
-    let opened = open(file).map_err(|_| Failure::Config {
+    let opened = open_bytes(file).map_err(|_| Failure::Config {
         detail: "--containing-file: cannot open the file. Give the name of a readable file that has the text, or - for standard input"
             .to_owned(),
     })?;
     let mut bytes = Vec::new();
     let result = opened.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
     result.map_err(|error| refuse(&format!("cannot be read: {error}")))?;
-    parse(&bytes).map(str::to_owned).map_err(refuse)
+    parse(&bytes).map_err(refuse)
 }
 
 /// A wrong guess would either miss the secret or erase too much for good, so only line ends and blank lines are removed.
-fn parse(bytes: &[u8]) -> Result<&str, &'static str> {
+fn parse(bytes: &[u8]) -> Result<String, &'static str> {
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(TOO_LONG);
     }
-    let text = str::from_utf8(bytes).map_err(|_| NOT_TEXT)?;
+    let text = decode(bytes).map_err(|_| NOT_TEXT)?;
     if text.contains('\0') {
         return Err(NOT_TEXT);
     }
-    let mut lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']).filter(|line| !line.trim().is_empty());
+    let mut lines = text.split(['\r', '\n']).filter(|line| !line.trim().is_empty());
     let text = lines.next().ok_or("is empty")?;
     if lines.next().is_some() {
         Err("has several lines. Give one line at a time: the whole value that contains it is erased")
@@ -50,7 +52,7 @@ fn parse(bytes: &[u8]) -> Result<&str, &'static str> {
     } else if text.len() > TEXT_BYTES_MAX {
         Err(TOO_LONG)
     } else {
-        Ok(text)
+        Ok(text.to_owned())
     }
 }
 

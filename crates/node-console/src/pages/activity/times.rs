@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use plimsoll_domain::duration;
 use plimsoll_domain::timestamp::UnixNanos;
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
@@ -40,15 +41,7 @@ fn age(text: &str) -> Option<Duration> {
     if text == "now" {
         return Some(Duration::ZERO);
     }
-    let (digits, unit) = text.split_at(text.find(|character: char| !character.is_ascii_digit())?);
-    let unit_s = match unit.trim_end_matches(" ago").trim() {
-        "s" => 1,
-        "m" | "min" => 60,
-        "h" => 3_600,
-        "d" | "day" | "days" => 86_400,
-        _ => return None,
-    };
-    Some(Duration::from_secs(u64::from(digits.parse::<u32>().ok()?) * unit_s))
+    duration::parse(text.trim_end_matches(" ago"))
 }
 
 #[cfg(test)]
@@ -64,6 +57,7 @@ mod tests {
         for (typed, expected) in [
             ("now", "2026-04-24T14:00:10Z"),
             ("90m", "2026-04-24T12:30:10Z"),
+            ("4 min ago", "2026-04-24T13:56:10Z"),
             ("3 days ago", "2026-04-21T14:00:10Z"),
             ("4000000000d", "1970-01-01T00:00:00Z"),
             ("2026-03-01", "2026-03-01T00:00:00Z"),
@@ -78,7 +72,7 @@ mod tests {
 
     #[test]
     fn other_texts_are_no_times() {
-        for typed in ["soon", "h", "5", "-2h", "2 months", "2026-02-30", "2026-03-01 10", "1969-12-31", "é"] {
+        for typed in ["soon", "h", "5", "-2h", "2 moons", "2026-02-30", "2026-03-01 10", "1969-12-31", "é"] {
             assert_eq!(read(typed, Edge::Start), None, "{typed}");
         }
     }

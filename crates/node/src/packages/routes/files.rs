@@ -14,6 +14,7 @@ use plimsoll_domain::ledger::packages::{
     self, Blob, Command, File, FileId, MediaType as FileType, NewFile, PackageId, RelativePath,
 };
 use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Key, Rows as _, Sequence};
+use plimsoll_domain::text::without_mark;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json};
 use plimsoll_node_kernel::http::page::{self, List, Paging};
@@ -347,8 +348,7 @@ pub(super) async fn post_files(
 
 /// The lines of a batch that are not empty, each with its number.
 pub(super) fn numbered_lines(body: &Bytes) -> impl Iterator<Item = (usize, Bytes)> {
-    let text = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    let numbered = text.split(|byte| *byte == b'\n').enumerate();
+    let numbered = without_mark(body).split(|byte| *byte == b'\n').enumerate();
     numbered.filter(|(_, line)| !line.trim_ascii().is_empty()).map(|(number, line)| (number, body.slice_ref(line)))
 }
 

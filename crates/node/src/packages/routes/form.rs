@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::header;
 use multer::{Constraints, Field, Multipart, SizeLimit};
+use plimsoll_domain::text::decode;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
@@ -89,12 +90,11 @@ pub(super) async fn text(field: Field<'_>) -> Result<String, ApiError> {
     let is_utf8 = charset.is_none_or(|charset| charset == "utf-8");
     let name = field.name().unwrap_or_default().to_owned();
     let text = if is_utf8 {
-        String::from_utf8(in_time(field.bytes()).await?.into()).ok()
+        decode(&in_time(field.bytes()).await?).ok().map(String::from)
     } else {
         Some(in_time(field.text()).await?).filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))
     };
-    let text = text.ok_or_else(|| invalid(&name, "must be UTF-8"))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    text.ok_or_else(|| invalid(&name, "must be UTF-8"))
 }
 
 /// The name of a file. The library has none for one that is not UTF-8.

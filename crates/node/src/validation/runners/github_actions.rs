@@ -20,6 +20,7 @@ use http::{HeaderValue, Method, StatusCode, header};
 use parking_lot::Mutex;
 use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
+use plimsoll_domain::text::decode_lossy;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node_kernel::http::remote_server::{Dialer, Keep};
 use plimsoll_store::options::WallClock;
@@ -218,8 +219,8 @@ impl Runner for GithubActions {
     async fn log(&self, _: &Build, run: &Run) -> Result<String, RunnerError> {
         let Some(job) = self.decisive_job(run).await? else { return Ok(String::new()) };
         let tail = self.client.download(&self.path(&format!("jobs/{job}/logs")), Keep::Last(OUTPUT_BYTES_MAX)).await?;
-        // The log begins with a byte order mark, and its tail may begin within a character.
-        Ok(String::from_utf8_lossy(&tail).trim_start_matches(['\u{feff}', char::REPLACEMENT_CHARACTER]).to_owned())
+        // The tail may begin within a character.
+        Ok(decode_lossy(&tail).text.trim_start_matches(char::REPLACEMENT_CHARACTER).to_owned())
     }
 
     async fn results(&self, _: &Build, run: &Run) -> Result<Option<BuildResults>, RunnerError> {

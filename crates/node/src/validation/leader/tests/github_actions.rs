@@ -337,6 +337,9 @@ async fn a_broken_token_file_is_named_and_not_shown() {
             "cannot read token_file: it must have one line of 1 to 4096 printable ASCII characters"
         );
     }
+    fs::write(&setup.token_file, b"ghp_caf\xe9").unwrap();
+    let request = setup.validate(&[NotStarted; 4]).await;
+    assert_eq!(first_detail(&request), "cannot read token_file: line 1 is not UTF-8: save the file as UTF-8");
 }
 
 #[tokio::test(start_paused = true)]
