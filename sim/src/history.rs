@@ -317,7 +317,3 @@ impl History {
         told.map(|(id, _)| id.clone()).collect()
     }
 }
-
-/// The former name of [`Observations`].
-#[deprecated(note = "renamed to `Observations`")]
-pub type Seen = Observations;

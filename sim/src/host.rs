@@ -24,10 +24,8 @@ use tokio::time::sleep;
 use self::observed::Observed;
 pub(crate) use self::observed::{USER_PREFIX, VoteMove};
 use self::options::{config, dead_members};
-pub use crate::client::TOKEN;
 use crate::clock::{HostClock, now};
 use crate::disk::{Disk, Files};
-use crate::history::Store;
 use crate::net::{HTTP_PORT, PEER_PORT, Port, Weather, Wires};
 use crate::scenario::Scenario;
 
@@ -343,20 +341,6 @@ impl Host {
     #[must_use]
     pub fn node_id(&self) -> String {
         self.state.node.lock().clone()
-    }
-
-    /// None: no node starts afresh any more.
-    #[must_use]
-    #[deprecated(note = "no node starts afresh any more")]
-    pub const fn exported(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// None: no node starts afresh any more.
-    #[must_use]
-    #[deprecated(note = "no node starts afresh any more")]
-    pub const fn parted(&self) -> Vec<Store> {
-        Vec::new()
     }
 
     /// How far ahead of its clock its node takes what a peer tells it.

@@ -92,7 +92,6 @@ pub struct Loss {
 
 /// A stored copy of a file in which a bit flipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Damage {
     /// The host.
     pub host: u8,
@@ -125,12 +124,6 @@ pub struct Run {
     pub far_off: Vec<(u8, Duration, Duration)>,
     /// How far ahead of a node's clock a fact may lie. In a run with long steps, it includes up to 5 ms for them.
     pub drift_max: Duration,
-    /// None.
-    #[deprecated(note = "no node starts afresh any more")]
-    pub exported: BTreeSet<String>,
-    /// None.
-    #[deprecated(note = "no node starts afresh any more")]
-    pub parted: BTreeSet<Store>,
 }
 
 impl Run {
@@ -223,10 +216,6 @@ pub(crate) fn broken_in_edits(run: &Run, edits: &Edits) -> Vec<Broken> {
     ];
     found.into_iter().flat_map(|(promise, all)| all.into_iter().map(move |what| Broken { promise, what })).collect()
 }
-
-/// The former name of [`VisibleTransition`].
-#[deprecated(note = "renamed to `VisibleTransition`")]
-pub type Shown = VisibleTransition;
 
 #[cfg(test)]
 pub(crate) mod tests {

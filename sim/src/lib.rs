@@ -46,9 +46,3 @@ pub mod verdict;
 pub mod votes;
 pub mod workload;
 pub mod world;
-
-/// The former name of [`child_processes`].
-#[deprecated(note = "renamed to `child_processes`")]
-pub mod jobs {
-    pub use crate::child_processes::*;
-}

@@ -18,10 +18,6 @@ use crate::net::Traffic;
 /// Posts a second, of all clients together.
 pub const POSTS: f64 = 100.0;
 
-/// Not used.
-#[deprecated(note = "the lag of every post is measured at every node")]
-pub const WATCHES: f64 = 60.0;
-
 /// Directives and packages a second, of all clients together.
 const DIRECTIVES: f64 = 10.0;
 const PACKAGES: f64 = 1.0;

@@ -88,7 +88,3 @@ pub fn seek(job: &Job, runs_max: u32, progress: impl FnMut(Progress)) -> anyhow:
     file::read("the smallest run", &smallest.text)?;
     Ok(smallest)
 }
-
-/// The former name of [`SeekMessage`].
-#[doc(hidden)]
-pub use SeekMessage as Step;

@@ -59,7 +59,3 @@ pub struct PackagesSeen {
     /// What nodes gave out then.
     pub pulled: Vec<Pulled>,
 }
-
-/// The former name of [`PendingUpload`].
-#[deprecated(note = "renamed to `PendingUpload`")]
-pub type Held = PendingUpload;

@@ -4,7 +4,8 @@ use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_node::config::{Config, SEEDS_MAX, SETTINGS, Sources};
 use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 
-use super::{SPY, TOKEN};
+use super::SPY;
+use crate::client::TOKEN;
 use crate::net::{HTTP_PORT, PEER_PORT, address_of};
 use crate::scenario::Scenario;
 
