@@ -9,6 +9,7 @@ use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::net::{HTTP_PORT, Weather, connect};
@@ -65,10 +66,12 @@ impl<'a> Asking<'a> {
 pub async fn listen(weather: &Weather, asking: Asking<'_>) -> anyhow::Result<Answer> {
     let until = tokio::time::Instant::now() + asking.patience;
     let response = tokio::time::timeout_at(until, open(weather, &asking)).await??.response;
-    let (status, mut body, mut text) = (response.status().as_u16(), response.into_body(), String::new());
+    let (status, mut body, mut bytes) = (response.status().as_u16(), response.into_body(), Vec::new());
     while let Ok(Some(Ok(frame))) = tokio::time::timeout_at(until, body.frame()).await {
-        text.extend(frame.data_ref().map(|bytes| String::from_utf8_lossy(bytes)));
+        bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
     }
+    // The time may have run out in the middle of a character.
+    let text = String::from_utf8_lossy(&bytes).into_owned();
     Ok(Answer {
         status,
         body: serde_json::from_str(&text).unwrap_or_default(),
@@ -97,12 +100,9 @@ pub(crate) async fn open(weather: &Weather, asking: &Asking<'_>) -> anyhow::Resu
 }
 
 /// Percent-encodes a path segment or the value of a query parameter.
-pub(crate) fn encoded(text: &str) -> String {
-    let encode = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encode).collect()
+pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+    utf8_percent_encode(text, ESCAPED)
 }
 
 /// What a node answered.

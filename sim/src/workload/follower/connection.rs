@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use plimsoll_client::sse;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -28,14 +29,13 @@ pub(super) struct Change {
 }
 
 impl Event {
-    fn parse(block: &str) -> Option<Self> {
-        let field = |name: &str| block.lines().find_map(|line| line.strip_prefix(name));
-        let data: Value = serde_json::from_str(field("data: ")?).ok()?;
+    fn parse(event: &sse::Event) -> Option<Self> {
+        let data: Value = serde_json::from_str(event.data.as_ref()?).ok()?;
         let change = match data["artifact_id"].as_str() {
             Some(artifact) => Some(Change { artifact: artifact.to_owned(), version: Version::of(&data)? }),
             None => None,
         };
-        Some(Self { id: field("id: ")?.to_owned(), change, is_current: data["freshness"]["state"] == "current" })
+        Some(Self { id: event.id.clone()?, change, is_current: data["freshness"]["state"] == "current" })
     }
 
     /// How far the end of the feed was ahead of this event. `None` if the position is valid only at its own node, and does not say.
@@ -55,7 +55,7 @@ pub(super) struct Connection<'a> {
     /// The follower's end of the connection.
     address: SocketAddr,
     body: Incoming,
-    unread: String,
+    parser: sse::Parser,
     until: Instant,
 }
 
@@ -66,7 +66,7 @@ impl<'a> Connection<'a> {
         let opened = timeout_at(until, open(weather, &asking)).await.ok()?.ok()?;
         let status = opened.response.status().as_u16();
         let body = opened.response.into_body();
-        Some(Self { status, weather, address: opened.address, body, unread: String::new(), until })
+        Some(Self { status, weather, address: opened.address, body, parser: sse::Parser::new(), until })
     }
 
     /// `None` once the time is up, or the stream has ended.
@@ -75,12 +75,15 @@ impl<'a> Connection<'a> {
     /// If the node has sent a malformed event.
     pub(super) async fn next(&mut self) -> Option<Event> {
         loop {
-            if let Some(end) = self.unread.find("\n\n") {
-                let block: String = self.unread.drain(..end + 2).collect();
-                return Some(Event::parse(&block).unwrap_or_else(|| panic!("the feed has a malformed event: {block}")));
+            if let Some(event) = self.parser.next_event() {
+                return Some(
+                    Event::parse(&event).unwrap_or_else(|| panic!("the feed has a malformed event: {event:?}")),
+                );
             }
             let frame = timeout_at(self.until, self.body.frame()).await.ok()??.ok()?;
-            self.unread.extend(frame.data_ref().map(|bytes| String::from_utf8_lossy(bytes)));
+            self.parser
+                .push(&frame.into_data().unwrap_or_default())
+                .expect("the events of the feed are within the limits");
         }
     }
 
