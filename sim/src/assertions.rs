@@ -2,15 +2,13 @@
 //!
 //! A line is words with spaces between them; a word may stand in quotes. `sim/SCENARIOS.md` has all forms.
 
-pub(crate) mod ledger_outage;
-
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
 use crate::impact::{INFINITE, shown_or_infinite};
 use crate::scenario::quantity::{self, DURATION, percent, shown};
-use crate::scenario::{Assertion, Measure, Scenario};
+use crate::scenario::{Assertion, Measure, Regions, Scenario};
 use crate::verdict::{Posts, Verdict};
 
 /// What measures are called.
@@ -22,6 +20,9 @@ pub const MEASURES: [(&str, Measure); 3] = [
 
 const FORMS: &str =
     "must begin with converges, no_lost_acks, acknowledged, cursor_lag, post_latency, read_latency or ledger_outage";
+
+/// The name of [`Regions::Others`].
+const OTHERS: &str = "others";
 
 /// A line that is no assertion, or one that cannot be.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,14 +59,22 @@ impl fmt::Display for Assertion {
             Self::NoLostAcks => return formatter.write_str("no_lost_acks"),
             Self::Percentile { measure, percentile, below, region } => {
                 write!(formatter, "{} p{percentile} below {}", name_of(*measure), shown(*below))?;
-                region
+                region.as_deref()
             }
             Self::Acknowledged { at_least, region } => {
                 write!(formatter, "acknowledged at least {}%", (at_least * 1e6).round() / 1e4)?;
-                region
+                region.as_deref()
+            }
+            Self::LedgerOutage { below, regions } => {
+                write!(formatter, "ledger_outage below {}", shown(*below))?;
+                match regions {
+                    Regions::All => None,
+                    Regions::Named(region) => Some(region.as_str()),
+                    Regions::Others => Some(OTHERS),
+                }
             }
         };
-        region.as_ref().map_or(Ok(()), |region| write!(formatter, " in {region}"))
+        region.map_or(Ok(()), |region| write!(formatter, " in {region}"))
     }
 }
 
@@ -130,7 +139,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// Reads a line. `ledger_outage` is only read as part of a scenario file.
+/// Reads a line.
 ///
 /// # Errors
 /// The first that is wrong with it.
@@ -143,8 +152,15 @@ pub fn parse(line: &str) -> Result<Assertion, Wrong> {
             words.expect("within")?;
             Assertion::Converges { within: words.read(DURATION, positive)? }
         }
-        (ledger_outage::NAME, _) => {
-            return Err(Wrong { at, rule: "is only read as part of a scenario file".to_owned() });
+        ("ledger_outage", _) => {
+            words.expect("below")?;
+            let below = words.read(DURATION, positive)?;
+            let regions = match words.region()? {
+                None => Regions::All,
+                Some(region) if region == OTHERS => Regions::Others,
+                Some(region) => Regions::Named(region),
+            };
+            Assertion::LedgerOutage { below, regions }
         }
         ("no_lost_acks", _) => Assertion::NoLostAcks,
         ("acknowledged", _) => {
@@ -182,6 +198,7 @@ pub fn check(line: &str, assertion: &Assertion, regions: &[&str], calm: Duration
         Assertion::Percentile { region, .. } | Assertion::Acknowledged { region, .. } => {
             check_region(line, region.as_deref(), regions)
         }
+        Assertion::LedgerOutage { regions: Regions::Named(region), .. } => check_region(line, Some(region), regions),
         Assertion::Converges { within } if *within > calm => {
             let rule = format!("must be at most `calm`, which is {}: no run is watched for longer", shown(calm));
             Err(Wrong { at: 0..line.len(), rule })
@@ -243,6 +260,20 @@ fn measured(assertion: &Assertion, scenario: &Scenario, verdict: &Verdict) -> (O
             };
             acknowledged(posts, *at_least)
         }
+        Assertion::LedgerOutage { below, regions } => ledger_outage(verdict, *below, regions),
+    }
+}
+
+fn ledger_outage(verdict: &Verdict, below: Duration, regions: &Regions) -> (Option<bool>, String) {
+    let is_meant = |region: &String| match regions {
+        Regions::All => true,
+        Regions::Named(name) => name == region,
+        Regions::Others => !verdict.leader_regions.contains(region),
+    };
+    let outages = verdict.ledger_outages.iter().filter(|(region, _)| is_meant(region));
+    match outages.max_by_key(|(_, outage)| **outage) {
+        Some((region, outage)) => (Some(*outage < below), format!("is {} in {region}", shown_or_infinite(*outage))),
+        None => (None, "nothing was measured".to_owned()),
     }
 }
 

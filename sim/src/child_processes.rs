@@ -1,7 +1,7 @@
 //! Performs jobs in parallel, each in a child process, and reports them in order.
 //!
 //! A child is this program again, with [`CHILD`] as its only argument. It reads a [`Job`] from its standard input, makes the
-//! run, and writes a [`Table`] and an [`Outcome`] to its standard output, each a line of JSON. Its input stays open while the parent needs
+//! run, and writes an [`Outcome`] to its standard output, as a line of JSON. Its input stays open while the parent needs
 //! the result: a child whose parent is gone exits. With `--seek` it searches for the smallest run instead.
 
 mod seek;
@@ -21,7 +21,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
 use crate::impact::Table;
-use crate::job::{Job, Outcome, perform_with_table};
+use crate::job::{Job, Outcome, perform};
 pub use seek::Sought;
 
 /// The argument that makes a child of this program.
@@ -52,6 +52,15 @@ impl Ended {
     #[must_use]
     pub fn is_sound(&self) -> bool {
         matches!(self, Self::Judged(outcome) if outcome.broken.is_empty() && outcome.failed.is_empty())
+    }
+
+    /// What the users of each region saw, if the run was judged.
+    #[must_use]
+    pub const fn table(&self) -> Option<&Table> {
+        match self {
+            Self::Judged(outcome) => Some(&outcome.table),
+            Self::Failed(_) | Self::Died(_) => None,
+        }
     }
 
     /// Whether no run could be made at all.
@@ -100,19 +109,7 @@ impl Children {
     pub fn run(
         &self,
         jobs: impl IntoIterator<Item = Job>,
-        mut tell: impl FnMut(Done) -> anyhow::Result<()>,
-    ) -> anyhow::Result<Campaign> {
-        self.run_with_tables(jobs, |done, _| tell(done))
-    }
-
-    /// Like [`Children::run`], with the table of each run that was judged.
-    ///
-    /// # Errors
-    /// As [`Children::run`].
-    pub fn run_with_tables(
-        &self,
-        jobs: impl IntoIterator<Item = Job>,
-        tell: impl FnMut(Done, Option<Table>) -> anyhow::Result<()>,
+        tell: impl FnMut(Done) -> anyhow::Result<()>,
     ) -> anyhow::Result<Campaign> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(self.run_all(jobs.into_iter(), tell))
@@ -121,7 +118,7 @@ impl Children {
     async fn run_all(
         &self,
         mut jobs: impl Iterator<Item = Job>,
-        mut tell: impl FnMut(Done, Option<Table>) -> anyhow::Result<()>,
+        mut tell: impl FnMut(Done) -> anyhow::Result<()>,
     ) -> anyhow::Result<Campaign> {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
@@ -144,24 +141,24 @@ impl Children {
             let Some(ended) = ended else { return Ok(Campaign::Whole) };
             let (place, done) = ended.context("a child was lost sight of")?;
             waiting.insert(place, done?);
-            while let Some((done, table)) = waiting.remove(&told) {
-                tell(done, table)?;
+            while let Some(done) = waiting.remove(&told) {
+                tell(done)?;
                 told += 1;
             }
         }
     }
 
     /// One run, in a child that is killed if the future is dropped.
-    async fn one(&self, job: &Job) -> anyhow::Result<(Done, Option<Table>)> {
+    async fn one(&self, job: &Job) -> anyhow::Result<Done> {
         let begun = Instant::now();
         let (child, input) = self.start(&[], job).await?;
         let patience = self.patience.unwrap_or(Duration::MAX);
-        let (ended, table) = match tokio::time::timeout(patience, child.wait_with_output()).await {
-            Ok(output) => output.map(|output| (ended(&output), table(&output)))?,
-            Err(_) => (Ended::Died(format!("it was ended after {} s by the wall", patience.as_secs())), None),
+        let ended = match tokio::time::timeout(patience, child.wait_with_output()).await {
+            Ok(output) => ended(&output?),
+            Err(_) => Ended::Died(format!("it was ended after {} s by the wall", patience.as_secs())),
         };
         drop(input);
-        Ok((Done { seed: job.seed, ended, took: begun.elapsed() }, table))
+        Ok(Done { seed: job.seed, ended, took: begun.elapsed() })
     }
 
     /// Starts a child with a job. It ends when its input is closed, or its handle is dropped.
@@ -181,10 +178,6 @@ impl Children {
 
 fn cannot(program: &Path) -> String {
     format!("cannot start {}", program.display())
-}
-
-fn table(output: &std::process::Output) -> Option<Table> {
-    output.stdout.split(|byte| *byte == b'\n').find_map(|line| serde_json::from_slice(line).ok())
 }
 
 fn ended(output: &std::process::Output) -> Ended {
@@ -223,11 +216,8 @@ pub fn be_child(runs_max: Option<u32>) -> anyhow::Result<()> {
         return seek::be_seeker(&job, runs_max);
     }
     let mut out = io::stdout();
-    let ended = match perform_with_table(&job) {
-        Ok((outcome, table)) => {
-            writeln!(out, "{}", serde_json::to_string(&table)?)?;
-            Ended::Judged(outcome)
-        }
+    let ended = match perform(&job) {
+        Ok(outcome) => Ended::Judged(outcome),
         Err(error) => Ended::Failed(format!("{error:#}")),
     };
     serde_json::to_writer(&mut out, &ended)?;

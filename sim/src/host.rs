@@ -393,7 +393,7 @@ impl Host {
         }
         let mut validation = ValidationSetup::real_for_projections(&self.config);
         validation.has_small_batches = self.has_small_batches;
-        validation.members_max = self.scenario.members_max();
+        validation.members_max = self.scenario.settings.members_max;
         validation.queues.clone_from(&self.queues);
         validation.repositories.extend(self.repository.clone());
         let platform = self.platform().await?;

@@ -42,8 +42,9 @@ fn failures(requests: &[Wait]) -> u64 {
     requests.iter().filter(|request| request.end == INFINITE).count() as u64
 }
 
+/// What the users of each region saw in a run.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Impact {
+pub struct Impact {
     /// The regions that have users, in the order of the scenario.
     pub(crate) regions: Vec<RegionImpact>,
     /// For each fault that names the leader, a sentence that says which node that was.
@@ -108,6 +109,7 @@ impl Impact {
             let posts = Posts { posted: row.posts, acknowledged: row.posts - row.posts_refused };
             verdict.posts.insert(row.region, posts);
             verdict.reads += row.reads;
+            verdict.ledger_outages.extend(row.ledger_outage.map(|outage| (region.name.clone(), outage)));
             verdict.lost.extend(region.lost.iter().map(|(id, _)| id.clone()));
             for (measure, waits) in [
                 (Measure::PostLatency, &region.posts),

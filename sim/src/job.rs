@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use plimsoll_domain::shell::shell_word;
 use serde::{Deserialize, Serialize};
 
-use crate::assertions::{self, ledger_outage};
+use crate::assertions;
 use crate::impact::Table;
 use crate::measured::Measured;
 use crate::plan::Plan;
@@ -17,7 +17,6 @@ use crate::scenario::problem::Problems;
 use crate::scenario::{Scenario, file, ready};
 use crate::timeline::{self, Caption};
 use crate::trace::traced;
-use crate::verdict::Verdict;
 use crate::world::{self, Findings};
 
 /// The promise of the simulation itself: a seed is one run. It is judged where each seed is run twice.
@@ -124,8 +123,8 @@ pub struct Outcome {
     pub broken: Vec<String>,
     /// The assertions that do not hold, with what was measured.
     pub failed: Vec<String>,
-    /// The assertions that hold, except those on `ledger_outage`, with what was measured.
-    pub held: Vec<String>,
+    /// What the users of each region saw.
+    pub table: Table,
     /// Transitions that were posted.
     pub posted: u64,
     /// How many were acknowledged.
@@ -134,7 +133,7 @@ pub struct Outcome {
     pub reads: u64,
     /// How long the run was, in simulated time.
     pub lasted: Duration,
-    /// See [`Verdict::converged`].
+    /// See [`Verdict::converged`](crate::verdict::Verdict::converged).
     pub converged: Option<Duration>,
     /// What was measured, and asked by no assertion.
     pub measured: Box<Measured>,
@@ -143,19 +142,13 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    fn of(scenario: &Scenario, verdict: &Verdict) -> Self {
-        let (held, failed): (Vec<_>, Vec<_>) =
-            assertions::judge(scenario, verdict).into_iter().partition(|judged| judged.holds);
-        let told = |judged: Vec<assertions::Judged>| judged.iter().map(ToString::to_string).collect();
+    fn of(Findings { verdict, impact, plan }: &Findings) -> Self {
+        let failed = assertions::judge(&plan.scenario, verdict).into_iter().filter(|judged| !judged.holds);
         let posts = verdict.all_posts();
-        let (of_ledger, broken): (Vec<_>, Vec<_>) =
-            verdict.broken.iter().partition(|broken| ledger_outage::is_assertion(broken.promise));
-        let mut failed: Vec<String> = told(failed);
-        failed.extend(of_ledger.iter().map(|broken| broken.what.clone()));
         Self {
-            broken: broken.iter().map(ToString::to_string).collect(),
-            failed,
-            held: told(held),
+            broken: verdict.broken.iter().map(ToString::to_string).collect(),
+            failed: failed.map(|judged| judged.to_string()).collect(),
+            table: impact.table(),
             posted: posts.posted,
             acknowledged: posts.acknowledged,
             reads: verdict.reads,
@@ -172,10 +165,6 @@ impl Outcome {
 /// # Errors
 /// It could not be made, or not be judged.
 pub fn perform(job: &Job) -> anyhow::Result<Outcome> {
-    Ok(perform_with_table(job)?.0)
-}
-
-pub(crate) fn perform_with_table(job: &Job) -> anyhow::Result<(Outcome, Table)> {
     let plan = job.prepared()?;
     let is_traced = job.is_twice || job.trace.is_some();
     let run = || shown(&plan, job.page.as_ref());
@@ -183,8 +172,7 @@ pub(crate) fn perform_with_table(job: &Job) -> anyhow::Result<(Outcome, Table)> 
     if let Some(file) = &job.trace {
         write(file, &lines)?;
     }
-    let findings = findings?;
-    let mut outcome = Outcome::of(&plan.scenario, &findings.verdict);
+    let mut outcome = Outcome::of(&findings?);
     if job.is_twice {
         let (_, again) = traced(|| world::run(&plan));
         if let Some((line, one, other)) = first_difference(&lines, &again) {
@@ -192,7 +180,7 @@ pub(crate) fn perform_with_table(job: &Job) -> anyhow::Result<(Outcome, Table)> 
             outcome.broken.push(format!("{SAME}: two runs differ, first in line {line}:\n  {one}\n  {other}"));
         }
     }
-    Ok((outcome, findings.impact.table()))
+    Ok(outcome)
 }
 
 /// Runs a plan, and writes its page if there is to be one.
@@ -201,7 +189,7 @@ fn shown(plan: &Plan, page: Option<&Page>) -> anyhow::Result<Findings> {
     let (findings, recording) = recorded(|| world::examine(plan));
     let findings = findings?;
     let Findings { verdict, impact, plan } = &findings;
-    write(file, timeline::page_with_impact(caption, plan, verdict, &recording, impact).as_bytes())?;
+    write(file, timeline::page(caption, plan, verdict, &recording, impact).as_bytes())?;
     Ok(findings)
 }
 

@@ -29,13 +29,9 @@ struct Case {
 }
 
 impl Suite {
-    /// One more run.
-    pub fn push(&mut self, runs: &Runs, done: &Done) {
-        self.push_with_table(runs, done, None);
-    }
-
     /// One more run. Its table becomes the output and the properties of its case.
-    pub fn push_with_table(&mut self, runs: &Runs, done: &Done, table: Option<&Table>) {
+    pub fn push(&mut self, runs: &Runs, done: &Done) {
+        let table = done.ended.table();
         self.worst.add(done.seed, table);
         self.tests += 1;
         self.took += done.took;

@@ -37,13 +37,13 @@ impl Plan {
         let is_tending = |event: &Event| {
             matches!(event.fault, Fault::Forget { .. } | Fault::Remove { .. } | Fault::Restore(_) | Fault::RollBack(_))
         };
-        self.scenario.members_max().is_some() && !self.faults.iter().any(is_tending)
+        self.scenario.settings.members_max.is_some() && !self.faults.iter().any(is_tending)
     }
 
     /// Whether this seed is among those in which the nodes work in tiny batches.
     pub(crate) fn has_small_batches(&self) -> bool {
         let seed = blake3::hash(format!("{} small batches", self.seed).as_bytes());
-        StdRng::from_seed(*seed.as_bytes()).random_range(0.0..1.0) < self.scenario.small_batches()
+        StdRng::from_seed(*seed.as_bytes()).random_range(0.0..1.0) < self.scenario.settings.small_batches
     }
 
     /// Whether the links of the scenario have no loss, no limit, and no more latency than distance explains.

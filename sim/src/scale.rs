@@ -199,7 +199,7 @@ mod tests {
     fn everything_has_packages_and_queues() {
         let scenario = read("scale", &SMALLEST.scenario_with_everything(Duration::from_secs(5))).unwrap();
         assert!(scenario.workload.packages > 0.0);
-        assert!(scenario.queue_limits().is_some());
+        assert!(scenario.settings.queues.is_some());
     }
 
     #[test]

@@ -1,15 +1,15 @@
 //! A scenario: all of a run that is not chance. With a seed it makes a [`Plan`](crate::plan::Plan).
 
 pub mod file;
-mod later_keys;
 pub mod model;
 pub mod problem;
 pub mod quantity;
-pub(crate) mod queues;
 pub mod ready;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use plimsoll_client::Ack;
 
 use crate::faults::{Event, Swarm};
 
@@ -108,17 +108,33 @@ impl Link {
     }
 }
 
-/// What every node is told: settings of the product, in its own units and bounds (`docs/reference/settings.md`).
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// What every node is told.
+#[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
-    /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,
-    /// `data_dir`, `engine`, `tls`, `tokens`, `cluster_key_file` and `only`: those are the simulation's. A scenario with validation queues
-    /// has all keys of `[node.validation]` here, as `validation.poll_s` and so on. `tokens`, `repairs` and `ack` of `[workload]` are here as
-    /// `workload.tokens` and so on, and the assertions on `ledger_outage` as the lines of `assert.ledger_outage`. The simulation's own `small_batches` is
-    /// here too.
+    /// Settings of the product, by key, as they would be in its configuration file (`docs/reference/settings.md`). Not `listen`, `peer_listen`,
+    /// `advertise`, `seed`, `region`, `data_dir`, `engine`, `tls`, `tokens`, `cluster_key_file` and `only`: those are the simulation's.
     pub product: BTreeMap<String, String>,
     /// What nodes keep their store on.
     pub disk: DiskKind,
+    /// The fraction of seeds in which the nodes work in tiny batches: 0 to 1.
+    pub small_batches: f64,
+    /// A lower limit for the nodes' lists of members: 3 to 256. With it, the run is judged as one in which nobody forgets a member.
+    pub members_max: Option<usize>,
+    /// The settings of the validation queues; `None` for no queues.
+    pub queues: Option<QueueLimits>,
+}
+
+/// The settings that all simulated validation queues share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QueueLimits {
+    /// How many builds of a queue run at once.
+    pub slots: u32,
+    /// How long a build may run.
+    pub deadline: Duration,
+    /// How long a worker may be silent.
+    pub lease: Duration,
+    /// The interval of the poller.
+    pub poll: Duration,
 }
 
 /// What a simulated disk is.
@@ -139,6 +155,8 @@ pub struct Workload {
     pub artifacts: u32,
     /// Posts a second of the user, and at most as many of the probe.
     pub posts: f64,
+    /// The `Plimsoll-Ack` of the users' posts.
+    pub ack: Option<Ack>,
     /// The part of posts that resolve a ref that was opened elsewhere: 0 to 1.
     pub resolves: f64,
     /// The part of posts that retire an artifact: 0 to 1.
@@ -153,10 +171,24 @@ pub struct Workload {
     pub directives: f64,
     /// Packages a second that a producer makes. With 0 and no queues, nodes keep no files.
     pub packages: f64,
+    /// API tokens that are created or revoked in a second: up to 10.
+    pub tokens: f64,
+    /// Actions that a repairer begins in a second: up to 10.
+    pub repairs: f64,
     /// Whether the node that forms the ledger loses power as soon as it has said so, and stays down until the end of the run.
     pub founder_dies: bool,
     /// Batches of an importer, in all: up to 10,000.
     pub imports: u32,
+}
+
+impl Workload {
+    /// How many disks have a user's post when it is acknowledged.
+    pub(crate) fn acknowledged_disks(&self) -> u8 {
+        match self.ack {
+            Some(Ack::Members(count) | Ack::Regions(count)) => u8::try_from(count.get()).unwrap_or(u8::MAX),
+            _ => 1,
+        }
+    }
 }
 
 impl Default for Workload {
@@ -165,6 +197,7 @@ impl Default for Workload {
             after: Duration::ZERO,
             artifacts: 12,
             posts: 5.0,
+            ack: None,
             resolves: 0.2,
             retires: 0.05,
             doubled: 0.05,
@@ -172,6 +205,8 @@ impl Default for Workload {
             watches: 1.0,
             directives: 1.0,
             packages: 0.0,
+            tokens: 0.0,
+            repairs: 0.0,
             founder_dies: false,
             imports: 0,
         }
@@ -206,6 +241,24 @@ pub enum Assertion {
         /// By the nodes of one region; `None` for all.
         region: Option<String>,
     },
+    /// The time for which a region cannot write to the ledger is below a bound.
+    LedgerOutage {
+        /// The bound.
+        below: Duration,
+        /// The regions that have to stay below it.
+        regions: Regions,
+    },
+}
+
+/// The regions that an assertion on the ledger is about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Regions {
+    /// Every region.
+    All,
+    /// The region of this name.
+    Named(String),
+    /// All except those of the leaders that faults have hit.
+    Others,
 }
 
 /// What is measured during a run.
@@ -235,9 +288,9 @@ impl Scenario {
                 product: BTreeMap::from([
                     ("pulse_ms".to_owned(), "1000".to_owned()),
                     ("retention_s".to_owned(), "5".to_owned()),
-                    (later_keys::SMALL_BATCHES.to_owned(), "0.5".to_owned()),
                 ]),
-                disk: DiskKind::Memory,
+                small_batches: 0.5,
+                ..Settings::none()
             },
             workload: Workload::default(),
             unposted: BTreeSet::new(),
@@ -274,5 +327,24 @@ impl Scenario {
     #[must_use]
     pub fn nodes(&self) -> u8 {
         self.regions.iter().map(|region| region.nodes).sum()
+    }
+
+    /// Whether empty nodes wait for `cluster init`.
+    pub(crate) fn needs_init(&self) -> bool {
+        self.settings.product.get("bootstrap").is_some_and(|value| value == "false")
+    }
+
+    pub(crate) fn needs_ledger(&self) -> bool {
+        self.workload.directives > 0.0 || self.settings.queues.is_some() || self.needs_init()
+    }
+
+    /// Whether pull requests are merged, packaged and deployed.
+    pub(crate) fn has_releases(&self) -> bool {
+        self.workload.packages > 0.0 && self.settings.queues.is_some()
+    }
+
+    /// The logs of builds are packages too.
+    pub(crate) fn needs_files(&self) -> bool {
+        self.workload.packages > 0.0 || self.settings.queues.is_some()
     }
 }

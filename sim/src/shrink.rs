@@ -50,9 +50,6 @@ pub enum Wrong {
 impl fmt::Display for Wrong {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Promise(name) if assertions::ledger_outage::is_assertion(name) => {
-                write!(formatter, "assertion {name}")
-            }
             Self::Promise(promise) => write!(formatter, "promise {promise}"),
             Self::Assertion(assertion) => write!(formatter, "assertion {assertion}"),
         }

@@ -44,18 +44,7 @@ pub struct Caption {
 /// The page of a run. It needs no network, and shows in any browser of the last years from a file. The same run makes the same
 /// page.
 #[must_use]
-pub fn page(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording) -> String {
-    page_with_impact(caption, plan, verdict, recording, &Impact::default())
-}
-
-/// The [`page`] of a run, which first shows what the users of each region saw.
-pub(crate) fn page_with_impact(
-    caption: &Caption,
-    plan: &Plan,
-    verdict: &Verdict,
-    recording: &Recording,
-    impact: &Impact,
-) -> String {
+pub fn page(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording, impact: &Impact) -> String {
     let data = in_script(&data::of(caption, plan, verdict, recording, impact));
     let title = in_text(&format!("{}, seed {}", plan.scenario.name, plan.seed));
     let nonce = nonce_of(&data);

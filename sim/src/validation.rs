@@ -47,7 +47,7 @@ pub(crate) struct Queues {
 impl Queues {
     /// `None` if the scenario has no queues.
     pub(crate) fn of(plan: &Arc<Plan>, weather: &Weather) -> Option<Self> {
-        let limits = plan.scenario.queue_limits()?;
+        let limits = plan.scenario.settings.queues?;
         let queue = |name, repository| Arc::new(SimulatedQueue::new(name, repository, limits, plan, weather));
         let (with_ci, with_workers) = (queue("ci/main", RELEASED_REPOSITORY), queue("workers/main", "acme/api"));
         let following = (1..=plan.scenario.nodes()).filter(|_| plan.scenario.has_releases());

@@ -25,7 +25,7 @@ impl fmt::Display for Broken {
 /// The violations and the statistics of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Verdict {
-    /// The promises the run broke, and the assertions on `ledger_outage` that do not hold.
+    /// The promises the run broke.
     pub broken: Vec<Broken>,
     /// By the region of the client: the posts of users, and how many of them were acknowledged.
     pub posts: BTreeMap<String, Posts>,
@@ -37,6 +37,10 @@ pub struct Verdict {
     pub samples: BTreeMap<(Measure, String), Vec<Duration>>,
     /// Acknowledged posts of users that are not at every node, broken promise or not.
     pub lost: Vec<String>,
+    /// For each region that has tried to write to the ledger, the total time in which it could not.
+    pub ledger_outages: BTreeMap<String, Duration>,
+    /// The regions of the leaders that faults have hit.
+    pub leader_regions: Vec<String>,
     /// The longest time that a region took to catch up after a repair; `None` if the nodes did not become ready and equal.
     pub converged: Option<Duration>,
     /// What nodes told each other while clients asked: what arrived from when they began until the end of `lasting`, by the regions

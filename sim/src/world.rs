@@ -17,7 +17,6 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use turmoil::{Builder, Sim};
 
-use crate::assertions::ledger_outage;
 use crate::faults::{Event, Fault, spans};
 use crate::history::History;
 use crate::host::Host;
@@ -225,9 +224,9 @@ fn judged(
         ..Run::default()
     };
     let requests = &*history.user_requests();
-    add_acknowledgements(&mut run, requests, hosts, plan.scenario.acknowledged_disks());
+    add_acknowledgements(&mut run, requests, hosts, plan.scenario.workload.acknowledged_disks());
     let live = |what: String| Broken { promise: "live", what };
-    let mut verdict = Verdict { lasted, ..Verdict::default() };
+    let mut verdict = Verdict { lasted, leader_regions: injector.leader_regions, ..Verdict::default() };
     verdict.broken = ended.err().into_iter().chain(found.troubles).map(live).collect();
     verdict.broken.append(&mut broken_in_management(plan, &run, history));
     verdict.broken.append(&mut broken(&run));
@@ -264,7 +263,6 @@ fn judged(
     let evidence = Evidence { requests, hosts, run: &run, faults, lasting, unequal_for, lacks_ledger };
     let impact = evidence.impact(injector.named_leaders);
     impact.fill(&mut verdict);
-    verdict.broken.extend(ledger_outage::failures(&plan.scenario, &impact, &injector.leader_regions));
     Ok((verdict, impact))
 }
 

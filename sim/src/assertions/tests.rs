@@ -14,6 +14,10 @@ fn verdict() -> Verdict {
         ]
         .into(),
         converged: Some(Duration::from_millis(4_500)),
+        ledger_outages: [("eu", 9), ("us", 2)]
+            .map(|(region, seconds)| (region.to_owned(), Duration::from_secs(seconds)))
+            .into(),
+        leader_regions: vec!["eu".to_owned()],
         ..Verdict::default()
     }
 }
@@ -70,6 +74,14 @@ fn acknowledged_at_least_compares_the_share_of_acknowledged_posts() {
 }
 
 #[test]
+fn ledger_outage_is_judged_by_the_worst_of_its_regions() {
+    fails("ledger_outage below 9s", "ledger_outage below 9s: is 9s in eu");
+    holds("ledger_outage below 9s in others", "ledger_outage below 9s in others: is 2s in us");
+    holds("ledger_outage below 10s in eu", "ledger_outage below 10s in eu: is 9s in eu");
+    fails("ledger_outage below 9s in ap", "ledger_outage below 9s in ap: nothing was measured");
+}
+
+#[test]
 fn a_malformed_assertion_is_reported_with_its_position() {
     let cases = [
         ("", 0..0, "must begin with converges"),
@@ -97,6 +109,8 @@ fn a_malformed_assertion_is_reported_with_its_position() {
 fn an_unknown_region_or_a_deadline_beyond_calm_is_refused() {
     let check = |line: &str| check(line, &parse(line).unwrap(), &["eu", "us"], Duration::from_secs(60));
     assert_eq!(check("cursor_lag p99 below 2s in \"mars\"").unwrap_err().at, 28..32);
+    assert_eq!(check("ledger_outage below 2s in mars").unwrap_err().at, 26..30);
+    assert_eq!(check("ledger_outage below 2s in others"), Ok(()));
     assert!(check("converges within 61s").unwrap_err().rule.contains("at most `calm`, which is 1m"));
     assert_eq!(check("converges within 1m"), Ok(()));
 }

@@ -13,7 +13,6 @@ use anyhow::Context as _;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use plimsoll_sim::child_processes::{Campaign, Children, Done, Ended};
-use plimsoll_sim::impact::Table;
 use plimsoll_sim::job::{Job, Source};
 use plimsoll_sim::junit::Suite;
 use plimsoll_sim::report::{Runs, build};
@@ -168,7 +167,7 @@ pub(crate) fn run(arguments: &Run) -> anyhow::Result<ExitCode> {
     let one = arguments.job(&source, first);
     let runs = Runs { source, scenario, options: arguments.options(), build: build() };
     let mut totals = RunTotals::new(runs, arguments.seeds);
-    let campaign = children.run_with_tables(jobs, |done, table| totals.take(&done, table.as_ref()));
+    let campaign = children.run(jobs, |done| totals.take(&done));
     totals.bar.finish_and_clear();
     let campaign = campaign.map(|campaign| match campaign {
         Campaign::Whole => totals.gather(&arguments.wanted, &children, &one),
@@ -201,7 +200,7 @@ impl RunTotals {
     }
 
     /// Counts a run, and tells of it.
-    fn take(&mut self, done: &Done, table: Option<&Table>) -> anyhow::Result<()> {
+    fn take(&mut self, done: &Done) -> anyhow::Result<()> {
         if let Ended::Judged(outcome) = &done.ended {
             self.simulated += outcome.lasted;
             if !done.ended.is_sound() {
@@ -209,7 +208,7 @@ impl RunTotals {
             }
         }
         self.last = Some(done.seed);
-        self.suite.push_with_table(&self.runs, done, table);
+        self.suite.push(&self.runs, done);
         self.bar.suspend(|| writeln!(io::stdout(), "{}", self.runs.headline(done)))?;
         match (done.ended.is_sound(), done.ended.is_failure()) {
             (true, _) => self.sound += 1,

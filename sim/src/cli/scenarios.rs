@@ -81,7 +81,7 @@ pub(crate) fn check(arguments: &Check) -> anyhow::Result<ExitCode> {
         regions.join(", "),
         shown(*lasting),
         schedule.len(),
-        scenario.assertion_count()
+        scenario.assertions.len()
     )?;
     Ok(ExitCode::SUCCESS)
 }

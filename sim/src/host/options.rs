@@ -45,7 +45,7 @@ pub(super) fn config(number: u8, region: &str, scenario: &Scenario) -> anyhow::R
             flags.push((setting.key, value.clone()));
         }
     }
-    let scopes = if scenario.token_rate() > 0.0 { "read+write+admin+tokens" } else { "read+write+admin" };
+    let scopes = if scenario.workload.tokens > 0.0 { "read+write+admin+tokens" } else { "read+write+admin" };
     let tokens = format!("acme:{TOKEN}:{scopes},spy:{SPY}:read+write");
     let variables = vec![("PLIMSOLL_TOKENS".to_owned(), tokens)];
     Ok(Config::load(&Sources { file: None, variables, flags })?)

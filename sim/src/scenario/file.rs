@@ -21,11 +21,9 @@ use std::time::Duration;
 use plimsoll_client::Ack;
 use toml::de::DeTable;
 
-use super::later_keys::{ACK, LEDGER_ASSERTIONS, REPAIR_RATE, TOKEN_RATE};
 use super::problem::{Finder, Problems};
 use super::{Region, Scenario, Settings, Workload};
 use crate::assertions;
-use crate::assertions::ledger_outage::Bound;
 pub(crate) use node::KEPT;
 use place::Places;
 use reader::{Item, Reader};
@@ -91,14 +89,14 @@ fn scenario(mut top: Reader<'_>) -> Scenario {
     let regions = regions(&mut top);
     let places = Places::of(&regions);
     let links = links::read(&mut top, &places);
-    let mut settings = top.table("node").map_or_else(Settings::none, node::read);
-    let (workload, unposted) = workload(&mut top, &mut settings);
+    let settings = top.table("node").map_or_else(Settings::none, node::read);
+    let (workload, unposted) = workload(&mut top);
     let faults = top.tables("fault", FAULTS_MAX);
     let context = fault::Context { places: &places, links: &links, lasting };
     let schedule = schedule::read(faults, &context);
     let swarm = top.table("swarm").map(swarm::read);
     let asserted = top.item("assert");
-    let assertions = asserted.map(|asserted| asserted_of(&asserted, &places, calm, &mut settings)).unwrap_or_default();
+    let assertions = asserted.map(|asserted| asserted_of(&asserted, &places, calm)).unwrap_or_default();
     let scenario =
         Scenario { name, lasting, calm, regions, links, settings, workload, unposted, schedule, swarm, assertions };
     if scenario.needs_init() && scenario.workload.founder_dies {
@@ -180,7 +178,7 @@ fn region_name(item: &Item<'_>, regions: &[Region]) -> Option<String> {
 }
 
 /// What clients do, and what they leave out of it.
-fn workload(top: &mut Reader<'_>, settings: &mut Settings) -> (Workload, BTreeSet<String>) {
+fn workload(top: &mut Reader<'_>) -> (Workload, BTreeSet<String>) {
     let mut workload = Workload::default();
     let Some(mut table) = top.table("workload") else { return (workload, BTreeSet::new()) };
     let count = |item: Item<'_>, bounds| item.whole(bounds).and_then(|count| u32::try_from(count).ok());
@@ -193,26 +191,24 @@ fn workload(top: &mut Reader<'_>, settings: &mut Settings) -> (Workload, BTreeSe
     if let Some(founder_dies) = table.item("founder_dies").and_then(|item| item.truth()) {
         workload.founder_dies = founder_dies;
     }
-    for (key, bounds, setting) in [("tokens", TOKENS, TOKEN_RATE), ("repairs", REPAIRS, REPAIR_RATE)] {
-        if let Some(rate) = table.item(key).and_then(|item| item.number(bounds)).filter(|rate| *rate > 0.0) {
-            settings.product.insert(setting.to_owned(), rate.to_string());
-        }
-    }
     if let Some(item) = table.item("ack") {
         match item.plain().map(|text| text.parse::<Ack>()) {
-            Some(Ok(ack)) => drop(settings.product.insert(ACK.to_owned(), ack.to_string())),
+            Some(Ok(ack)) => workload.ack = Some(ack),
             Some(Err(rule)) => item.wrong(rule.to_string()),
             None => {}
         }
     }
     workload.after = table.duration("after", AFTER, workload.after);
-    let Workload { posts, reads, watches, directives, packages, resolves, retires, doubled, .. } = &mut workload;
+    let Workload { posts, reads, watches, directives, packages, tokens, repairs, resolves, retires, doubled, .. } =
+        &mut workload;
     let rates = [
         ("posts", posts, RATE),
         ("reads", reads, RATE),
         ("watches", watches, RATE),
         ("directives", directives, RATE),
         ("packages", packages, RATE),
+        ("tokens", tokens, TOKENS),
+        ("repairs", repairs, REPAIRS),
     ];
     let parts = [("resolves", resolves, PART), ("retires", retires, PART), ("doubled", doubled, PART)];
     for (key, field, bounds) in rates.into_iter().chain(parts) {
@@ -248,7 +244,7 @@ fn ids(list: &Item<'_>) -> BTreeSet<String> {
     items.iter().filter_map(read).collect()
 }
 
-fn asserted_of(asserted: &Item<'_>, places: &Places, calm: Duration, settings: &mut Settings) -> Vec<super::Assertion> {
+fn asserted_of(asserted: &Item<'_>, places: &Places, calm: Duration) -> Vec<super::Assertion> {
     let items = asserted.list().unwrap_or_default();
     if items.len() > ASSERTIONS_MAX {
         asserted.wrong(format!("must be at most {ASSERTIONS_MAX}, and is {}", items.len()));
@@ -257,15 +253,9 @@ fn asserted_of(asserted: &Item<'_>, places: &Places, calm: Duration, settings: &
     let regions = places.region_names();
     let mut all = Vec::new();
     let mut read = |line: &str| -> Result<(), assertions::Wrong> {
-        if let Some(bound) = Bound::parse(line, &regions)? {
-            let lines = settings.product.entry(LEDGER_ASSERTIONS.to_owned()).or_default();
-            lines.push_str(&bound.line());
-            lines.push('\n');
-        } else {
-            let assertion = assertions::parse(line)?;
-            assertions::check(line, &assertion, &regions, calm)?;
-            all.push(assertion);
-        }
+        let assertion = assertions::parse(line)?;
+        assertions::check(line, &assertion, &regions, calm)?;
+        all.push(assertion);
         Ok(())
     };
     for item in &items {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::bands::{Intervals, micros};
 use super::cuts::Cuts;
 use super::{Caption, fault_rows, spans};
-use crate::assertions::{self, ledger_outage};
+use crate::assertions;
 use crate::faults::spans::Span;
 use crate::impact::Impact;
 use crate::plan::Plan;
@@ -158,9 +158,7 @@ fn broken(plan: &Plan, verdict: &Verdict, recording: &Recording) -> Value {
         let hosts: Vec<HostIndex> = places(&words, recording.hosts.iter().map(|host| &host.name));
         json!({"promise": promise, "what": what, "ids": ids, "hosts": hosts})
     };
-    let promises = verdict.broken.iter().map(|Broken { promise, what }| {
-        if ledger_outage::is_assertion(promise) { of("assertion", what) } else { of(promise, what) }
-    });
+    let promises = verdict.broken.iter().map(|Broken { promise, what }| of(promise, what));
     let judged = assertions::judge(&plan.scenario, verdict).into_iter().filter(|judged| !judged.holds);
     promises.chain(judged.map(|judged| of("assertion", &judged.to_string()))).collect()
 }

@@ -65,7 +65,8 @@ fn run_data_cannot_escape_its_script_element() {
     let (verdict, recording) = nasty();
     let mut plan = plan();
     Arc::make_mut(&mut plan.scenario).name = NASTY.into();
-    let page = page(&Caption { replay: NASTY.into(), build: NASTY.into() }, &plan, &verdict, &recording);
+    let page =
+        page(&Caption { replay: NASTY.into(), build: NASTY.into() }, &plan, &verdict, &recording, &Impact::default());
     assert_eq!(page.matches("<script").count(), 2, "the data and the script");
     assert!(!page.contains("<!--"), "nothing begins a comment, in which a script would not end");
     let data = scripts(&page)[0].split_once('>').unwrap().1;
@@ -79,7 +80,7 @@ fn run_data_cannot_escape_its_script_element() {
 #[test]
 fn a_page_is_self_contained_and_has_a_content_security_policy() {
     let (verdict, recording) = nasty();
-    let page = page(&caption(), &plan(), &verdict, &recording);
+    let page = page(&caption(), &plan(), &verdict, &recording, &Impact::default());
     for outside in ["http://", "https://", "src=", "href=", "@import", "url("] {
         assert!(!page.contains(outside), "{outside}");
     }
@@ -92,12 +93,12 @@ fn a_page_is_self_contained_and_has_a_content_security_policy() {
     assert!(
         page.contains(&format!("<script nonce=\"{nonce}\">")) && page.contains(&format!("<style nonce=\"{nonce}\">"))
     );
-    assert_eq!(page, super::page(&caption(), &plan(), &verdict, &recording), "one run, one page");
+    assert_eq!(page, super::page(&caption(), &plan(), &verdict, &recording, &Impact::default()), "one run, one page");
 }
 
 #[test]
 fn a_seed_is_shown_to_its_last_digit() {
-    let page = page(&caption(), &plan(), &Verdict::default(), &Recording::default());
+    let page = page(&caption(), &plan(), &Verdict::default(), &Recording::default(), &Impact::default());
     assert!(page.contains("<title>standard, seed 18446744073709551615</title>"));
     let data: Value = serde_json::from_str(scripts(&page)[0].split_once('>').unwrap().1).unwrap();
     assert_eq!(data["caption"]["seed"], u64::MAX.to_string());
@@ -220,8 +221,10 @@ fn a_cut_drops_the_messages_of_nodes_and_of_clients_that_have_no_other_way() {
 
 #[test]
 fn an_exceeded_ledger_outage_is_listed_as_an_assertion() {
-    let broken = vec![Broken { promise: "ledger_outage", what: "ledger_outage below 1s: is 9s".into() }];
-    let verdict = Verdict { broken, ..Verdict::default() };
-    let data = data::of(&caption(), &plan(), &verdict, &Recording::default(), &Impact::default());
+    let mut plan = plan();
+    Arc::make_mut(&mut plan.scenario).assertions = vec![crate::assertions::parse("ledger_outage below 1s").unwrap()];
+    let verdict = Verdict { ledger_outages: [("eu".to_owned(), Duration::from_secs(9))].into(), ..Verdict::default() };
+    let data = data::of(&caption(), &plan, &verdict, &Recording::default(), &Impact::default());
+    assert_eq!(data["broken"][0]["what"], "ledger_outage below 1s: is 9s in eu");
     assert_eq!(data["broken"][0]["promise"], "assertion");
 }

@@ -19,7 +19,7 @@ use crate::client::{Answer, Asking, ask};
 use crate::history::validation::{QueueHistory, RefUpdate};
 use crate::net::Weather;
 use crate::plan::Plan;
-use crate::scenario::queues::QueueLimits;
+use crate::scenario::QueueLimits;
 use crate::workload::now;
 use crate::world::tick;
 

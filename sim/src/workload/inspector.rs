@@ -35,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The pages a second of the follower near a node.
 pub(super) fn follower_rate(clients: &Clients) -> f64 {
-    let has_follower = clients.plan.scenario.repair_rate() > 0.0 && clients.nearest <= FOLLOWERS_MAX;
+    let has_follower = clients.plan.scenario.workload.repairs > 0.0 && clients.nearest <= FOLLOWERS_MAX;
     if has_follower { FOLLOWER_RATE } else { 0.0 }
 }
 

@@ -34,7 +34,7 @@ const CLOCK_SLACK: Duration = Duration::from_millis(10);
 /// Performs the actions of the nearest node.
 pub(super) async fn run(clients: &Clients) {
     let plan = &clients.plan;
-    if plan.scenario.repair_rate() <= 0.0 {
+    if plan.scenario.workload.repairs <= 0.0 {
         return;
     }
     let mut steps = script::draw(plan, clients.nodes());

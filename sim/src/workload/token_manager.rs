@@ -18,7 +18,7 @@ const USES_PER_CHANGE: f64 = 10.0;
 const NEWEST: usize = 3;
 
 pub(super) async fn run(clients: &Clients) {
-    let rate = clients.plan.scenario.token_rate();
+    let rate = clients.plan.scenario.workload.tokens;
     join(clients.each("token manager", rate, manage), clients.each("bearer", rate * USES_PER_CHANGE, keep_trying))
         .await;
 }

@@ -61,7 +61,8 @@ async fn wait_for_first_start(clients: &Clients) {
 /// Posts with the client's default retries and choice of node.
 async fn post(clients: &Clients, mut rng: StdRng, pace: Pace) {
     let scenario = &clients.plan.scenario;
-    let client = &client(clients, &endpoints(clients), RetryPolicy::default(), &mut rng).with_ack(scenario.ack());
+    let client =
+        &client(clients, &endpoints(clients), RetryPolicy::default(), &mut rng).with_ack(scenario.workload.ack);
     on_schedule(clients, pace, rng.random(), |number| {
         let id = format!("{USER_PREFIX}{}-{number}", clients.nearest);
         let transition = PostTransition {

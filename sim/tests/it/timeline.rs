@@ -6,6 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_sim::impact::Impact;
 use plimsoll_sim::plan::Plan;
 use plimsoll_sim::record::{Fate, Happening, Host, Line, MESSAGES_MAX, Message, Recording, Weight, Word};
 use plimsoll_sim::scenario::Scenario;
@@ -132,7 +133,7 @@ fn a_browser_shows_a_run_of_many_moments() {
     let broken = vec![Broken { promise: "keep", what: format!("n2 does not show e1-1, {NASTY}") }];
     let verdict = Verdict { broken, lasted: Duration::from_secs(51), ..Verdict::default() };
     let caption = Caption { build: "0.1.0".to_owned(), replay: NASTY.to_owned() };
-    let Some(seen) = seen(&page(&caption, &plan, &verdict, &recording()), DRIVER) else {
+    let Some(seen) = seen(&page(&caption, &plan, &verdict, &recording(), &Impact::default()), DRIVER) else {
         return is_left_out("the timeline in a browser: there is no Chromium");
     };
     let text = |field: &str| seen[field].as_str().unwrap();

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use plimsoll_node::config::{Config, ConfigError, SETTINGS, Setting, Sources};
 
 use super::reader::{Item, Reader, hint};
-use crate::scenario::later_keys::{MEMBERS_MAX, SMALL_BATCHES};
-use crate::scenario::{DiskKind, Settings, queues};
+use crate::scenario::{DiskKind, QueueLimits, Settings};
 
 /// Settings that are the simulation's.
 pub(crate) const KEPT: [&str; 11] = [
@@ -36,7 +36,7 @@ impl Settings {
     /// What the product takes where nothing is said, on a disk in memory.
     #[must_use]
     pub const fn none() -> Self {
-        Self { product: BTreeMap::new(), disk: DiskKind::Memory }
+        Self { product: BTreeMap::new(), disk: DiskKind::Memory, small_batches: 0.0, members_max: None, queues: None }
     }
 }
 
@@ -46,14 +46,11 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
     if let Some(disk) = table.item("disk").and_then(|item| item.one_of(&DISKS)) {
         settings.disk = disk;
     }
-    if let Some(fraction) = table.item(SMALL_BATCHES).and_then(|item| item.number(0.0..=1.0)) {
-        settings.product.insert(SMALL_BATCHES.to_owned(), fraction.to_string());
-    }
-    if let Some(limit) = table.item(MEMBERS_MAX).and_then(|item| whole_number(&item, &(3..=256))) {
-        settings.product.insert(MEMBERS_MAX.to_owned(), limit.to_string());
-    }
+    settings.small_batches = table.item("small_batches").and_then(|item| item.number(0.0..=1.0)).unwrap_or_default();
+    settings.members_max =
+        table.item("members_max").and_then(|item| whole_number(&item, &(3..=256))).map(|limit| limit as usize);
     let mut is_sound = true;
-    let own_keys = ["disk", SMALL_BATCHES, MEMBERS_MAX, queues::TABLE];
+    let own_keys = ["disk", "small_batches", "members_max", "validation"];
     for (key, item) in table.all().iter().filter(|(key, _)| !own_keys.contains(key)) {
         match text_of(key, item) {
             Some(text) => _ = settings.product.insert((*key).to_owned(), text),
@@ -63,19 +60,24 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
     if is_sound && let Err(error) = load(&settings.product) {
         table.wrong(error.to_string());
     }
-    settings.product.extend(table.table(queues::TABLE).map(read_queues).unwrap_or_default());
+    settings.queues = table.table("validation").map(read_queues);
     settings
 }
 
-/// Reads `[node.validation]`, and fills in its defaults.
-fn read_queues(mut table: Reader<'_>) -> BTreeMap<String, String> {
-    let mut settings = BTreeMap::new();
-    for (key, bounds, default) in queues::KEYS {
-        let number = table.item(key).and_then(|item| whole_number(&item, &bounds)).unwrap_or(default);
-        settings.insert(format!("{}.{key}", queues::TABLE), number.to_string());
-    }
+/// Reads `[node.validation]`. Simulated builds take seconds, so the default times are far below the product's.
+fn read_queues(mut table: Reader<'_>) -> QueueLimits {
+    let mut number =
+        |key, max, default| table.item(key).and_then(|item| whole_number(&item, &(1..=max))).unwrap_or(default);
+    let slots = number("max_concurrent", 10, 2);
+    let mut seconds = |key, default| Duration::from_secs(number(key, 3_600, default).into());
+    let limits = QueueLimits {
+        slots,
+        deadline: seconds("deadline_s", 4),
+        lease: seconds("lease_s", 3),
+        poll: seconds("poll_s", 1),
+    };
     table.finish();
-    settings
+    limits
 }
 
 fn whole_number(item: &Item<'_>, bounds: &RangeInclusive<u32>) -> Option<u32> {

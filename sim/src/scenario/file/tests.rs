@@ -125,9 +125,9 @@ fn every_fault_has_a_syntax_in_the_scenario_file() {
 
 #[test]
 fn a_table_turns_validation_queues_on() {
-    assert_eq!(of("").unwrap().queue_limits(), None);
+    assert_eq!(of("").unwrap().settings.queues, None);
     let scenario = of("[node.validation]\nlease_s = 9\n[workload]\ndirectives = 0").unwrap();
-    let limits = scenario.queue_limits().unwrap();
+    let limits = scenario.settings.queues.unwrap();
     assert_eq!((limits.slots, limits.deadline.as_secs(), limits.lease.as_secs(), limits.poll.as_secs()), (2, 4, 9, 1));
     assert!(scenario.needs_ledger() && scenario.needs_files());
     refused(
@@ -141,17 +141,17 @@ fn a_table_turns_validation_queues_on() {
 #[test]
 fn init_and_managed_tokens_are_off_unless_the_file_asks_for_them() {
     let usual = of("[node]\nbootstrap = true").unwrap();
-    assert_eq!((usual.needs_init(), usual.token_rate()), (false, 0.0));
+    assert_eq!((usual.needs_init(), usual.workload.tokens), (false, 0.0));
     let managed = of("[node]\nbootstrap = false\n[workload]\ntokens = 0.5").unwrap();
-    assert_eq!((managed.needs_init(), managed.token_rate()), (true, 0.5));
+    assert_eq!((managed.needs_init(), managed.workload.tokens), (true, 0.5));
     refused("[workload]\ntokens = 11", "workload.tokens: must be");
     refused("[node]\nbootstrap = false\n[workload]\nfounder_dies = true", "cannot be combined");
 }
 
 #[test]
 fn repairers_are_off_unless_the_file_asks_for_them() {
-    assert_eq!(of("[workload]\nposts = 1").unwrap().repair_rate(), 0.0);
-    assert_eq!(of("[workload]\nrepairs = 0.5").unwrap().repair_rate(), 0.5);
+    assert_eq!(of("[workload]\nposts = 1").unwrap().workload.repairs, 0.0);
+    assert_eq!(of("[workload]\nrepairs = 0.5").unwrap().workload.repairs, 0.5);
     refused("[workload]\nrepairs = 11", "workload.repairs: must be");
 }
 

@@ -9,9 +9,8 @@ use serde_json::Value;
 use super::node::DISKS;
 use super::place::LEADER;
 use crate::faults::{Event, Fault, HostNumber};
-use crate::scenario::later_keys::{ACK, LEDGER_ASSERTIONS, REPAIR_RATE, SMALL_BATCHES, TOKEN_RATE};
 use crate::scenario::quantity::shown;
-use crate::scenario::{Assertion, Link, Scenario, Workload};
+use crate::scenario::{Assertion, Link, QueueLimits, Scenario, Settings, Workload};
 
 /// A file of a scenario in which these faults go wrong, in this order, and nothing by chance. [`read`](super::read) makes of it the
 /// scenario it was made of, but for that. Times are rounded up to the millisecond, which is the world's own step; faults after
@@ -27,11 +26,9 @@ pub fn write(scenario: &Scenario, faults: &[Event]) -> String {
 fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::Result {
     let Scenario { name, lasting, calm, regions, links, settings, workload, unposted, assertions, .. } = scenario;
     writeln!(text, "name = \"{name}\"\nlasting = \"{}\"\ncalm = \"{}\"", shown(*lasting), shown(*calm))?;
-    let assertions: Vec<String> =
-        assertions.iter().map(line_of).chain(scenario.ledger_assertions().map(str::to_owned)).collect();
     if !assertions.is_empty() {
         writeln!(text, "assert = [")?;
-        assertions.iter().try_for_each(|assertion| writeln!(text, "    \"{assertion}\","))?;
+        assertions.iter().try_for_each(|assertion| writeln!(text, "    \"{}\",", line_of(assertion)))?;
         writeln!(text, "]")?;
     }
     for region in regions {
@@ -51,24 +48,8 @@ fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::R
         writeln!(text, "\n[[links.pair]]\nregions = [\"{one}\", \"{other}\"]")?;
         pairs_of(link).iter().try_for_each(|(key, value)| writeln!(text, "{key} = {value}"))?;
     }
-    let disk = DISKS.iter().find(|(_, disk)| *disk == settings.disk).map_or("", |(name, _)| name);
-    writeln!(text, "\n[node]\ndisk = \"{disk}\"")?;
-    if settings.product.contains_key(SMALL_BATCHES) {
-        writeln!(text, "{SMALL_BATCHES} = {:?}", scenario.small_batches())?;
-    }
-    let written_apart = [TOKEN_RATE, REPAIR_RATE, ACK, LEDGER_ASSERTIONS, SMALL_BATCHES];
-    let mut of_nodes = settings.product.iter().filter(|(key, _)| !written_apart.contains(&key.as_str()));
-    of_nodes.try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
+    push_settings(text, settings)?;
     push_workload(text, workload)?;
-    if scenario.token_rate() > 0.0 {
-        writeln!(text, "tokens = {:?}", scenario.token_rate())?;
-    }
-    if scenario.repair_rate() > 0.0 {
-        writeln!(text, "repairs = {:?}", scenario.repair_rate())?;
-    }
-    if let Some(ack) = scenario.ack() {
-        writeln!(text, "ack = \"{ack}\"")?;
-    }
     push_unposted(text, unposted)?;
     let mut leaders = Leaders::new();
     faults.iter().filter(|event| event.at <= *lasting).try_for_each(|event| push_fault(text, event, &mut leaders))
@@ -96,14 +77,34 @@ fn pairs_of(link: &Link) -> [(&'static str, String); 4] {
     ]
 }
 
+fn push_settings(text: &mut String, settings: &Settings) -> std::fmt::Result {
+    let Settings { product, disk, small_batches, members_max, queues } = settings;
+    let disk = DISKS.iter().find(|(_, kind)| kind == disk).map_or("", |(name, _)| name);
+    writeln!(text, "\n[node]\ndisk = \"{disk}\"\nsmall_batches = {small_batches:?}")?;
+    if let Some(members_max) = members_max {
+        writeln!(text, "members_max = {members_max}")?;
+    }
+    product.iter().try_for_each(|(key, value)| writeln!(text, "{key} = {}", Value::from(value.as_str())))?;
+    if let Some(QueueLimits { slots, deadline, lease, poll }) = queues {
+        let [deadline, lease, poll] = [deadline, lease, poll].map(Duration::as_secs);
+        writeln!(text, "\n[node.validation]\nmax_concurrent = {slots}")?;
+        writeln!(text, "deadline_s = {deadline}\nlease_s = {lease}\npoll_s = {poll}")?;
+    }
+    Ok(())
+}
+
 fn push_workload(text: &mut String, workload: &Workload) -> std::fmt::Result {
     let Workload { after, artifacts, posts, resolves, retires, doubled, reads, watches, directives, packages, .. } =
         workload;
-    let Workload { founder_dies, imports, .. } = workload;
+    let Workload { ack, tokens, repairs, founder_dies, imports, .. } = workload;
     writeln!(text, "\n[workload]\nafter = \"{}\"", shown(*after))?;
     writeln!(text, "artifacts = {artifacts}\nposts = {posts:?}\nresolves = {resolves:?}")?;
     writeln!(text, "retires = {retires:?}\ndoubled = {doubled:?}\nreads = {reads:?}")?;
     writeln!(text, "watches = {watches:?}\ndirectives = {directives:?}\npackages = {packages:?}")?;
+    writeln!(text, "tokens = {tokens:?}\nrepairs = {repairs:?}")?;
+    if let Some(ack) = ack {
+        writeln!(text, "ack = \"{ack}\"")?;
+    }
     writeln!(text, "founder_dies = {founder_dies}\nimports = {imports}")
 }
 

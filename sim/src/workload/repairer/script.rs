@@ -63,7 +63,7 @@ pub(super) struct Draft {
 pub(super) fn draw(plan: &Plan, nodes: u8) -> Vec<Step> {
     let scenario = &plan.scenario;
     let seed = blake3::hash(format!("{} repairers", plan.seed).as_bytes());
-    let pause = Duration::try_from_secs_f64(1.0 / (scenario.repair_rate() * f64::from(nodes)));
+    let pause = Duration::try_from_secs_f64(1.0 / (scenario.workload.repairs * f64::from(nodes)));
     let pause = pause.unwrap_or(Duration::MAX).clamp(scenario.lasting / ACTIONS_MAX, scenario.lasting);
     let mut script = Script {
         rng: StdRng::from_seed(*seed.as_bytes()),

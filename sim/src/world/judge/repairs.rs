@@ -15,7 +15,7 @@ const FOLLOWED_WITHIN: Duration = Duration::from_secs(30);
 
 impl Judge {
     pub(super) async fn view_repairs(&self) {
-        if self.plan.scenario.repair_rate() <= 0.0 {
+        if self.plan.scenario.workload.repairs <= 0.0 {
             return;
         }
         self.history.repairs().settled_at = Some(now());
