@@ -88,11 +88,7 @@ impl Runs {
         let faults = Plan::drawn(done.seed, &self.scenario).faults;
         let _ = writeln!(told, "  faults:{}", if faults.is_empty() { " none" } else { "" });
         for event in faults.iter().take(FAULTS_TOLD_MAX) {
-            let mut fault = event.fault.to_string();
-            for placeholder in event.fault.leaders() {
-                fault = fault.replace(&format!("n{placeholder}"), "leader");
-            }
-            let _ = writeln!(told, "    {:>9.3} {fault}", event.at.as_secs_f64());
+            let _ = writeln!(told, "    {:>9.3} {}", event.at.as_secs_f64(), event.fault);
         }
         if faults.len() > FAULTS_TOLD_MAX {
             let _ = writeln!(told, "    and {} more", faults.len() - FAULTS_TOLD_MAX);

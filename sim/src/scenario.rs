@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use plimsoll_client::Ack;
 
-use crate::faults::{Event, Swarm};
+use crate::faults::{Event, Swarm, Target};
 
 /// The topology, workload, faults and assertions of a run.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,7 +33,7 @@ pub struct Scenario {
     /// Ids of transitions that clients leave out: they draw them as ever, and do not post them. At most 100,000.
     pub unposted: BTreeSet<String>,
     /// What goes wrong at a time that was chosen, in order of time.
-    pub schedule: Vec<Event>,
+    pub schedule: Vec<Event<Target>>,
     /// What goes wrong by chance.
     pub swarm: Option<Swarm>,
     /// What is asked of a run beyond the promises, which every run has to keep.

@@ -17,7 +17,6 @@ use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 
 use crate::assertions;
-use crate::faults::Event;
 use crate::plan::Plan;
 use crate::scenario::{Assertion, Scenario, Workload};
 use crate::verdict::Verdict;
@@ -186,7 +185,7 @@ impl Search<'_> {
     fn fewer_faults(&mut self) -> Result<(), OutOfRuns> {
         let all = self.best.0.faults.clone();
         let kept = ddmin::minimized((0..all.len()).collect(), |kept: &[usize]| {
-            let faults: Vec<Event> = kept.iter().map(|at| all[*at].clone()).collect();
+            let faults = kept.iter().map(|at| all[*at].clone()).collect();
             self.breaks(Plan { faults, ..self.best.0.clone() })
         })?;
         debug_assert_eq!(kept.len(), self.best.0.faults.len(), "the best plan is the last that broke the promise");

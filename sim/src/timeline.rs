@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::impact::Impact;
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 use crate::record::Recording;
 use crate::verdict::Verdict;
 
@@ -44,7 +44,13 @@ pub struct Caption {
 /// The page of a run. It needs no network, and shows in any browser of the last years from a file. The same run makes the same
 /// page.
 #[must_use]
-pub fn page(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording, impact: &Impact) -> String {
+pub fn page(
+    caption: &Caption,
+    plan: &ResolvedPlan,
+    verdict: &Verdict,
+    recording: &Recording,
+    impact: &Impact,
+) -> String {
     let data = in_script(&data::of(caption, plan, verdict, recording, impact));
     let title = in_text(&format!("{}, seed {}", plan.scenario.name, plan.seed));
     let nonce = nonce_of(&data);

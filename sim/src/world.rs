@@ -27,7 +27,7 @@ use crate::invariants::{
     reported, revoked, single, sound_clocks, spread, timely, untended,
 };
 use crate::net::{Weather, clients_of, host_of};
-use crate::plan::Plan;
+use crate::plan::{Plan, ResolvedPlan};
 use crate::scenario::quantity::shown;
 use crate::trace::set_now;
 use crate::validation::Queues;
@@ -55,8 +55,7 @@ const QUEUE_CLIENTS: &str = "developers";
 pub(crate) struct Findings {
     pub(crate) verdict: Verdict,
     pub(crate) impact: Impact,
-    /// The plan with nodes in place of the leader.
-    pub(crate) plan: Plan,
+    pub(crate) plan: ResolvedPlan,
 }
 
 /// Runs a plan.
@@ -187,7 +186,7 @@ fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather, queues: Option<&Queu
 }
 
 fn judged(
-    plan: &Plan,
+    plan: &ResolvedPlan,
     hosts: &[Host],
     history: &History,
     judge: &Judge,
@@ -221,7 +220,6 @@ fn judged(
         is_ledger_recovered: found.is_recovered || found.may_lack_writes,
         votes,
         seen,
-        ..Run::default()
     };
     let requests = &*history.user_requests();
     add_acknowledgements(&mut run, requests, hosts, plan.scenario.workload.acknowledged_disks());
@@ -266,7 +264,7 @@ fn judged(
     Ok((verdict, impact))
 }
 
-fn broken_in_stamps(plan: &Plan, hosts: &[Host], run: &Run) -> Vec<Broken> {
+fn broken_in_stamps(plan: &ResolvedPlan, hosts: &[Host], run: &Run) -> Vec<Broken> {
     let first_wrong_start = hosts.iter().filter_map(Host::first_wrong_start).min().unwrap_or(Duration::MAX);
     let mut found = timely::broken(run, first_wrong_start);
     found.extend(sound_clocks::stamps_off_wall_clock(plan, run, EPOCH));
@@ -274,13 +272,13 @@ fn broken_in_stamps(plan: &Plan, hosts: &[Host], run: &Run) -> Vec<Broken> {
 }
 
 /// The invariants of members that come and go.
-fn broken_in_membership(plan: &Plan, hosts: &[Host], false_alarms: Vec<String>) -> Vec<Broken> {
+fn broken_in_membership(plan: &ResolvedPlan, hosts: &[Host], false_alarms: Vec<String>) -> Vec<Broken> {
     let vote_moves = Vec::from_iter(hosts.iter().flat_map(|host| host.observed().vote_moves.clone()));
     let of_votes = spread::broken(plan, &vote_moves).into_iter().map(|what| Broken { promise: "spread", what });
     of_votes.chain(false_alarms.into_iter().map(|what| Broken { promise: "quiet", what })).collect()
 }
 
-fn broken_untended(plan: &Plan, history: &History, mut found: Vec<String>) -> Vec<Broken> {
+fn broken_untended(plan: &ResolvedPlan, history: &History, mut found: Vec<String>) -> Vec<Broken> {
     if plan.is_untended() {
         found.extend(untended::broken(&plan.faults, &history.readiness().refused_leaves));
     }
@@ -288,7 +286,7 @@ fn broken_untended(plan: &Plan, history: &History, mut found: Vec<String>) -> Ve
 }
 
 /// The invariants of `cluster init` and of managed API tokens.
-fn broken_in_management(plan: &Plan, run: &Run, history: &History) -> Vec<Broken> {
+fn broken_in_management(plan: &ResolvedPlan, run: &Run, history: &History) -> Vec<Broken> {
     let first_fault = match plan.has_sound_links() {
         true => plan.faults.first().map_or(Duration::MAX, |event| event.at),
         false => Duration::ZERO,
@@ -300,14 +298,14 @@ fn broken_in_management(plan: &Plan, run: &Run, history: &History) -> Vec<Broken
 }
 
 /// Nodes whose clocks nothing happens to.
-fn right_clocks(plan: &Plan) -> BTreeSet<u8> {
+fn right_clocks(plan: &ResolvedPlan) -> BTreeSet<u8> {
     let is_touched = |node: &u8| plan.faults.iter().any(|event| event.fault.touches_clock_of(*node));
     (1..=plan.scenario.nodes()).filter(|node| !is_touched(node)).collect()
 }
 
 /// Nodes that start with a clock that is off by more than twice the bound, and run with it from when to when, if nothing else happens in the
 /// run, and only to one of three nodes or more: then the others can tell. A node whose clock is stepped while it runs keeps its time.
-fn far_off(plan: &Plan, drift_max: Duration) -> Vec<(u8, Duration, Duration)> {
+fn far_off(plan: &ResolvedPlan, drift_max: Duration) -> Vec<(u8, Duration, Duration)> {
     let host_of_event = |event: &Event| match event.fault {
         Fault::Clock { host, .. } | Fault::Crash { host, .. } | Fault::Restart(host) => Some(host),
         _ => None,

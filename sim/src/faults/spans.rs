@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Event, Fault, HostNumber};
+use super::{Event, Fault, HostNumber, Target};
 
 /// A fault, as long as it lasted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Span {
+pub(crate) struct Span<H = HostNumber> {
     /// When it began.
     pub(crate) from: Duration,
     /// When it was mended; the same as `from` for what does not last.
@@ -15,14 +15,14 @@ pub(crate) struct Span {
     /// What the page draws it as.
     pub(crate) kind: &'static str,
     /// The affected hosts; empty if they are unknown.
-    pub(crate) hosts: Vec<HostNumber>,
+    pub(crate) hosts: Vec<H>,
     /// What it says.
     pub(crate) text: String,
 }
 
-impl Span {
+impl<H> Span<H> {
     /// Something that happens at one moment, and needs no repair.
-    pub(crate) const fn point(at: Duration, hosts: Vec<HostNumber>, text: String) -> Self {
+    pub(crate) const fn point(at: Duration, hosts: Vec<H>, text: String) -> Self {
         Self { from: at, until: at, kind: "point", hosts, text }
     }
 
@@ -32,53 +32,54 @@ impl Span {
 
     /// Whether it stops a node or a link. Other faults, such as a slow disk or a wrong clock, usually let data through.
     pub(crate) fn is_outage(&self) -> bool {
-        ["cut", "sever", "hold", "late", "down", "stall", "full", "low", "sync"].contains(&self.kind)
+        ["cut", "sever", "one-way", "hold", "late", "down", "stall", "full", "low", "sync"].contains(&self.kind)
     }
 }
 
-pub(crate) fn first_outage(faults: &[Span]) -> Option<Duration> {
+pub(crate) fn first_outage<H>(faults: &[Span<H>]) -> Option<Duration> {
     faults.iter().find(|fault| fault.is_outage()).map(|fault| fault.from)
 }
 
 /// What begins with a fault, and what ends: each lasting state of the world has a key.
-type Key = (&'static str, Vec<HostNumber>);
+type Key<H> = (&'static str, Vec<H>);
 
-struct Effect {
-    begins: Option<Key>,
-    ends: Vec<Key>,
+struct Effect<H> {
+    begins: Option<Key<H>>,
+    ends: Vec<Key<H>>,
     /// Whether the world mends it by itself when clients have come to their end.
     is_mended_at_the_end: bool,
 }
 
-impl Effect {
-    fn begins(kind: &'static str, hosts: &[HostNumber]) -> Self {
+impl<H: Copy + Ord> Effect<H> {
+    fn begins(kind: &'static str, hosts: &[H]) -> Self {
         Self { begins: Some((kind, sorted(hosts))), ends: vec![(kind, sorted(hosts))], is_mended_at_the_end: true }
     }
 
-    fn ends(kinds: &[&'static str], hosts: &[HostNumber]) -> Self {
+    fn ends(kinds: &[&'static str], hosts: &[H]) -> Self {
         let ends = kinds.iter().map(|kind| (*kind, sorted(hosts))).collect();
         Self { begins: None, ends, is_mended_at_the_end: true }
     }
 }
 
 /// A cut between two is the same from either side.
-fn sorted(hosts: &[HostNumber]) -> Vec<HostNumber> {
+fn sorted<H: Copy + Ord>(hosts: &[H]) -> Vec<H> {
     let mut hosts = hosts.to_vec();
     hosts.sort_unstable();
     hosts
 }
 
-fn effect(fault: &Fault) -> Effect {
+fn effect<H: Copy + Ord>(fault: &Fault<H>) -> Effect<H> {
     match *fault {
         Fault::Cut(one, other) => Effect::begins("cut", &[one, other]),
+        Fault::Sever(one, other) => Effect::begins("sever", &[one, other]),
         Fault::CutOneWay(from, to) => {
-            let key = ("sever", vec![from, to]);
+            let key = ("one-way", vec![from, to]);
             Effect { begins: Some(key.clone()), ends: vec![key], is_mended_at_the_end: true }
         }
         Fault::Hold(one, other) => Effect::begins("hold", &[one, other]),
         Fault::Mend(one, other) => {
-            let mut effect = Effect::ends(&["cut", "hold"], &[one, other]);
-            effect.ends.extend([("sever", vec![one, other]), ("sever", vec![other, one])]);
+            let mut effect = Effect::ends(&["cut", "sever", "hold"], &[one, other]);
+            effect.ends.extend([("one-way", vec![one, other]), ("one-way", vec![other, one])]);
             effect
         }
         Fault::Link { one, other, link: Some(_) } => Effect::begins("link", &[one, other]),
@@ -112,7 +113,7 @@ fn effect(fault: &Fault) -> Effect {
 }
 
 /// The hosts a fault names.
-fn hosts_of(fault: &Fault) -> Vec<HostNumber> {
+fn hosts_of<H: Copy + Ord>(fault: &Fault<H>) -> Vec<H> {
     match *fault {
         Fault::Forget { host, member } | Fault::Remove { host, member } => vec![host, member],
         Fault::Late { from, to, .. } => vec![from, to],
@@ -125,9 +126,13 @@ fn hosts_of(fault: &Fault) -> Vec<HostNumber> {
 }
 
 /// All faults of a run, in the order they began. What mends something that is broken shows as its end alone.
-pub(crate) fn of(events: &[Event], lasting: Duration, lasted: Duration) -> Vec<Span> {
-    let mut open: BTreeMap<Key, (usize, bool)> = BTreeMap::new();
-    let mut spans: Vec<Span> = Vec::new();
+pub(crate) fn of<H: Copy + Ord + Into<Target>>(
+    events: &[Event<H>],
+    lasting: Duration,
+    lasted: Duration,
+) -> Vec<Span<H>> {
+    let mut open: BTreeMap<Key<H>, (usize, bool)> = BTreeMap::new();
+    let mut spans: Vec<Span<H>> = Vec::new();
     for Event { at, fault } in events {
         let point = |hosts| Span::point(*at, hosts, fault.to_string());
         if let Fault::Late { by_ms, .. } = fault {

@@ -331,11 +331,7 @@ impl Chance<'_> {
     fn cut(&mut self, links: &[(u8, u8)], at: Duration, until: Duration) {
         let severs = self.swarm.kinds.contains(&Kind::CutOneWay) && self.severing.random_bool(0.5);
         for &(one, other) in links {
-            if severs {
-                self.events.extend(Fault::sever(one, other).map(|fault| Event { at, fault }));
-            } else {
-                self.push(at, Fault::Cut(one, other));
-            }
+            self.push(at, if severs { Fault::Sever(one, other) } else { Fault::Cut(one, other) });
             self.push(until, Fault::Mend(one, other));
         }
     }
@@ -397,10 +393,10 @@ impl Chance<'_> {
     }
 }
 
-impl Fault {
+impl<H: Copy + PartialEq> Fault<H> {
     /// The host that has another disk after it.
     #[must_use]
-    pub const fn replaces_disk_of(&self) -> Option<u8> {
+    pub const fn replaces_disk_of(&self) -> Option<H> {
         match *self {
             Self::Wipe(host) | Self::Restore(host) | Self::RollBack(host) => Some(host),
             _ => None,
@@ -409,7 +405,7 @@ impl Fault {
 
     /// Whether the clock of a host is another one after it.
     #[must_use]
-    pub fn touches_clock_of(&self, number: u8) -> bool {
+    pub fn touches_clock_of(&self, number: H) -> bool {
         matches!(*self, Self::Clock { host, .. } | Self::Drift { host, .. } | Self::Freeze(host) if host == number)
     }
 

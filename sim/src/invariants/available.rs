@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::faults::{Event, Fault};
 use crate::history::{Attempt, Service};
 use crate::host::SYNC_MS;
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 
 /// The time for a failover with slow disks, or to find a detour.
 const NOTICED: Duration = Duration::from_secs(25);
@@ -30,7 +30,7 @@ impl Faults {
     /// `None` for a fault of another kind.
     fn apply(&mut self, fault: &Fault) -> Option<()> {
         match *fault {
-            Fault::Cut(one, other) => self.cuts.extend([(one, other), (other, one)]),
+            Fault::Cut(one, other) | Fault::Sever(one, other) => self.cuts.extend([(one, other), (other, one)]),
             Fault::CutOneWay(from, to) => drop(self.cuts.insert((from, to))),
             Fault::Mend(one, other) => self.cuts.retain(|cut| ![(one, other), (other, one)].contains(cut)),
             Fault::Crash { host, .. } => drop(self.down.insert(host)),
@@ -69,7 +69,7 @@ fn steady_times(events: &[Event], lasting: Duration) -> Option<Vec<(Range<Durati
     Some(times)
 }
 
-pub(crate) fn broken(plan: &Plan, attempts: &[Attempt]) -> Vec<String> {
+pub(crate) fn broken(plan: &ResolvedPlan, attempts: &[Attempt]) -> Vec<String> {
     let is_judged = plan.scenario.nodes() == 3 && (1..=3).all(|node| !plan.scenario.region_of(node).is_apart);
     if !is_judged {
         return Vec::new();

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use crate::faults::{Event, Fault};
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 use crate::votes::Vote;
 
 /// By this time the ledger has its three voters.
 const FORMED_AFTER: Duration = Duration::from_secs(10);
 
-pub(crate) fn broken(plan: &Plan, votes: &[Vote]) -> Option<String> {
+pub(crate) fn broken(plan: &ResolvedPlan, votes: &[Vote]) -> Option<String> {
     let [Event { at, fault: Fault::Stall(host) }] = plan.faults[..] else { return None };
     if at < FORMED_AFTER || !plan.has_sound_links() || plan.scenario.nodes() != 3 || plan.scenario.workload.founder_dies
     {

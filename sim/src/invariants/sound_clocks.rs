@@ -9,7 +9,7 @@ use super::Run;
 use crate::clock::HostClock;
 use crate::faults::{Event, Fault};
 use crate::history::readiness::{NodeState, Probe};
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 
 /// A node follows corrections a minute after it has seen the first one.
 const FOLLOWED_AFTER: Duration = Duration::from_secs(80);
@@ -22,7 +22,7 @@ const CONFIRMED_AFTER: Duration = Duration::from_secs(10);
 
 /// If all wall clocks drift alike from the monotonic clocks, as on virtual machines, stamps have to follow the wall clocks. Otherwise a
 /// node refuses posts with the current time. `epoch` is the true time at the start of the run.
-pub(crate) fn stamps_off_wall_clock(plan: &Plan, run: &Run, epoch: Duration) -> Option<String> {
+pub(crate) fn stamps_off_wall_clock(plan: &ResolvedPlan, run: &Run, epoch: Duration) -> Option<String> {
     let (since, ppm) = common_drift(&plan.faults, plan.scenario.nodes()).filter(|_| plan.has_sound_links())?;
     let mut wall_clock = HostClock::default();
     wall_clock.drift(epoch + since, ppm);
@@ -46,7 +46,7 @@ fn common_drift(faults: &[Event], nodes: u8) -> Option<(Duration, i32)> {
 }
 
 /// If only one host has a wrong clock or restarts, no other node is fenced.
-pub(crate) fn fenced_by_one_peer(plan: &Plan, probes: &[Probe]) -> Option<String> {
+pub(crate) fn fenced_by_one_peer(plan: &ResolvedPlan, probes: &[Probe]) -> Option<String> {
     let host_of = |event: &Event| match event.fault {
         Fault::Clock { host, .. } | Fault::Crash { host, .. } | Fault::Restart(host) => Some(host),
         _ => None,

@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use crate::faults::Fault;
 use crate::host::VoteMove;
 use crate::net::{HTTP_PORT, address_of};
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 
-pub(crate) fn broken(plan: &Plan, moves: &[VoteMove]) -> Vec<String> {
+pub(crate) fn broken(plan: &ResolvedPlan, moves: &[VoteMove]) -> Vec<String> {
     moves.iter().filter_map(|vote_move| judge(plan, vote_move)).collect()
 }
 
-fn judge(plan: &Plan, vote_move: &VoteMove) -> Option<String> {
+fn judge(plan: &ResolvedPlan, vote_move: &VoteMove) -> Option<String> {
     let from = hosts(plan, &vote_move.from)?;
     let to = hosts(plan, &vote_move.to)?;
     let lost_vote = |fault: &Fault| match *fault {
@@ -22,8 +22,7 @@ fn judge(plan: &Plan, vote_move: &VoteMove) -> Option<String> {
     };
     let earlier_faults = plan.faults.iter().filter(|event| event.at <= vote_move.at);
     let mut lost = earlier_faults.filter_map(|event| lost_vote(&event.fault));
-    // The number of a host may stand for whichever node was the leader.
-    if lost.any(|host| host > plan.scenario.nodes() || (from.contains(&host) && !to.contains(&host))) {
+    if lost.any(|host| from.contains(&host) && !to.contains(&host)) {
         return None;
     }
     let regions =
@@ -33,7 +32,7 @@ fn judge(plan: &Plan, vote_move: &VoteMove) -> Option<String> {
 }
 
 /// `None` if one of the voters is no member.
-fn hosts(plan: &Plan, addresses: &[String]) -> Option<BTreeSet<u8>> {
+fn hosts(plan: &ResolvedPlan, addresses: &[String]) -> Option<BTreeSet<u8>> {
     let host_at =
         |address| (1..=plan.scenario.nodes()).find(|host| address_of(*host, HTTP_PORT).to_string() == address);
     addresses.iter().map(|address| host_at(address.as_str())).collect()

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
-use crate::faults::Fault;
+use crate::faults::{Event, Fault, Target};
 use crate::scenario::Measure;
 use crate::verdict::Broken;
 
@@ -18,8 +18,10 @@ struct Cause {
 
 fn plan_of(faults: u8) -> Plan {
     let mut plan = Plan::drawn(1, &Arc::new(Scenario::standard(3, Duration::from_secs(20))));
-    let crash =
-        |host: u8| Event { at: Duration::from_millis(u64::from(host) * 10), fault: Fault::Crash { host, kept: 0 } };
+    let crash = |host: u8| Event {
+        at: Duration::from_millis(u64::from(host) * 10),
+        fault: Fault::Crash { host: Target::Host(host), kept: 0 },
+    };
     plan.faults = (0..faults).map(crash).collect();
     plan
 }
@@ -35,8 +37,8 @@ fn posted(plan: &Plan) -> Vec<String> {
 }
 
 fn crashed(plan: &Plan) -> BTreeSet<u8> {
-    let host = |event: &Event| match event.fault {
-        Fault::Crash { host, .. } => host,
+    let host = |event: &Event<Target>| match event.fault {
+        Fault::Crash { host: Target::Host(host), .. } => host,
         ref other => panic!("{other} is not of this test"),
     };
     plan.faults.iter().map(host).collect()
@@ -68,7 +70,7 @@ fn causes() -> impl Strategy<Value = Cause> {
     })
 }
 
-fn is_part_of(part: &[Event], all: &[Event]) -> bool {
+fn is_part_of(part: &[Event<Target>], all: &[Event<Target>]) -> bool {
     let mut all = all.iter();
     part.iter().all(|event| all.any(|other| other == event))
 }

@@ -10,12 +10,18 @@ use super::{Caption, fault_rows, spans};
 use crate::assertions;
 use crate::faults::spans::Span;
 use crate::impact::Impact;
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 use crate::record::{Fate, HostIndex, IdIndex, Message, Recording, Weight};
 use crate::verdict::{Broken, Verdict};
 
 /// All of it.
-pub(super) fn of(caption: &Caption, plan: &Plan, verdict: &Verdict, recording: &Recording, impact: &Impact) -> Value {
+pub(super) fn of(
+    caption: &Caption,
+    plan: &ResolvedPlan,
+    verdict: &Verdict,
+    recording: &Recording,
+    impact: &Impact,
+) -> Value {
     let spans = spans::of(plan, &recording.faults, verdict.lasted);
     let regions = plan.scenario.region_of_each();
     let cuts = Cuts::new(&spans, &recording.hosts, &regions);
@@ -72,7 +78,7 @@ fn lost(verdict: &Verdict, recording: &Recording) -> Vec<IdIndex> {
     (0..recording.ids.len()).filter(|place| lost.contains(&recording.ids[*place])).collect()
 }
 
-fn of_caption(caption: &Caption, plan: &Plan, verdict: &Verdict) -> Value {
+fn of_caption(caption: &Caption, plan: &ResolvedPlan, verdict: &Verdict) -> Value {
     let posts = verdict.all_posts();
     json!({
         "scenario": plan.scenario.name,
@@ -91,7 +97,7 @@ fn of_caption(caption: &Caption, plan: &Plan, verdict: &Verdict) -> Value {
 }
 
 /// Where a host is, is known from the plan: nodes by their numbers, clients by the region they are named after.
-fn hosts(plan: &Plan, recording: &Recording) -> Value {
+fn hosts(plan: &ResolvedPlan, recording: &Recording) -> Value {
     let regions = plan.scenario.region_of_each();
     let of_node = |name: &str| {
         let number: usize = name.strip_prefix('n')?.parse().ok()?;
@@ -151,7 +157,7 @@ fn lines(recording: &Recording) -> Value {
 }
 
 /// Promises that were broken, with the ids and the hosts they name, and assertions that do not hold.
-fn broken(plan: &Plan, verdict: &Verdict, recording: &Recording) -> Value {
+fn broken(plan: &ResolvedPlan, verdict: &Verdict, recording: &Recording) -> Value {
     let of = |promise: &str, what: &str| {
         let words: Vec<&str> = crate::record::words_of(what).collect();
         let ids: Vec<IdIndex> = places(&words, recording.ids.iter());

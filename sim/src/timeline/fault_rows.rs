@@ -41,7 +41,7 @@ pub(super) fn of(spans: &[Span], regions: &[String]) -> Vec<FaultRow> {
     };
     let mut by_wording: BTreeMap<Wording, Vec<&Span>> = BTreeMap::new();
     for span in spans {
-        match wording(span, spans) {
+        match wording(span) {
             Some(Wording::Node(_)) if span.from == span.until => add(span.text.clone(), span.from, span.until),
             Some(wording) => by_wording.entry(wording).or_default().push(span),
             None => add(span.text.clone(), span.from, span.until),
@@ -69,18 +69,12 @@ pub(super) fn of(spans: &[Span], regions: &[String]) -> Vec<FaultRow> {
 }
 
 /// `None` if the fault's own text is its label.
-fn wording(span: &Span, spans: &[Span]) -> Option<Wording> {
+fn wording(span: &Span) -> Option<Wording> {
     let is = |fault: Fault| span.text == fault.to_string();
-    let is_reverse = |other: &Span| {
-        let is_same_link = || other.hosts.iter().all(|host| span.hosts.contains(host));
-        other.from == span.from && other.kind == span.kind && is_same_link() && other.text != span.text
-    };
     Some(match (span.kind, span.hosts.as_slice()) {
         ("cut", [_, _]) => Wording::Links { all: "is cut off", some: "cut" },
-        ("sever", [_, _]) if spans.iter().any(is_reverse) => {
-            Wording::Links { all: "is severed", some: "severed links" }
-        }
-        ("sever", [_, _]) => Wording::Links { all: "is cut off one way", some: "one-way cut" },
+        ("sever", [_, _]) => Wording::Links { all: "is severed", some: "severed links" },
+        ("one-way", [_, _]) => Wording::Links { all: "is cut off one way", some: "one-way cut" },
         ("hold", [_, _]) => Wording::Links { all: "has its packets held", some: "held packets" },
         ("link", [_, _]) => Wording::Links { all: "has degraded links", some: "degraded links" },
         ("late", [_, _]) => Wording::Links { all: "has its bytes delayed", some: "delayed bytes" },

@@ -9,7 +9,8 @@ const FEW = 600;
 const FAULTS = {
   down: { row: 0, letter: "", name: "the host is down" },
   cut: { row: 0, letter: "C", name: "cut off from another" },
-  sever: { row: 0, letter: "Z", name: "a severed link, or a one-way cut" },
+  sever: { row: 0, letter: "Z", name: "a severed link" },
+  "one-way": { row: 0, letter: "O", name: "a one-way cut" },
   late: { row: 0, letter: "W", name: "delayed bytes" },
   hold: { row: 0, letter: "H", name: "what it sends another stands still" },
   link: { row: 0, letter: "L", name: "a bad link" },

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 pub(super) use crate::faults::spans::Span;
 use crate::faults::{Event, Fault, spans};
-use crate::plan::Plan;
+use crate::plan::ResolvedPlan;
 use crate::record::Happening;
 
 /// All that the world may say of faults in a run of a plan, by how it is displayed: what was planned, and what mends.
-fn said(plan: &Plan) -> BTreeMap<String, Fault> {
+fn said(plan: &ResolvedPlan) -> BTreeMap<String, Fault> {
     let nodes = plan.scenario.nodes();
     let mut all: Vec<Fault> = plan.faults.iter().map(|event| event.fault.clone()).collect();
     for one in 1..=nodes {
@@ -31,7 +31,7 @@ fn said(plan: &Plan) -> BTreeMap<String, Fault> {
 }
 
 /// All faults of a run, in the order they began. What mends something that is broken shows as its end alone.
-pub(super) fn of(plan: &Plan, happenings: &[Happening], lasted: Duration) -> Vec<Span> {
+pub(super) fn of(plan: &ResolvedPlan, happenings: &[Happening], lasted: Duration) -> Vec<Span> {
     let said = said(plan);
     let mut events = Vec::new();
     let mut all = Vec::new();

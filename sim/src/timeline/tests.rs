@@ -4,18 +4,16 @@ use std::time::Duration;
 use super::spans::Span;
 use super::*;
 use crate::faults::{Event, Fault};
+use crate::plan::Plan;
 use crate::record::{Fate, Happening, Host, Line, Message, Weight, Word};
 use crate::scenario::Scenario;
 use crate::verdict::Broken;
 
-fn plan() -> Plan {
-    let mut plan = Plan::drawn(u64::MAX, &Arc::new(Scenario::standard(3, Duration::from_secs(10))));
-    plan.faults =
-        [Fault::Cut(1, 2), Fault::Crash { host: 3, kept: 2 }, Fault::Drift { host: 1, ppm: 9 }, Fault::Leave(2)]
-            .into_iter()
-            .map(|fault| Event { at: Duration::from_secs(1), fault })
-            .collect();
-    plan
+fn plan() -> ResolvedPlan {
+    let plan = Plan::drawn(u64::MAX, &Arc::new(Scenario::standard(3, Duration::from_secs(10))));
+    let faults =
+        [Fault::Cut(1, 2), Fault::Crash { host: 3, kept: 2 }, Fault::Drift { host: 1, ppm: 9 }, Fault::Leave(2)];
+    plan.with_faults(faults.map(|fault| Event { at: Duration::from_secs(1), fault }).into())
 }
 
 fn caption() -> Caption {
@@ -178,10 +176,12 @@ fn a_region_is_cut_off_only_while_all_its_links_are_cut() {
 
 #[test]
 fn a_one_way_cut_differs_from_a_severed_link() {
-    let outbound = between("sever", &[5], &[1, 2, 3, 4], 1, 5);
-    let inbound = between("sever", &[1, 2, 3, 4], &[5], 1, 5);
-    assert_eq!(rows(&outbound), ["ap is cut off one way [1..5]"]);
-    assert_eq!(rows(&[outbound, inbound].concat()), ["ap is severed [1..5]"]);
+    let rows_of = |fault: fn(u8, u8) -> Fault| {
+        let events = [1, 2, 3, 4].map(|other| Event { at: Duration::from_secs(1), fault: fault(5, other) });
+        rows(&crate::faults::spans::of(&events, Duration::from_secs(5), Duration::from_secs(9)))
+    };
+    assert_eq!(rows_of(Fault::CutOneWay), ["ap is cut off one way [1..5]"]);
+    assert_eq!(rows_of(Fault::Sever), ["ap is severed [1..5]"]);
 }
 
 #[test]

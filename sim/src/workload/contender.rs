@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(12);
 
 /// Requests a second. Only a run in which bytes can come late needs any.
 pub(super) fn rate(clients: &Clients) -> f64 {
-    let delays = |fault: &Fault| matches!(fault, Fault::Late { .. } | Fault::Hold(..));
+    let delays = |fault: &Fault<_>| matches!(fault, Fault::Late { .. } | Fault::Hold(..));
     if clients.plan.faults.iter().any(|event| delays(&event.fault)) {
         clients.plan.scenario.workload.directives
     } else {

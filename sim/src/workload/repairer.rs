@@ -81,7 +81,7 @@ impl Repairer<'_> {
     async fn post(&self, draft: Draft) {
         let Self { clients, name } = self;
         // While a member has an earlier release, only one of the two posts is kept.
-        let is_outdating = |fault: &Fault| matches!(fault, Fault::Version { newest: Some(_), .. });
+        let is_outdating = |fault: &Fault<_>| matches!(fault, Fault::Version { newest: Some(_), .. });
         if draft.is_second_use && clients.plan.faults.iter().any(|event| is_outdating(&event.fault)) {
             return;
         }

@@ -8,12 +8,12 @@ use turmoil::Sim;
 
 use super::link_latency::Distances;
 use crate::disk::Disk;
-use crate::faults::{Event, Fault};
+use crate::faults::{Event, Fault, Target};
 use crate::host::{Host, SYNC_MS};
 use crate::invariants::{Damage, Loss};
 use crate::net::outages::Presence;
 use crate::net::{clients_of, host_of};
-use crate::plan::Plan;
+use crate::plan::{Plan, ResolvedPlan};
 use crate::scenario::quantity::shown;
 use crate::votes;
 
@@ -29,15 +29,15 @@ enum Power {
 /// Applies the faults as they become due.
 pub(super) struct FaultInjector {
     plan: Arc<Plan>,
-    faults: VecDeque<Event>,
+    faults: VecDeque<Event<Target>>,
     hosts: Arc<Vec<Host>>,
     power: Vec<Power>,
     distances: Distances,
     is_over: bool,
     /// For each broken link, the names under which faults have broken it. A placeholder of the leader gives it another name.
-    broken_as: BTreeMap<(u8, u8), BTreeSet<(u8, u8)>>,
+    broken_as: BTreeMap<(u8, u8), BTreeSet<(Target, Target)>>,
     /// The node for each placeholder of the leader.
-    leaders: BTreeMap<u8, u8>,
+    leaders: BTreeMap<usize, u8>,
     /// The same in words.
     pub(super) named_leaders: Vec<String>,
     pub(super) leader_regions: Vec<String>,
@@ -114,12 +114,12 @@ impl FaultInjector {
     }
 
     /// The plan with the nodes that have led in place of the leader.
-    pub(super) fn resolved_plan(&self) -> Plan {
-        Plan { faults: self.resolved.clone(), ..(*self.plan).clone() }
+    pub(super) fn resolved_plan(&self) -> ResolvedPlan {
+        self.plan.with_faults(self.resolved.clone())
     }
 
     /// Returns whether the fault takes effect. A repair does not while the link is still broken under another name.
-    fn track_link(&mut self, planned: &Fault, resolved: &Fault) -> bool {
+    fn track_link(&mut self, planned: &Fault<Target>, resolved: &Fault) -> bool {
         let Some((name, link)) = planned.link().zip(resolved.link()) else { return true };
         let names = self.broken_as.entry(link).or_default();
         if planned.is_mend() {
@@ -131,7 +131,7 @@ impl FaultInjector {
         }
     }
 
-    fn find_leader(&mut self, placeholder: u8, at: Duration) {
+    fn find_leader(&mut self, placeholder: usize, at: Duration) {
         if self.leaders.contains_key(&placeholder) {
             return;
         }
@@ -184,6 +184,10 @@ impl FaultInjector {
         let now = sim.since_epoch();
         match *fault {
             Fault::Cut(one, other) => self.cut(sim, one, other),
+            Fault::Sever(one, other) => {
+                sim.partition_oneway(host_of(one), host_of(other));
+                sim.partition_oneway(host_of(other), host_of(one));
+            }
             Fault::CutOneWay(from, to) => sim.partition_oneway(host_of(from), host_of(to)),
             Fault::Hold(one, other) => sim.hold(host_of(one), host_of(other)),
             Fault::Mend(one, other) => self.repair(sim, one, other),
@@ -292,8 +296,10 @@ impl FaultInjector {
     /// Whether an older disk of a host can be put back. If its clock was ahead since, the node is taken for a copy of itself until
     /// that time has come, and is to be started again then: `docs/operate/troubleshooting.md`, *Two nodes have one id*.
     fn is_restorable(&self, number: u8) -> bool {
-        let may_touch_clock =
-            |fault: &Fault| fault.leaders().into_iter().chain([number]).any(|host| fault.touches_clock_of(host));
+        let may_touch_clock = |fault: &Fault<Target>| {
+            let leaders = fault.leaders().into_iter().map(Target::Leader);
+            leaders.chain([Target::Host(number)]).any(|target| fault.touches_clock_of(target))
+        };
         !self.plan.faults.iter().any(|event| may_touch_clock(&event.fault))
     }
 

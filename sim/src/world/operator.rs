@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::client::{Asking, ask};
-use crate::faults::Fault;
+use crate::faults::{Fault, Target};
 use crate::history::History;
 use crate::history::readiness::RefusedLeave;
 use crate::host::Host;
@@ -43,17 +43,17 @@ pub(super) async fn run(plan: Arc<Plan>, hosts: Arc<Vec<Host>>, weather: Weather
         let (hosts, weather, history) = (Arc::clone(&hosts), weather.clone(), Arc::clone(&history));
         let lasting = plan.scenario.lasting;
         match event.fault {
-            Fault::Leave(host) => tasks.spawn(async move {
+            Fault::Leave(Target::Host(host)) => tasks.spawn(async move {
                 sleep(event.at).await;
                 leave(&hosts, &hosts[usize::from(host) - 1], &weather, &history).await;
                 history.readiness().changes_of_members.push(now());
             }),
-            Fault::Remove { host, member } => tasks.spawn(async move {
+            Fault::Remove { host: Target::Host(host), member: Target::Host(member) } => tasks.spawn(async move {
                 sleep(event.at).await;
                 remove(host, &hosts[usize::from(member) - 1], &weather, lasting).await;
                 history.readiness().changes_of_members.push(now());
             }),
-            Fault::Forget { host, member } => tasks.spawn(async move {
+            Fault::Forget { host: Target::Host(host), member: Target::Host(member) } => tasks.spawn(async move {
                 sleep(event.at).await;
                 forget(host, &hosts[usize::from(member) - 1], &weather).await;
             }),

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_sim::faults::{Swarm, draw};
 use plimsoll_sim::impact::Impact;
 use plimsoll_sim::plan::Plan;
 use plimsoll_sim::record::{Fate, Happening, Host, Line, MESSAGES_MAX, Message, Recording, Weight, Word};
@@ -129,7 +130,8 @@ fn is_left_out(what: &str) {
 
 #[test]
 fn a_browser_shows_a_run_of_many_moments() {
-    let plan = Plan::drawn(1, &Arc::new(Scenario::standard(3, Duration::from_secs(60))));
+    let scenario = Arc::new(Scenario::standard(3, Duration::from_secs(60)));
+    let plan = Plan::drawn(1, &scenario).with_faults(draw(1, &Swarm::default(), &scenario));
     let broken = vec![Broken { promise: "keep", what: format!("n2 does not show e1-1, {NASTY}") }];
     let verdict = Verdict { broken, lasted: Duration::from_secs(51), ..Verdict::default() };
     let caption = Caption { build: "0.1.0".to_owned(), replay: NASTY.to_owned() };

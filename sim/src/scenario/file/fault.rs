@@ -8,7 +8,7 @@ use plimsoll_wire::peer::v1::SPOKEN;
 use super::links::Said;
 use super::place::Places;
 use super::reader::{Item, Reader};
-use crate::faults::{Fault, HostNumber};
+use crate::faults::{Fault, Target};
 use crate::scenario::Links;
 use crate::scenario::quantity;
 
@@ -26,9 +26,9 @@ pub(super) struct Context<'a> {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Turn {
     /// What happens.
-    pub(super) begin: Vec<Fault>,
+    pub(super) begin: Vec<Fault<Target>>,
     /// What mends it; `None` if nothing does.
-    pub(super) end: Option<Vec<Fault>>,
+    pub(super) end: Option<Vec<Fault<Target>>>,
 }
 
 /// What a fault can be, by its key, but for those that are many faults: `flap` and `rolling`.
@@ -121,16 +121,19 @@ const AHEAD_MS_MAX: i64 = 3_600_000;
 const PPM: RangeInclusive<i64> = -500_000..=500_000;
 
 /// What an action does to one host: what happens, and what mends it.
-type OfHost = Box<dyn Fn(HostNumber) -> (Fault, Option<Vec<Fault>>)>;
+type OfHost = Box<dyn Fn(Target) -> (Fault<Target>, Option<Vec<Fault<Target>>>)>;
 
 /// Reads what an action does, from the table in which its key is.
 pub(super) fn read(table: &mut Reader<'_>, action: (&'static str, Action), context: &Context<'_>) -> Option<Turn> {
     let (key, action) = action;
     match action {
-        Action::Cut | Action::CutOneWay | Action::Hold | Action::Mend | Action::Link | Action::LinkAsEver => {
-            of_pairs(table, (key, action), context)
-        }
-        Action::Sever => Some(sever(&context.places.pairs(&table.required(key)?)?)),
+        Action::Cut
+        | Action::Sever
+        | Action::CutOneWay
+        | Action::Hold
+        | Action::Mend
+        | Action::Link
+        | Action::LinkAsEver => of_pairs(table, (key, action), context),
         Action::Late => late(table, context.places),
         Action::Forget => of_members(table, key, context.places, |host, member| Fault::Forget { host, member }),
         Action::Remove => of_members(table, key, context.places, |host, member| Fault::Remove { host, member }),
@@ -138,7 +141,7 @@ pub(super) fn read(table: &mut Reader<'_>, action: (&'static str, Action), conte
             let hosts = table.required(key).and_then(|item| context.places.hosts(item));
             let of_host = of_host(table, action)?;
             let (begin, end): (Vec<_>, Vec<_>) = hosts?.into_iter().map(of_host).unzip();
-            let end: Option<Vec<Vec<Fault>>> = end.into_iter().collect();
+            let end: Option<Vec<Vec<Fault<Target>>>> = end.into_iter().collect();
             Some(Turn { begin, end: end.map(|end| end.concat()) })
         }
     }
@@ -150,8 +153,9 @@ fn of_pairs(table: &mut Reader<'_>, (key, action): (&'static str, Action), conte
     if action == Action::Link && said == Said::default() {
         table.wrong("says nothing of the link: give latency, jitter, loss or bandwidth");
     }
-    let fault = |(one, other): (HostNumber, HostNumber)| match action {
+    let fault = |(one, other): (Target, Target)| match action {
         Action::Cut => Fault::Cut(one, other),
+        Action::Sever => Fault::Sever(one, other),
         Action::CutOneWay => Fault::CutOneWay(one, other),
         Action::Hold => Fault::Hold(one, other),
         Action::Link => {
@@ -162,7 +166,7 @@ fn of_pairs(table: &mut Reader<'_>, (key, action): (&'static str, Action), conte
         Action::LinkAsEver => Fault::Link { one, other, link: None },
         _ => Fault::Mend(one, other),
     };
-    let mended = |(one, other): (HostNumber, HostNumber)| match action {
+    let mended = |(one, other): (Target, Target)| match action {
         Action::Link => Fault::Link { one, other, link: None },
         _ => Fault::Mend(one, other),
     };
@@ -172,13 +176,6 @@ fn of_pairs(table: &mut Reader<'_>, (key, action): (&'static str, Action), conte
         begin: pairs.iter().copied().map(fault).collect(),
         end: is_mendable.then(|| pairs.iter().copied().map(mended).collect()),
     })
-}
-
-/// Each direction gets its own repair, so that a schedule can count overlapping faults.
-fn sever(pairs: &[(HostNumber, HostNumber)]) -> Turn {
-    let begin = pairs.iter().flat_map(|&(one, other)| Fault::sever(one, other));
-    let end = pairs.iter().flat_map(|&(one, other)| [Fault::Mend(one, other), Fault::Mend(other, one)]);
-    Turn { begin: begin.collect(), end: Some(end.collect()) }
 }
 
 fn late(table: &mut Reader<'_>, places: &Places) -> Option<Turn> {
@@ -193,7 +190,7 @@ fn of_members(
     table: &mut Reader<'_>,
     key: &'static str,
     places: &Places,
-    fault: fn(HostNumber, HostNumber) -> Fault,
+    fault: fn(Target, Target) -> Fault<Target>,
 ) -> Option<Turn> {
     let members = table.required(key).and_then(|item| places.hosts(item));
     let told = table.required("told").and_then(|item| places.hosts(item));
@@ -237,7 +234,7 @@ fn of_host(table: &mut Reader<'_>, action: Action) -> Option<OfHost> {
 }
 
 /// The clock of a host is right.
-fn right(host: HostNumber) -> Vec<Fault> {
+fn right(host: Target) -> Vec<Fault<Target>> {
     vec![Fault::Clock { host, ahead_ms: 0 }]
 }
 

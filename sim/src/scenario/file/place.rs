@@ -4,8 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use super::reader::{Item, hint};
-use crate::faults::HostNumber;
-use crate::faults::leader::FIRST_LEADER;
+use crate::faults::Target;
 use crate::scenario::{Region, quantity};
 
 /// The name of all hosts.
@@ -44,14 +43,15 @@ impl Places {
         self.regions.iter().map(String::as_str).collect()
     }
 
-    /// The region of a host.
-    pub(super) fn region_of(&self, host: HostNumber) -> &str {
+    /// The region of a host. That of the leader is not known yet, and is empty.
+    pub(super) fn region_of(&self, host: Target) -> &str {
+        let Target::Host(host) = host else { return "" };
         self.region_of_each.get(usize::from(host) - 1).map_or("", String::as_str)
     }
 
     /// All hosts.
-    pub(super) fn all(&self) -> Vec<HostNumber> {
-        (1..).zip(&self.region_of_each).map(|(host, _)| host).collect()
+    pub(super) fn all(&self) -> Vec<Target> {
+        (1..).zip(&self.region_of_each).map(|(host, _)| Target::Host(host)).collect()
     }
 
     pub(super) fn begin_fault(&self, at: Duration) {
@@ -59,7 +59,7 @@ impl Places {
     }
 
     /// The placeholder for the leader at a time.
-    fn leader(&self, item: &Item<'_>, at: Option<Duration>) -> Option<HostNumber> {
+    fn leader(&self, item: &Item<'_>, at: Option<Duration>) -> Option<Target> {
         let mut times = self.leader_times.borrow_mut();
         let now = self.fault_time.get();
         if at == Some(now) && !times.contains(&now) {
@@ -71,22 +71,18 @@ impl Places {
             ));
             return None;
         };
-        let mut placeholders = FIRST_LEADER..=HostNumber::MAX;
-        if index >= placeholders.len() {
-            item.wrong(format!("faults can name the leader at {} different times at most", placeholders.len()));
-        }
-        placeholders.nth(index)
+        Some(Target::Leader(index))
     }
 
     /// The hosts of one name. A region that is called `leader` keeps its name.
-    pub(super) fn named(&self, item: &Item<'_>) -> Option<Vec<HostNumber>> {
+    pub(super) fn named(&self, item: &Item<'_>) -> Option<Vec<Target>> {
         let name = item.text()?;
         if self.regions.is_empty() {
             return None;
         }
-        let of_region = |host: &HostNumber| self.region_of(*host) == name;
+        let of_region = |host: &Target| self.region_of(*host) == name;
         let all = self.all();
-        let hosts: Vec<HostNumber> = if name == ALL { all } else { all.into_iter().filter(of_region).collect() };
+        let hosts: Vec<Target> = if name == ALL { all } else { all.into_iter().filter(of_region).collect() };
         if !hosts.is_empty() {
             return Some(hosts);
         }
@@ -99,7 +95,7 @@ impl Places {
         let number: Option<usize> = name.strip_prefix('n').and_then(|number| number.parse().ok());
         match number {
             Some(number) if (1..=self.region_of_each.len()).contains(&number) && name == format!("n{number}") => {
-                u8::try_from(number).ok().map(|host| vec![host])
+                u8::try_from(number).ok().map(|host| vec![Target::Host(host)])
             }
             Some(_) => {
                 item.wrong(format!("there is no host {name}: there are n1 to n{}", self.region_of_each.len()));
@@ -114,7 +110,7 @@ impl Places {
     }
 
     /// The hosts of one name or several, each once.
-    pub(super) fn hosts(&self, item: Item<'_>) -> Option<Vec<HostNumber>> {
+    pub(super) fn hosts(&self, item: Item<'_>) -> Option<Vec<Target>> {
         let named: Option<Vec<_>> = item.one_or_more().iter().map(|item| self.named(item)).collect();
         let mut hosts = named?.concat();
         hosts.sort_unstable();
@@ -123,7 +119,7 @@ impl Places {
     }
 
     /// Each host of one side with each of the other: a list of two names.
-    pub(super) fn pairs(&self, item: &Item<'_>) -> Option<Vec<(HostNumber, HostNumber)>> {
+    pub(super) fn pairs(&self, item: &Item<'_>) -> Option<Vec<(Target, Target)>> {
         let list = item.list()?;
         let [one, other] = list.as_slice() else {
             item.wrong("must be a list of two: hosts, regions, or for the second `others`");

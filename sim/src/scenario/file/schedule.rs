@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::fault::{self, ACTIONS, Action, Context, Turn};
 use super::reader::{Reader, hint};
-use crate::faults::{Event, Fault};
+use crate::faults::{Event, Fault, Target};
 use crate::scenario::quantity::shown;
 
 /// The maximum number of events of a schedule, once regions and repetitions are written out.
@@ -21,12 +21,12 @@ const WAYS: [(&str, Action); 3] = [("cut", Action::Cut), ("sever", Action::Sever
 
 /// An event, and whether it comes from the key `mend`, which ends all faults of its link.
 struct Scheduled {
-    event: Event,
+    event: Event<Target>,
     is_explicit_repair: bool,
 }
 
 /// Reads all faults.
-pub(super) fn read(faults: Vec<Reader<'_>>, context: &Context<'_>) -> Vec<Event> {
+pub(super) fn read(faults: Vec<Reader<'_>>, context: &Context<'_>) -> Vec<Event<Target>> {
     let mut events: Vec<Scheduled> = Vec::new();
     for mut table in faults {
         if let Some(more) = one(&mut table, context) {
@@ -47,13 +47,13 @@ pub(super) fn read(faults: Vec<Reader<'_>>, context: &Context<'_>) -> Vec<Event>
 }
 
 /// The operator and the judge read these faults from the plan, before the leader is known.
-const fn needs_fixed_host(fault: &Fault) -> bool {
+const fn needs_fixed_host(fault: &Fault<Target>) -> bool {
     matches!(fault, Fault::Leave(_) | Fault::Forget { .. } | Fault::Remove { .. } | Fault::Version { .. })
 }
 
 /// If faults of one link overlap, the link stays broken until the last of them ends.
-fn without_early_repairs(schedule: Vec<Scheduled>) -> Vec<Event> {
-    let mut open_faults: BTreeMap<(u8, u8), u32> = BTreeMap::new();
+fn without_early_repairs(schedule: Vec<Scheduled>) -> Vec<Event<Target>> {
+    let mut open_faults: BTreeMap<(Target, Target), u32> = BTreeMap::new();
     let mut events = Vec::new();
     for Scheduled { event, is_explicit_repair } in schedule {
         if let Some(link) = event.fault.link() {
@@ -72,7 +72,7 @@ fn without_early_repairs(schedule: Vec<Scheduled>) -> Vec<Event> {
     events
 }
 
-fn one(table: &mut Reader<'_>, context: &Context<'_>) -> Option<Vec<Event>> {
+fn one(table: &mut Reader<'_>, context: &Context<'_>) -> Option<Vec<Event<Target>>> {
     let within = Duration::ZERO..=context.lasting;
     let at = table.required("at").and_then(|item| {
         let at = item.duration(Duration::ZERO..=Duration::MAX)?;
@@ -138,7 +138,7 @@ fn flap(
     at: Option<Duration>,
     until: Option<Duration>,
     context: &Context<'_>,
-) -> Option<Vec<Event>> {
+) -> Option<Vec<Event<Target>>> {
     let pairs = table.required("flap").and_then(|item| context.places.pairs(&item));
     let every = table.required("every").and_then(|item| item.duration(EVERY));
     let way = table.item("by").map_or(Some(Action::Cut), |item| item.one_of(&WAYS));
@@ -155,15 +155,13 @@ fn flap(
     let mut now = at;
     while now < until {
         for (one, other) in pairs.iter().copied() {
-            let faults = match way {
-                Action::Sever => Fault::sever(one, other).to_vec(),
-                Action::Hold => vec![Fault::Hold(one, other)],
-                _ => vec![Fault::Cut(one, other)],
+            let fault = match way {
+                Action::Sever => Fault::Sever(one, other),
+                Action::Hold => Fault::Hold(one, other),
+                _ => Fault::Cut(one, other),
             };
             let mended = (now + every / 2).min(until);
-            for fault in faults {
-                events.extend([Event { at: now, fault }, Event { at: mended, fault: Fault::Mend(one, other) }]);
-            }
+            events.extend([Event { at: now, fault }, Event { at: mended, fault: Fault::Mend(one, other) }]);
         }
         now += every;
     }
@@ -176,7 +174,7 @@ fn rolling(
     at: Option<Duration>,
     until: Option<Duration>,
     context: &Context<'_>,
-) -> Option<Vec<Event>> {
+) -> Option<Vec<Event<Target>>> {
     let hosts = table.required("rolling").and_then(|item| context.places.hosts(item));
     let every = table.required("every").and_then(|item| item.duration(EVERY));
     let down = table.item("down").map_or(Some(Duration::from_secs(1)), |item| item.duration(DOWN));

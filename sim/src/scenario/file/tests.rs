@@ -3,7 +3,7 @@
 use super::fault::ACTIONS;
 use super::swarm::KINDS;
 use super::*;
-use crate::faults::{Event, Fault, Kind, Swarm};
+use crate::faults::{Event, Fault, Kind, Swarm, Target};
 use crate::scenario::ready::READY;
 use crate::scenario::{Assertion, DiskKind, Link, Measure};
 
@@ -82,6 +82,7 @@ fn regions_stand_for_their_hosts() {
 fn every_fault_has_a_syntax_in_the_scenario_file() {
     let cases = [
         ("hold = [\"n1\", \"n2\"]", "1000 hold what is between n1 and n2; 2000 mend n1 n2"),
+        ("sever = [\"n1\", \"n2\"]", "1000 sever n1 n2; 2000 mend n1 n2"),
         ("mend = [\"n1\", \"n2\"]", "1000 mend n1 n2"),
         (
             "link = [\"n2\", \"n3\"]\nlatency = \"90ms\"\nloss = 0.2",
@@ -304,7 +305,7 @@ fn built_in_scenarios_parse_and_have_a_description_and_assertions() {
 #[test]
 fn an_upgrade_begins_before_the_first_start() {
     let scenario = read("x", crate::scenario::ready::named("rolling-upgrade").unwrap().text).unwrap();
-    assert!(matches!(scenario.schedule[0].fault, Fault::Version { host: 1, newest: Some(_) }));
+    assert!(matches!(scenario.schedule[0].fault, Fault::Version { host: Target::Host(1), newest: Some(_) }));
     assert_eq!(scenario.schedule[0].at, Duration::ZERO);
 }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::node::DISKS;
 use super::place::LEADER;
-use crate::faults::{Event, Fault, HostNumber};
+use crate::faults::{Event, Fault, Target};
 use crate::scenario::quantity::shown;
 use crate::scenario::{Assertion, Link, QueueLimits, Scenario, Settings, Workload};
 
@@ -16,14 +16,14 @@ use crate::scenario::{Assertion, Link, QueueLimits, Scenario, Settings, Workload
 /// scenario it was made of, but for that. Times are rounded up to the millisecond, which is the world's own step; faults after
 /// the end of the run are left out.
 #[must_use]
-pub fn write(scenario: &Scenario, faults: &[Event]) -> String {
+pub fn write(scenario: &Scenario, faults: &[Event<Target>]) -> String {
     let mut text = String::new();
     // Writing to a text does not fail.
     let _ = push(&mut text, scenario, faults);
     text
 }
 
-fn push(text: &mut String, scenario: &Scenario, faults: &[Event]) -> std::fmt::Result {
+fn push(text: &mut String, scenario: &Scenario, faults: &[Event<Target>]) -> std::fmt::Result {
     let Scenario { name, lasting, calm, regions, links, settings, workload, unposted, assertions, .. } = scenario;
     writeln!(text, "name = \"{name}\"\nlasting = \"{}\"\ncalm = \"{}\"", shown(*lasting), shown(*calm))?;
     if !assertions.is_empty() {
@@ -131,9 +131,9 @@ fn push_unposted(text: &mut String, unposted: &BTreeSet<String>) -> std::fmt::Re
 }
 
 /// The time of the first fault with each placeholder of the leader.
-type Leaders = BTreeMap<HostNumber, Duration>;
+type Leaders = BTreeMap<usize, Duration>;
 
-fn push_fault(text: &mut String, event: &Event, leaders: &mut Leaders) -> std::fmt::Result {
+fn push_fault(text: &mut String, event: &Event<Target>, leaders: &mut Leaders) -> std::fmt::Result {
     let at = Duration::from_millis(event.at.as_nanos().div_ceil(1_000_000) as u64);
     writeln!(text, "\n[[fault]]\nat = \"{}\"", shown(at))?;
     for placeholder in event.fault.leaders() {
@@ -145,16 +145,17 @@ fn push_fault(text: &mut String, event: &Event, leaders: &mut Leaders) -> std::f
 }
 
 /// The key of a fault, its value, and the lines of all else that is said of it.
-fn lines_of(fault: &Fault, leaders: &Leaders) -> (&'static str, Vec<String>) {
-    let name = |host: &HostNumber| match leaders.get(host) {
-        Some(at) => format!("\"{LEADER}@{}\"", shown(*at)),
-        None => format!("\"n{host}\""),
+fn lines_of(fault: &Fault<Target>, leaders: &Leaders) -> (&'static str, Vec<String>) {
+    let name = |host: &Target| match host {
+        Target::Leader(placeholder) => format!("\"{LEADER}@{}\"", shown(leaders[placeholder])),
+        Target::Host(_) => format!("\"{host}\""),
     };
-    let pair = |one: &HostNumber, other: &HostNumber| vec![format!("[{}, {}]", name(one), name(other))];
-    let host = |host: &HostNumber| vec![name(host)];
-    let with = |host: &HostNumber, line: String| vec![name(host), line];
+    let pair = |one: &Target, other: &Target| vec![format!("[{}, {}]", name(one), name(other))];
+    let host = |host: &Target| vec![name(host)];
+    let with = |host: &Target, line: String| vec![name(host), line];
     match fault {
         Fault::Cut(one, other) => ("cut", pair(one, other)),
+        Fault::Sever(one, other) => ("sever", pair(one, other)),
         Fault::CutOneWay(one, other) => ("cut_one_way", pair(one, other)),
         Fault::Hold(one, other) => ("hold", pair(one, other)),
         Fault::Mend(one, other) => ("mend", pair(one, other)),
@@ -182,8 +183,8 @@ fn lines_of(fault: &Fault, leaders: &Leaders) -> (&'static str, Vec<String>) {
         Fault::Stall(number) => ("stall", host(number)),
         Fault::Resume(number) => ("resume", host(number)),
         Fault::Leave(number) => ("leave", host(number)),
-        Fault::Forget { host, member } => ("forget", with(member, format!("told = \"n{host}\""))),
-        Fault::Remove { host, member } => ("remove", with(member, format!("told = \"n{host}\""))),
+        Fault::Forget { host, member } => ("forget", with(member, format!("told = \"{host}\""))),
+        Fault::Remove { host, member } => ("remove", with(member, format!("told = \"{host}\""))),
         Fault::RollBack(number) => ("roll_back", host(number)),
         Fault::OnlyProjections { host: number, is_on: true } => ("only_projections", host(number)),
         Fault::OnlyProjections { host: number, is_on: false } => ("whole", host(number)),
@@ -205,7 +206,7 @@ mod tests {
     use crate::scenario::ready::READY;
 
     #[track_caller]
-    fn again(scenario: &Scenario, faults: &[Event]) -> Scenario {
+    fn again(scenario: &Scenario, faults: &[Event<Target>]) -> Scenario {
         let text = write(scenario, faults);
         read("again", &text).unwrap_or_else(|problems| panic!("{problems}"))
     }

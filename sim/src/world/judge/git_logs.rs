@@ -9,8 +9,7 @@ use tokio::time::sleep;
 
 use super::{Judge, PATIENCE, PAUSE, refs_of, text};
 use crate::client::{Asking, ask};
-use crate::faults::Fault;
-use crate::faults::leader::FIRST_LEADER;
+use crate::faults::{Fault, Target};
 use crate::history::git_log::{Dating, GitLog, Shown, Stage, View};
 
 /// How often the replay is tried: a node may not have heard yet that the last member is upgraded.
@@ -96,8 +95,8 @@ impl Judge {
     /// Whether a node may have lost its disk before the others knew it as upgraded. Until an operator removes that member, they refuse newer fields.
     fn may_miss_an_outdated_member(&self) -> bool {
         let faults = || self.plan.faults.iter().map(|event| &event.fault);
-        let is_outdated = |lost| {
-            faults().any(|fault| matches!(fault, Fault::Version { host, .. } if *host == lost || lost >= FIRST_LEADER))
+        let is_outdated = |lost: Target| {
+            faults().any(|fault| matches!(fault, Fault::Version { host, .. } if lost == *host || matches!(lost, Target::Leader(_))))
         };
         faults().filter_map(Fault::replaces_disk_of).any(is_outdated)
     }

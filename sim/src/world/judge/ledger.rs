@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Judge, PATIENCE, PAUSE, text};
 use crate::client::{Asking, ask};
-use crate::faults::Fault;
+use crate::faults::{Fault, Target};
 use crate::history::ledger::{LedgerCopy, Written};
 use crate::workload::now;
 
@@ -99,11 +99,11 @@ impl Judge {
     /// The hosts whose votes may be lost for good. Members that leave or are removed count beside a rollback: they may have left the
     /// node that is rolled back as the only voter.
     pub(super) fn lost_votes(&self) -> usize {
-        let lost = |fault: &Fault| match *fault {
+        let lost = |fault: &Fault<Target>| match *fault {
             Fault::Leave(host) | Fault::Remove { member: host, .. } if self.plan.has_rollback() => Some(host),
             _ => fault.replaces_disk_of(),
         };
-        let hosts: BTreeSet<u8> = self.plan.faults.iter().filter_map(|event| lost(&event.fault)).collect();
+        let hosts: BTreeSet<Target> = self.plan.faults.iter().filter_map(|event| lost(&event.fault)).collect();
         let has_sole_voter = self.plan.has_rollback() && self.hosts.len() < 3;
         hosts.len() + usize::from(has_sole_voter)
     }
