@@ -448,7 +448,6 @@ impl Host {
             free_bytes: Arc::new(move || low.is_low.load(Ordering::Relaxed).then_some(0)),
             writing: Writing::Tasks(Arc::new(sync)),
             listener: Box::new(Port::open(self.number, HTTP_PORT, &self.weather).await?),
-            file_sending: None,
             date_header: DateHeader::Absent,
             peers: Some(Network {
                 listener: Box::new(Port::open(self.number, PEER_PORT, &self.weather).await?),

@@ -17,7 +17,6 @@ pub mod cluster;
 pub mod consensus;
 mod context;
 mod counters;
-mod deprecated;
 mod error;
 pub mod managed_tokens;
 pub mod members;
@@ -32,42 +31,6 @@ pub mod ticker;
 pub use members::roster::Liveness;
 
 pub use members::cluster_id::found_cluster;
-
-/// Moved.
-#[deprecated(note = "is in `projection::acknowledging`")]
-pub mod acknowledging {
-    pub use crate::projection::acknowledging::Awaiting;
-}
-
-/// Moved.
-#[deprecated(note = "is in `members::leaving`")]
-pub mod leaving {
-    pub use crate::members::leaving::LeaveError;
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection::read_repair`")]
-pub mod repair {
-    pub use crate::projection::read_repair::Asked;
-}
-
-/// Moved.
-#[deprecated(note = "is in `net`")]
-pub mod security {
-    pub use crate::net::Security;
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection::tokens_elsewhere`")]
-pub mod tokens {
-    pub use crate::projection::tokens_elsewhere::TokenThere;
-}
-
-/// Moved.
-#[deprecated(note = "is in `net::tls`")]
-pub mod tls {
-    pub use crate::net::tls::*;
-}
 
 #[cfg(test)]
 mod tests;

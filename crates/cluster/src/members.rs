@@ -29,9 +29,3 @@ pub(crate) mod roster_sync;
 pub(crate) mod seed_survey;
 mod seeding;
 pub(crate) mod standing;
-
-/// Renamed.
-#[deprecated(note = "is `proxy`")]
-pub mod handing_on {
-    pub use super::proxy::{BODY_BYTES_MAX, ProxiedRequest as HandedOn};
-}

@@ -3,7 +3,7 @@
 //! - [`http`], [`tasks`], [`metrics`], [`settings`]: the mechanisms that all products share. They name no product.
 //! - [`projections`]: the routes and tasks of the projection store.
 //!
-//! The crate `node` adds the products of the ledger and the console, and has the released names.
+//! The crate `node` adds the products of the ledger and the console.
 
 // The name of this crate begins with that of `node`, so the log filter `plimsoll_node=debug` includes it.
 

@@ -23,7 +23,6 @@ mod announcements;
 mod backup;
 mod cluster;
 pub mod config;
-mod deprecated;
 mod directives;
 mod environments;
 mod error;
@@ -54,8 +53,6 @@ mod whereabouts;
 
 pub use backup::restore;
 pub use cluster::members_file;
-#[expect(deprecated, reason = "the modules stay for programs that use them")]
-pub use deprecated::{afresh, environment};
 pub use forges::github;
 #[doc(hidden)]
 pub use observer::Observer;
@@ -70,8 +67,6 @@ pub use plimsoll_store::format::{Migration, Run};
 
 /// API tokens and their scopes.
 pub mod access {
-    #[expect(deprecated, reason = "the name stays for programs that use it")]
-    pub use plimsoll_node_kernel::http::access::Token;
     pub use plimsoll_node_kernel::http::access::{BearerToken, SECRET_BYTES_MAX, Scope, Scopes, TOKENS_MAX, TokenRule};
 
     pub use crate::tokens::entropy::Entropy;

@@ -51,10 +51,6 @@ pub use crate::running_node::RunningNode;
 use crate::setup::{ValidationSetup, cluster_keys};
 use crate::validation::stovepipe::server::GrpcServer;
 
-/// The former name of the type of [`NodeOptions::cluster`].
-#[deprecated(note = "take it from `Config::node_options`; its field `advertise_http` is now `http`")]
-pub type ClusterSettings = ClusterOptions;
-
 /// See [`ValidationSetup::has_small_batches`].
 const SMALL_GROUP_WRITES: usize = 8;
 

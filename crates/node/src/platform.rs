@@ -51,11 +51,6 @@ impl LedgerStorage {
     }
 }
 
-/// Configured `sendfile`, which sent files without checking them.
-#[deprecated(note = "a node reads and checks files before it sends them: there is nothing to set")]
-#[derive(Debug)]
-pub enum FileSending {}
-
 /// The clock, randomness, disks and network of a node.
 pub struct Platform {
     /// The wall clock.
@@ -76,9 +71,6 @@ pub struct Platform {
     pub writing: Writing,
     /// Where clients connect.
     pub listener: Box<dyn Listener>,
-    /// Without effect: see [`FileSending`].
-    #[expect(deprecated, reason = "the field stays for programs that set it")]
-    pub file_sending: Option<Arc<FileSending>>,
     /// Whether answers carry a `date`.
     pub date_header: DateHeader,
     /// The number of log lines that were dropped because their reader was too slow.
@@ -119,7 +111,6 @@ pub(crate) mod fixture {
             blobs: None,
             free_bytes: Arc::new(|| None),
             listener: Box::new(handed),
-            file_sending: None,
             https: None,
             log_lines_lost: Arc::new(|| 0),
             date_header: DateHeader::Absent,

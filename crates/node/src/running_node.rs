@@ -168,13 +168,6 @@ impl RunningNode {
         self.app.own_settings.record_reload(TOKENS, Err(error));
     }
 
-    /// `false`: no node has to start afresh any more.
-    #[must_use]
-    #[deprecated(note = "no node has to start afresh any more")]
-    pub const fn is_behind(&self) -> bool {
-        false
-    }
-
     /// Waits until the node has ended by itself, which it does only if the projection store, the membership or the server has panicked.
     pub async fn ended(&mut self) {
         // `stop` reports the outcome, so the order does not matter.

@@ -37,7 +37,3 @@ pub use remote::Host;
 pub use repository::{Repository, ScmError};
 pub use room::SpareBytes;
 pub use upstream::{DiffSource, Upstream};
-
-/// The former name of [`Git`] as an [`Upstream`].
-#[deprecated(note = "is `Git`")]
-pub type GitUpstream = Git;

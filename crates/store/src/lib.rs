@@ -22,54 +22,5 @@ mod stopwatch;
 pub use plimsoll_wire::record::v1::{StoredIdentity, StoredUsage};
 pub use projection::{ARTIFACT_REFS_MAX, Accepted, Cursor, Progress};
 
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod conflicts {
-    pub use crate::projection::{ConflictCounts, REUSES_MAX};
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod feed {
-    pub use crate::projection::{Changes, FactPage, NotAPosition, Position};
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod notes {
-    pub use crate::error::Fence;
-    pub use crate::projection::NOTE_BYTES_MAX;
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod pages {
-    pub use crate::projection::{PAGE_ROWS_MAX, Page, Past, Summary};
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod projections {
-    pub use crate::projection::{Enqueued, Projections, Whole};
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod receiving {
-    pub use crate::projection::Delivery;
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod reconciling {
-    pub use crate::projection::RangeSummary as Holdings;
-}
-
-/// Moved.
-#[deprecated(note = "is in `projection`")]
-pub mod writer {
-    pub use crate::projection::{Outcome, Post, Series, Writer};
-}
-
 #[cfg(test)]
 mod tests;

@@ -24,10 +24,6 @@ pub enum LedgerState {
 }
 
 impl LedgerState {
-    #[deprecated(note = "renamed to `Diverged`")]
-    #[expect(non_upper_case_globals, reason = "it was a variant")]
-    pub const Apart: Self = Self::Diverged;
-
     pub const ALL: [Self; 7] =
         [Self::None, Self::Forming, Self::Ready, Self::NoMajority, Self::UpgradeNeeded, Self::Failed, Self::Diverged];
 

@@ -42,10 +42,6 @@ pub struct PeerPosition<'a> {
     portable: &'a Portable,
 }
 
-/// Renamed.
-#[deprecated(note = "is `PeerPosition`")]
-pub type Foreign<'a> = PeerPosition<'a>;
-
 impl<'a> PeerPosition<'a> {
     /// The facts that the reader has seen for certain.
     pub fn seen(self) -> Result<&'a ClosedTime, Unusable> {

@@ -19,8 +19,6 @@ use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-#[expect(deprecated, reason = "the name stays for programs that use it")]
-pub use super::api_token::Token;
 pub use super::api_token::{BearerToken, TOKENS_MAX};
 use super::api_token::{GENERATED_PREFIX, SecretKind};
 pub use super::caller::Caller;

@@ -33,10 +33,6 @@ pub(super) enum SecretKind {
     Session,
 }
 
-/// Renamed.
-#[deprecated(note = "is `BearerToken`")]
-pub type Token = BearerToken;
-
 /// A token as a node knows it: without its secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BearerToken {

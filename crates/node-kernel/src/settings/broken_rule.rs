@@ -46,7 +46,7 @@ impl From<String> for BrokenRule {
     }
 }
 
-/// The released errors of a configuration carry the rule as a text.
+/// The errors of a configuration carry the rule as a text.
 impl From<BrokenRule> for String {
     fn from(broken: BrokenRule) -> Self {
         broken.to_string()

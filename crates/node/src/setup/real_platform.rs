@@ -83,7 +83,6 @@ impl Platform {
             free_bytes: Arc::new(move || directory::free_bytes(&path)),
             writing: Writing::Threads,
             listener,
-            file_sending: None,
             https,
             date_header: DateHeader::OfTheSystem,
             log_lines_lost: Arc::new(|| 0),

@@ -152,12 +152,6 @@ impl Blobs {
         })
     }
 
-    /// The former name of [`Blobs::evict`].
-    #[deprecated(note = "renamed to `evict`")]
-    pub fn let_go(&self, tenant: &TenantId, digest: &Digest) -> io::Result<()> {
-        self.evict(tenant, digest)
-    }
-
     /// Removes bytes that are elsewhere too. The hashes of their pieces stay until the bytes are dropped: see [`Blobs::kept_hashes`].
     pub fn evict(&self, tenant: &TenantId, digest: &Digest) -> io::Result<()> {
         self.with_tenant_lock(tenant, |_| {

@@ -274,7 +274,3 @@ pub fn decode_pack(value: &[u8]) -> Result<Vec<Option<&[u8]>>, RecordError> {
     }
     Ok(facts)
 }
-
-// The released names: programs reach this module through `plimsoll_client::wire`.
-#[doc(hidden)]
-pub use self::{FactLocation as Place, decode_location as decode_place, encode_location as encode_place};

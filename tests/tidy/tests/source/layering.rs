@@ -65,7 +65,6 @@ const MAP: &[(&str, &[&str])] = &[
         "plimsoll-tests",
         &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-tidy", "plimsoll-wire"],
     ),
-    ("plimsoll-released", &["plimsoll-client", "plimsoll-node", "plimsoll-sim"]),
     ("plimsoll-test-clock", &[]),
     ("plimsoll-test-size", &[]),
     ("plimsoll-tidy", &[]),

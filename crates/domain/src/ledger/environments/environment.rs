@@ -94,10 +94,4 @@ impl Deployment {
     pub fn version_in(&self, epochs: &Epochs) -> Version {
         Version::new(epochs.floor_at(self.sequence) + self.sequence.number())
     }
-
-    /// The version in a ledger that was never restored or recovered.
-    #[deprecated(note = "use `version_in`, which is also right after a restore")]
-    pub const fn version(&self) -> Version {
-        Version::new(self.sequence.number())
-    }
 }

@@ -32,7 +32,3 @@ pub fn decode_standing(frame: &[u8]) -> Result<HorizonStatus, FrameError> {
 pub fn encode_no_promise() -> Vec<u8> {
     encode(SCHEMA, &None::<Horizon>.pack())
 }
-
-/// The former name of [`HorizonStatus`].
-#[deprecated(note = "renamed to `HorizonStatus`")]
-pub type Standing = HorizonStatus;

@@ -67,10 +67,6 @@ pub struct Hello {
     pub roster: Vec<RosterEntry>,
 }
 
-/// Renamed.
-#[deprecated(note = "is `HelloRefusal`")]
-pub type Refusal = HelloRefusal;
-
 /// Why a handshake is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HelloRefusal {
