@@ -25,7 +25,7 @@ use std::path::PathBuf;
 use plimsoll_domain::id::{ArtifactId, ClusterId, ClusterName, NodeId, Region, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::reconcile::{Answer, Question, Range};
 use plimsoll_domain::projection::{
-    Body, Fact, FactHash, FactKey, Fingerprint, Horizon, Projection, RefDraft, RefKey, RefState, RefsDigest,
+    Body, Fact, FactHash, FactKey, Fingerprint, Horizon, Metadata, Projection, RefDraft, RefKey, RefState, RefsDigest,
     Resolution, Token, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -112,7 +112,7 @@ fn golden_facts() {
             resolution: Some((96, resolution().url.into(), resolution().created_at.into())),
         },
     ];
-    let transition = Transition::parse("spec-login-flow".into(), "t-1".into(), "in_review".into(), refs).unwrap();
+    let transition = Transition::parse("spec-login-flow", "t-1", Some("in_review"), refs, Metadata::default()).unwrap();
     let tombstone = Body::Tombstone(ArtifactId::parse("spec-login-flow").unwrap());
     for (name, body) in [("transition", Body::Transition(transition)), ("tombstone", tombstone)] {
         let tenant = TenantId::parse("acme").unwrap();
@@ -253,7 +253,7 @@ fn records() -> Vec<Vec<u8>> {
 
 fn transition() -> Fact {
     let refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k-1".into(), resolution: None }];
-    let transition = Transition::parse("spec-login-flow".into(), "t-1".into(), "in_review".into(), refs).unwrap();
+    let transition = Transition::parse("spec-login-flow", "t-1", Some("in_review"), refs, Metadata::default()).unwrap();
     Fact { last: stamp(2), ..Fact::new(Body::Transition(transition), stamp(1)) }
 }
 

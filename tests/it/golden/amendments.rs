@@ -20,7 +20,7 @@ fn facts() -> [(&'static str, Fact); 3] {
     let post: NewTransition = serde_json::from_str(POSTED).unwrap();
     let posted = Fact::new(Body::Transition(Submission::parse(post.into()).unwrap().transition), stamp(1));
     let erasure = Repair::Erase(Erasure { fields: [].into(), containing: Some("hunter2".into()) });
-    let other = Transition::parse("spec-search".into(), "t-2".into(), "done".into(), Vec::new()).unwrap();
+    let other = Transition::parse("spec-search", "t-2", Some("done"), Vec::new(), Metadata::default()).unwrap();
     let provenance = Provenance { author: Author::parse("ci").unwrap(), previous_tombstone: Some(stamp(0)) };
     let tombstone = Body::Tombstone(posted.artifact().clone());
     let tombstone = Fact { provenance: Some(provenance), ..Fact::new(tombstone, stamp(3)) };

@@ -1,14 +1,13 @@
 //! Facts and heads with a title or a URL: records of version 4.
 
-use plimsoll_domain::projection::{Metadata, Provenance};
+use plimsoll_domain::projection::Provenance;
 
 use super::*;
 
 const URL: &str = "https://forge.example/acme/web/blob/main/specs/login.md";
 
 fn fact(id: &str, status: Option<&str>, metadata: Metadata, at: Timestamp) -> Fact {
-    let status = status.map(str::to_owned);
-    let transition = Transition::parse_with_metadata("spec-login-flow".into(), id.into(), status, Vec::new(), metadata);
+    let transition = Transition::parse("spec-login-flow", id, status, Vec::new(), metadata);
     let author = plimsoll_domain::id::Author::parse("smugglr").unwrap();
     let provenance = Some(Provenance { author, previous_tombstone: None });
     Fact { provenance, ..Fact::new(Body::Transition(transition.unwrap()), at) }

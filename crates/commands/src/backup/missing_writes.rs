@@ -281,7 +281,7 @@ fn may_have_changed(StoredFact { fact, .. }: &StoredFact) -> bool {
 mod tests {
     use plimsoll_domain::id::NodeId;
     use plimsoll_domain::id::{ArtifactId, Author, TenantId};
-    use plimsoll_domain::projection::{Body, Fact, Field, Repair, Signature, Transition};
+    use plimsoll_domain::projection::{Body, Fact, Field, Metadata, Repair, Signature, Transition};
     use plimsoll_domain::timestamp::Timestamp;
 
     use super::*;
@@ -295,7 +295,7 @@ mod tests {
     }
 
     fn posted(time: u64) -> Fact {
-        let transition = Transition::parse("spec".into(), "t-1".into(), "draft".into(), Vec::new()).unwrap();
+        let transition = Transition::parse("spec", "t-1", Some("draft"), Vec::new(), Metadata::default()).unwrap();
         Fact::new(Body::Transition(transition), stamp(time))
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use plimsoll_node::EngineKind;
-use plimsoll_node::export::{Authors, ExportError, Exported, export_with, lists_of_retired};
+use plimsoll_node::export::{self, Authors, ExportError, Exported, lists_of_retired};
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -34,7 +34,7 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
     let ExportArguments { folder, data_dir, engine, without_authors } = arguments;
     let authors = if *without_authors { Authors::Omitted } else { Authors::Included };
     own_files::keep(data_dir);
-    let exporting = async { export_with(data_dir, *engine, folder, authors).await.map_err(|error| failure(&error)) };
+    let exporting = async { export::export(data_dir, *engine, folder, authors).await.map_err(|error| failure(&error)) };
     let Exported { transitions, files } = block_on(exporting)?;
     let retired =
         lists_of_retired(folder).map_err(|source| failure(&ExportError::Write { path: folder.clone(), source }))?;

@@ -135,7 +135,7 @@ fn add_ref(digester: &mut Digester, produced: &ProducedRef) {
 mod tests {
     use super::*;
     use crate::id::{ArtifactId, NodeId};
-    use crate::projection::{RefDraft, Transition};
+    use crate::projection::{Metadata, RefDraft, Transition};
     use crate::timestamp::{Timestamp, UnixNanos};
 
     fn stamp(time: u64) -> Timestamp {
@@ -143,7 +143,7 @@ mod tests {
     }
 
     fn of(tenant: &str, id: &str, refs: Vec<RefDraft>, last: u64) -> Fingerprint {
-        let transition = Transition::parse("spec".into(), id.into(), "draft".into(), refs).unwrap();
+        let transition = Transition::parse("spec", id, Some("draft"), refs, Metadata::default()).unwrap();
         let fact = Fact { last: stamp(last), ..Fact::new(Body::Transition(transition), stamp(1)) };
         let mut fingerprint = Fingerprint::default();
         fingerprint.add(&TenantId::parse(tenant).unwrap(), &fact);

@@ -107,11 +107,10 @@ fn fact(at: usize, act: &Act) -> Fact {
     let metadata = Metadata::parse(title, matches!(id, 4 | 5).then(|| format!("https://forge.example/{id}"))).unwrap();
     let metadata = attributes::added_to(metadata, *id, *variant);
     let since = (*id == 4 && status.is_some()).then(|| UnixNanos::new(START + u64::from(*variant)));
-    let transition =
-        Transition::parse_with_metadata("spec".into(), format!("t-{id}"), status, refs.collect(), metadata)
-            .unwrap()
-            .with_since(since)
-            .unwrap();
+    let transition = Transition::parse("spec", &format!("t-{id}"), status.as_deref(), refs.collect(), metadata)
+        .unwrap()
+        .with_since(since)
+        .unwrap();
     let author = Author::parse(format!("author-{at}")).unwrap();
     Fact {
         occurred_at: Place::new(time.map(UnixNanos::new), stamp).occurred_at(),

@@ -71,7 +71,7 @@ mod laws {
 
     use super::*;
     use crate::id::{ArtifactId, NodeId, TenantId};
-    use crate::projection::{Body, FactKey, Transition};
+    use crate::projection::{Body, FactKey, Metadata, Transition};
 
     const NODES: usize = 3;
     const RETENTION: u64 = 16;
@@ -235,7 +235,13 @@ mod laws {
                 self.retried_until.values_mut().filter(|until| **until >= now).for_each(|until| *until = u64::MAX);
                 self.retried_until.insert(id, u64::MAX);
             }
-            let transition = Transition::parse("spec".into(), format!("t-{id}"), format!("s-{id}"), Vec::new());
+            let transition = Transition::parse(
+                "spec",
+                &format!("t-{id}"),
+                Some(&format!("s-{id}")),
+                Vec::new(),
+                Metadata::default(),
+            );
             let occurred_at = age.map(|age| UnixNanos::new(self.now.saturating_sub(age)));
             let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.unwrap()), self.stamp(node)) };
             for replicas in [&mut self.purging, &mut self.keeping] {

@@ -72,7 +72,7 @@ impl Submission {
             .with_attributes(draft.attributes)?
             .with_marks(RefMark::Removed, draft.removed_refs)?
             .with_marks(RefMark::Restored, draft.restored_refs)?;
-        let transition = Transition::parse_with_metadata(artifact_id, transition_id, status, produced_refs, metadata)?;
+        let transition = Transition::parse(&artifact_id, &transition_id, status.as_deref(), produced_refs, metadata)?;
         let transition = transition.with_since(time("since", draft.since)?)?;
         match bad_time {
             Some(index) => Err(Invalid::new(format_args!("produced_refs[{index}].created_at"), Rule::NotATime)),
@@ -130,7 +130,7 @@ mod tests {
         for status in ["open\nmerged", "merged\0", "\u{7f}", "\u{85}"] {
             let told = Submission::parse(Draft { status: Some(status.into()), ..draft() }).unwrap_err();
             assert!(told.to_string().starts_with("status must not contain control characters"), "{told}");
-            assert!(Transition::parse("spec".into(), "t-1".into(), status.into(), Vec::new()).is_ok());
+            assert!(Transition::parse("spec", "t-1", Some(status), Vec::new(), Metadata::default()).is_ok());
         }
     }
 
@@ -172,7 +172,10 @@ mod tests {
         let mut stored = resolved("a", 1);
         stored.resolution.as_mut().unwrap().2 = "2026-04-22_18:04:11Z".into();
         let Draft { artifact_id, transition_id, status, .. } = draft();
-        assert!(Transition::parse_any(artifact_id, transition_id, status, vec![stored]).is_ok());
+        assert!(
+            Transition::parse(&artifact_id, &transition_id, status.as_deref(), vec![stored], Metadata::default())
+                .is_ok()
+        );
     }
 
     #[test]

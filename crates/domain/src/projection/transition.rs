@@ -68,52 +68,11 @@ impl RefDraft {
 }
 
 impl Transition {
-    /// Checks the rules of a transition's content.
+    /// Checks the rules of a transition's content. It needs no status if it only resolves refs or has metadata.
     ///
     /// # Errors
     /// The first field that breaks its rule.
     pub fn parse(
-        artifact_id: String,
-        transition_id: String,
-        status: String,
-        produced_refs: Vec<RefDraft>,
-    ) -> Result<Self, Invalid> {
-        Self::parse_any(artifact_id, transition_id, Some(status), produced_refs)
-    }
-
-    /// The same, where no status makes it a callback.
-    ///
-    /// # Errors
-    /// The first field that breaks its rule.
-    pub fn parse_any(
-        artifact_id: String,
-        transition_id: String,
-        status: Option<String>,
-        produced_refs: Vec<RefDraft>,
-    ) -> Result<Self, Invalid> {
-        Self::parse_with_metadata(artifact_id, transition_id, status, produced_refs, Metadata::default())
-    }
-
-    /// The same with metadata, which needs neither a status nor refs.
-    ///
-    /// # Errors
-    /// The first field that breaks its rule.
-    #[expect(clippy::needless_pass_by_value, reason = "released programs pass these types")]
-    pub fn parse_with_metadata(
-        artifact_id: String,
-        transition_id: String,
-        status: Option<String>,
-        produced_refs: Vec<RefDraft>,
-        metadata: Metadata,
-    ) -> Result<Self, Invalid> {
-        Self::parse_borrowed(&artifact_id, &transition_id, status.as_deref(), produced_refs, metadata)
-    }
-
-    /// The same for names that are borrowed, such as those of a stored record.
-    ///
-    /// # Errors
-    /// The first field that breaks its rule.
-    pub fn parse_borrowed(
         artifact_id: &str,
         transition_id: &str,
         status: Option<&str>,

@@ -119,12 +119,7 @@ pub enum ExportError {
 
 /// Writes the visible transitions of a data directory to a folder that holds no export yet, a file for each tenant. The directory has
 /// to be of the engine, where one is given.
-pub async fn export(path: &Path, engine: Option<EngineKind>, folder: &Path) -> Result<Exported, ExportError> {
-    export_with(path, engine, folder, Authors::Included).await
-}
-
-/// Like [`export`], with or without the authors.
-pub async fn export_with(
+pub async fn export(
     path: &Path,
     engine: Option<EngineKind>,
     folder: &Path,

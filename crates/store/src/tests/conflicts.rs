@@ -1,6 +1,6 @@
 //! What was lost to another content under the same id can be seen.
 
-use plimsoll_domain::projection::{Body, Fact, Transition};
+use plimsoll_domain::projection::{Body, Fact, Metadata, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::StoredFact;
 
@@ -8,7 +8,7 @@ use super::*;
 use crate::projection::commit::losing_contents::REUSES_MAX;
 
 fn fact(artifact: &str, id: &str, status: &str, time: u64) -> Fact {
-    let transition = Transition::parse(artifact.into(), id.into(), status.into(), Vec::new()).unwrap();
+    let transition = Transition::parse(artifact, id, Some(status), Vec::new(), Metadata::default()).unwrap();
     let stamp = Timestamp { time: UnixNanos::new(START + time), node: NodeId::new(time % 3) };
     Fact::new(Body::Transition(transition), stamp)
 }

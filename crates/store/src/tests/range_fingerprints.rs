@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::projection::reconcile::{Leaves, Range};
-use plimsoll_domain::projection::{Body, Fact, FactHash, FactKey, Fingerprint, Transition};
+use plimsoll_domain::projection::{Body, Fact, FactHash, FactKey, Fingerprint, Metadata, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1::{self, StoredRemoval};
@@ -77,7 +77,8 @@ impl Counter {
     fn add(&mut self, batch: &mut Batch, fact_changes: &mut Vec<FactChange>) {
         self.sequence += 1;
         let sequence = self.sequence;
-        let transition = Transition::parse("a".into(), format!("t-{sequence}"), "x".into(), Vec::new()).unwrap();
+        let transition =
+            Transition::parse("a", &format!("t-{sequence}"), Some("x"), Vec::new(), Metadata::default()).unwrap();
         let stamp = Timestamp { time: UnixNanos::new(sequence), node: NodeId::new(1) };
         let fact = Fact::new(Body::Transition(transition), stamp);
         let (key, hash) = (FactKey::of(&self.tenant, &fact), FactHash::of(&self.tenant, &fact));

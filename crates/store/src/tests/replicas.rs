@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::projection::{Body, Fact, Fingerprint, Transition};
+use plimsoll_domain::projection::{Body, Fact, Fingerprint, Metadata, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::record::v1::StoredFact;
@@ -348,7 +348,9 @@ fn fact_of(arrival: &Arrival, stamp: Timestamp) -> Fact {
         Arrival::Transition { id, variant, refs, age } => {
             let is_callback = *variant == 0 && !refs.is_empty() && refs.values().all(Option::is_some);
             let (artifact, status) = (format!("a-{}", id % ARTIFACTS), (!is_callback).then(|| format!("s-{variant}")));
-            let transition = Transition::parse_any(artifact, format!("t-{id}"), status, drafts(refs)).unwrap();
+            let transition =
+                Transition::parse(&artifact, &format!("t-{id}"), status.as_deref(), drafts(refs), Metadata::default())
+                    .unwrap();
             let occurred_at = age.map(|age| UnixNanos::new(stamp.time.get() - age));
             Fact { occurred_at, ..Fact::new(Body::Transition(transition), stamp) }
         }

@@ -299,7 +299,7 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
         BodyV1::Transition { artifact, id, status, refs } => {
             let refs = refs.into_iter().map(RefDraft::from).collect();
             let status = (added.is_none() || !status.is_empty()).then_some(status);
-            Body::Transition(Transition::parse_borrowed(artifact, id, status, refs, metadata)?.with_since(since)?)
+            Body::Transition(Transition::parse(artifact, id, status, refs, metadata)?.with_since(since)?)
         }
         BodyV1::Tombstone { .. } if !metadata.is_empty() || since.is_some() => {
             return Err(RecordError::Name("tombstone"));

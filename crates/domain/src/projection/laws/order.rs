@@ -74,7 +74,7 @@ fn transition(time: u64, form: Form) -> Option<Transition> {
         Form::Title => (format!("title-{time}"), None, Vec::new(), Metadata::parse(Some(title_at(time)?), None)),
         _ => (format!("t-{time}"), Some(format!("s-{time}")), refs, Metadata::parse(None, url_at(time))),
     };
-    Some(Transition::parse_with_metadata("spec".into(), id, status, refs, metadata.unwrap()).unwrap())
+    Some(Transition::parse("spec", &id, status.as_deref(), refs, metadata.unwrap()).unwrap())
 }
 
 struct Node {

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::id::{ArtifactId, NodeId};
-use crate::projection::{Body, FactHash, Transition};
+use crate::projection::{Body, FactHash, Metadata, Transition};
 use crate::timestamp::{Timestamp, UnixNanos};
 
 #[derive(Debug, Clone, Default)]
@@ -113,7 +113,9 @@ fn fact(id: u16, variant: u8, stamp: u64) -> (TenantId, Fact) {
     let stamp = Timestamp { time: UnixNanos::new(stamp), node: NodeId::new(1) };
     let body = match variant {
         0 => Body::Tombstone(ArtifactId::parse(format!("a-{id}")).unwrap()),
-        _ => Body::Transition(Transition::parse("a".into(), format!("t-{id}"), "x".into(), Vec::new()).unwrap()),
+        _ => Body::Transition(
+            Transition::parse("a", &format!("t-{id}"), Some("x"), Vec::new(), Metadata::default()).unwrap(),
+        ),
     };
     (TenantId::parse(if id.is_multiple_of(7) { "other" } else { "acme" }).unwrap(), Fact::new(body, stamp))
 }

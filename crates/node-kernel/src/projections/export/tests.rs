@@ -1,4 +1,4 @@
-use plimsoll_domain::projection::{Body, Fact, IdScope, RefDraft, Submission, Transition};
+use plimsoll_domain::projection::{Body, Fact, IdScope, Metadata, RefDraft, Submission, Transition};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_store::engine::memory::Memory;
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
@@ -12,7 +12,7 @@ fn stored(body: Body, time: u64) -> StoredFact {
 }
 
 fn transition(artifact: &str, id: &str, time: u64) -> StoredFact {
-    let transition = Transition::parse(artifact.into(), id.into(), "x".into(), Vec::new());
+    let transition = Transition::parse(artifact, id, Some("x"), Vec::new(), Metadata::default());
     stored(Body::Transition(transition.unwrap()), time)
 }
 
@@ -66,7 +66,7 @@ async fn an_export_is_in_stamp_order_and_omits_retired_transitions() {
 fn a_callback_whose_ref_was_opened_before_a_retirement_can_be_imported() {
     let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
     let refs = vec![RefDraft { target_repo: "r".into(), idempotency_key: "k".into(), resolution }];
-    let callback = Transition::parse_any("a".into(), "callback".into(), None, refs).unwrap();
+    let callback = Transition::parse("a", "callback", None, refs, Metadata::default()).unwrap();
     let facts = [
         stored(Body::Tombstone(ArtifactId::parse("a").unwrap()), 10),
         stored(Body::Transition(callback), 20),
@@ -84,7 +84,7 @@ fn a_callback_whose_ref_was_opened_before_a_retirement_can_be_imported() {
 async fn exporting_a_missing_store_fails_and_creates_nothing() {
     let parent = tempfile::tempdir().unwrap();
     let path = parent.path().join("none");
-    assert!(matches!(export(&path, None, &path).await, Err(ExportError::NoStore { .. })));
+    assert!(matches!(export(&path, None, &path, Authors::Included).await, Err(ExportError::NoStore { .. })));
     assert!(!path.exists());
 }
 

@@ -149,6 +149,8 @@ fn check_unknown_everywhere(asked: &Asked) -> Result<(), ApiError> {
 mod tests {
     use plimsoll_domain::projection::RefDraft;
 
+    use plimsoll_domain::projection::Metadata;
+
     use super::*;
 
     #[test]
@@ -166,7 +168,7 @@ mod tests {
                 Next::Decide(_) => None,
             }
         };
-        let of = |refs| Transition::parse("a".into(), "t".into(), "s".into(), refs).unwrap();
+        let of = |refs| Transition::parse("a", "t", Some("s"), refs, Metadata::default()).unwrap();
         let many = of((0..9).map(draft).collect());
         let all = asked(&many, 3, None).unwrap();
         assert_eq!((all.len(), &all[0]), (9, &key(3)));
