@@ -14,10 +14,10 @@ use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::access::Entropy;
 use plimsoll_node::config::Config;
-use plimsoll_node::node::{Node, NodeOptions, RunningNode};
+use plimsoll_node::node::{Node, RunningNode};
 use plimsoll_node::platform::{DateHeader, LedgerStorage, Network, Platform, Security, Writing};
 use plimsoll_node::repositories::RepositorySetup;
-use plimsoll_node::validation::{QueueSetup, ValidationSetup};
+use plimsoll_node::validation::QueueSetup;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -385,26 +385,24 @@ impl Host {
     }
 
     async fn start(&self) -> anyhow::Result<RunningNode> {
-        let legacy = dead_members(self.scenario.region_of(self.number).dead).collect();
-        let mut options = NodeOptions { legacy, ..self.config.node_options() };
+        let mut options = self.config.node_options();
         let newest = self.state.newest.load(Ordering::Relaxed);
         if let (Some(cluster), Ok(newest @ 1..)) = (&mut options.cluster, u16::try_from(newest)) {
             cluster.versions.newest = newest;
         }
-        let mut validation = ValidationSetup::real_for_projections(&self.config);
-        validation.has_small_batches = self.has_small_batches;
-        validation.members_max = self.scenario.settings.members_max;
-        validation.queues.clone_from(&self.queues);
-        validation.repositories.extend(self.repository.clone());
+        if let Some(cluster) = &mut options.cluster {
+            cluster.legacy = dead_members(self.scenario.region_of(self.number).dead).collect();
+            cluster.members_max = self.scenario.settings.members_max.unwrap_or(cluster.members_max);
+        }
+        options.projections.has_small_batches = self.has_small_batches;
+        options.products.queues.clone_from(&self.queues);
+        options.products.repositories.extend(self.repository.clone());
         let platform = self.platform().await?;
-        // Each start needs its own secrets, apart from the node's other random numbers.
-        validation.entropy = Entropy::predictable(platform.seed.reverse_bits());
-        let node = if self.runs_only_projections() {
-            Node::start_only_projections(options, platform, validation, false).await?
-        } else {
+        options.runs_only_projections = self.runs_only_projections();
+        if !options.runs_only_projections {
             self.state.has_run_whole.store(true, Ordering::Relaxed);
-            Node::start_with(options, platform, validation).await?
-        };
+        }
+        let node = Node::start(options, platform).await?;
         *self.state.node.lock() = node.node_id().to_string();
         Ok(node)
     }
@@ -433,11 +431,15 @@ impl Host {
                 }
             })
         };
+        let seed = self.seed ^ start.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Ok(Platform {
             https: None,
             log_lines_lost: Arc::new(|| 0),
             wall_clock: Arc::new(wall_clock),
-            seed: self.seed ^ start.wrapping_mul(0x9e37_79b9_7f4a_7c15),
+            seed,
+            // Each start needs its own secrets, apart from the node's other random numbers.
+            entropy: Entropy::predictable(seed.reverse_bits()),
+            is_restored: false,
             engine: self.disk().engine()?,
             blobs: self.state.files.as_ref().map(Files::blobs).transpose()?,
             bucket: None,
@@ -448,13 +450,14 @@ impl Host {
             free_bytes: Arc::new(move || low.is_low.load(Ordering::Relaxed).then_some(0)),
             writing: Writing::Tasks(Arc::new(sync)),
             listener: Box::new(Port::open(self.number, HTTP_PORT, &self.weather).await?),
+            grpc_listener: None,
             date_header: DateHeader::Absent,
             peers: Some(Network {
                 listener: Box::new(Port::open(self.number, PEER_PORT, &self.weather).await?),
                 connector: Arc::new(Wires::new(self.number, self.scenario.nodes(), self.weather.clone())),
                 security: Security::Plain,
             }),
-            github: None,
+            outbound: None,
             directory: None,
         })
     }

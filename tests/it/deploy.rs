@@ -34,15 +34,16 @@ fn the_examples_are_one_cluster() {
     let seed = REGIONS.map(|region| format!("{region}.plimsoll.example:7172"));
     let first = example(REGIONS[0]);
     for region in REGIONS {
-        let config = example(region);
+        let mut config = example(region);
         assert_eq!(config.region.as_str(), region);
         assert_eq!(config.advertise, Some(format!("{region}.plimsoll.example:7172")));
         assert_eq!(config.advertise_http, Some(format!("{region}.plimsoll.example:7171")));
         assert_eq!(config.seed, seed);
         assert_eq!(config.peer_listen, Some((Ipv4Addr::UNSPECIFIED, 7172).into()));
-        let (advertise, advertise_http) = (first.advertise.clone(), first.advertise_http.clone());
-        let rest = Config { region: first.region.clone(), advertise, advertise_http, ..config };
-        assert_eq!(rest, first, "{region}: a node differs from the others in its region and its names alone");
+        config.region.clone_from(&first.region);
+        config.advertise.clone_from(&first.advertise);
+        config.advertise_http.clone_from(&first.advertise_http);
+        assert_eq!(config, first, "{region}: a node differs from the others in its region and its names alone");
     }
 }
 

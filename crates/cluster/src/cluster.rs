@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 
 use crate::blobs::BlobStore;
 use crate::clock::NodeClock;
-use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered, VoterReplacement};
+use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
 use crate::context::{Context, Origin};
 use crate::managed_tokens::{TokenStore, replication};
 use crate::members::clock_fence;
@@ -41,7 +41,7 @@ use crate::projection::{earlier_releases, horizon, second_copy};
 use crate::start;
 
 pub use crate::error::ClusterError;
-pub use crate::options::{Bootstrap, ClusterOptions, MembershipOptions};
+pub use crate::options::{Bootstrap, ClusterOptions};
 pub use crate::start::{ClusterTasks, Panicked};
 
 /// A running member of a cluster. Cheap to clone.
@@ -60,38 +60,19 @@ impl Cluster {
     /// Starts the tasks of the cluster. The peer port is served when this returns. `seed` must differ from start to start.
     pub fn start(
         options: ClusterOptions,
-        bootstrap: Bootstrap,
-        projections: Projections,
-        network: Network,
-        clock: NodeClock,
-        seed: u64,
-    ) -> BoxFuture<'static, Result<(Self, ClusterTasks), ClusterError>> {
-        let membership = MembershipOptions { bootstrap, ..MembershipOptions::default() };
-        Self::start_with(options, membership, projections, network, clock, seed)
-    }
-
-    /// Like [`Cluster::start`], with more options.
-    pub fn start_with(
-        options: ClusterOptions,
-        membership: MembershipOptions,
         projections: Projections,
         network: Network,
         clock: NodeClock,
         seed: u64,
     ) -> BoxFuture<'static, Result<(Self, ClusterTasks), ClusterError>> {
         Box::pin(async move {
-            let (context, tasks) = start::start(options, membership, projections, network, clock, seed).await?;
+            let (context, tasks) = start::start(options, projections, network, clock, seed).await?;
             Ok((Self { context }, tasks))
         })
     }
 
     /// Starts Raft on this node. `seed` must differ from start to start.
-    pub fn start_ledger(
-        &self,
-        disk: LedgerDisk,
-        voter_replacement: VoterReplacement,
-        seed: u64,
-    ) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
+    pub fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
         Box::pin(async move {
             let context = &self.context;
             // A node that has run alone before has a ledger of its own, which would compete with that of the cluster.
@@ -107,7 +88,7 @@ impl Cluster {
                 peers: Arc::new(LedgerLinks::new(Arc::clone(context))),
                 clock: context.clock.clone(),
                 forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
-                voter_replacement,
+                voter_replacement: context.options.voter_replacement,
                 seed,
             };
             let consensus = Consensus::start(options).await?;

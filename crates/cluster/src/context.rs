@@ -43,12 +43,11 @@ use crate::members::roster::{Peer, Roster};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Greeting, Link, LinkError};
 use crate::net::security::Dialer;
-use crate::options::{ClusterOptions, MembershipOptions};
+use crate::options::ClusterOptions;
 
 /// Built once by `start`. Each part that changes has its own lock, and says who changes it.
 pub(crate) struct Context {
     pub(crate) options: ClusterOptions,
-    pub(crate) membership: MembershipOptions,
     pub(crate) origin: Origin,
     pub(crate) settings: Arc<OwnSettings>,
     pub(crate) tokens: TokenStore,

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::{ClusterName, Region};
-use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry, Versions};
+use plimsoll_wire::peer::v1::{RosterEntry, Versions};
+
+use crate::consensus::VoterReplacement;
 
 /// How a node finds its cluster, and talks to it.
 #[derive(Debug, Clone)]
@@ -21,8 +23,6 @@ pub struct ClusterOptions {
     pub pulse: Duration,
     /// How long other members may take to say whether they know a ref.
     pub repair_timeout: Duration,
-    /// Unused: the node purges retired artifacts, by its own setting.
-    pub retention: Duration,
     /// How far clocks may be apart.
     pub drift_max: Duration,
     /// The versions of the peer protocol to speak; other than [`plimsoll_wire::peer::v1::SPOKEN`] only to try an upgrade.
@@ -31,6 +31,13 @@ pub struct ClusterOptions {
     pub software: String,
     /// The roster of the node that this one replaces, if it had to rejoin with a new id.
     pub legacy: Vec<RosterEntry>,
+    pub bootstrap: Bootstrap,
+    /// When a dead voter loses its vote, and so when a member counts as dead for long.
+    pub voter_replacement: VoterReplacement,
+    /// The limit of the roster: [`plimsoll_wire::peer::v1::ROSTER_MAX`]. Only simulations lower it.
+    pub members_max: usize,
+    /// Whether to take back all removals that this node has stored. Members that are really gone are removed again by the other nodes.
+    pub reunites: bool,
 }
 
 impl ClusterOptions {
@@ -47,28 +54,4 @@ pub enum Bootstrap {
     Allowed,
     /// It waits until it has the data of a member that is ready, or until `plimsoll cluster init` starts the cluster.
     Never,
-}
-
-/// How a node treats the members of its cluster.
-#[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
-pub struct MembershipOptions {
-    pub bootstrap: Bootstrap,
-    /// A member that has not been heard from for this long counts as dead for long.
-    pub grace: Duration,
-    /// The limit of the roster. Only simulations lower it.
-    pub members_max: usize,
-    /// Whether to take back all removals that this node has stored. Members that are really gone are removed again by the other nodes.
-    pub reunites: bool,
-}
-
-impl MembershipOptions {
-    /// The grace period, unless the node has a time for the replacement of voters.
-    pub const GRACE_USUAL: Duration = Duration::from_secs(60);
-}
-
-impl Default for MembershipOptions {
-    fn default() -> Self {
-        Self { bootstrap: Bootstrap::default(), grace: Self::GRACE_USUAL, members_max: ROSTER_MAX, reunites: false }
-    }
 }

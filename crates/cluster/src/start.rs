@@ -36,14 +36,13 @@ use crate::members::{clock_fence, lost_members, probing, reconnecting, removals,
 use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
-use crate::options::{Bootstrap, ClusterOptions, MembershipOptions};
+use crate::options::{Bootstrap, ClusterOptions};
 use crate::projection::{anti_entropy, data_of_departed, earlier_releases, joining, promises, unacknowledged_feed};
 use crate::server;
 
 /// Stores the new generation before any task talks to a peer.
 pub(crate) async fn start(
     options: ClusterOptions,
-    membership: MembershipOptions,
     projections: Projections,
     network: Network,
     clock: NodeClock,
@@ -53,7 +52,7 @@ pub(crate) async fn start(
     let address = listener.local_addr().map_err(ClusterError::Address)?;
     security.check_port(address, options.advertise.as_deref())?;
     let mut kept = kept(&projections, &options)?;
-    let (former, refusals) = if membership.reunites {
+    let (former, refusals) = if options.reunites {
         tracing::warn!("this node takes back the members that it had removed: start it without --reunite from now on");
         kept.roster.iter_mut().for_each(|entry| entry.gone = false);
         (FormerMembers::default(), Refusals::default())
@@ -64,14 +63,14 @@ pub(crate) async fn start(
     let generation = (kept.generation + 1).max(clock.time().get() / 1_000_000);
     let here = here(&options, &projections, address, generation);
     let knows_others = !kept.roster.is_empty();
-    let origin = origin(&kept, membership.bootstrap);
+    let origin = origin(&kept, options.bootstrap);
     if origin == Origin::Newcomer && options.seeds.is_empty() {
         return Err(ClusterError::NoSeed);
     }
     let tokens = TokenStore::open(projections.clone())?;
     tokens.begin_catching_up();
     let identity = ClusterIdentity::read(&projections, kept.joined, knows_others)?;
-    let roster = Roster::new(here, kept.roster, former, membership.members_max);
+    let roster = Roster::new(here, kept.roster, former, options.members_max);
     let closed_time = Mutex::new(promises::expanded(&roster, projections.stored_closed_time()?));
     let (failure_detector, inputs) = mpsc::channel(INPUTS_MAX);
     let context = Arc::new(Context {
@@ -80,7 +79,6 @@ pub(crate) async fn start(
         is_restarted: kept.generation > 0,
         refusals,
         options,
-        membership,
         origin,
         settings: Arc::default(),
         tokens,

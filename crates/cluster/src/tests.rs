@@ -16,14 +16,15 @@ use plimsoll_store::engine::memory::Memory;
 use plimsoll_store::error::Fence;
 use plimsoll_store::options::{Options, WallClock};
 use plimsoll_store::projection::{Outcome, Post, Projections};
-use plimsoll_wire::peer::v1::{RosterEntry, SPOKEN, Versions};
+use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry, SPOKEN, Versions};
 use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::clock::NodeClock;
-use crate::cluster::{Bootstrap, Cluster, ClusterOptions, MembershipOptions};
+use crate::cluster::{Bootstrap, Cluster, ClusterOptions};
+use crate::consensus::VoterReplacement;
 use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
 use crate::projection::acknowledging::Ack;
@@ -118,8 +119,8 @@ pub(crate) struct Spec {
     pub(crate) engine: Memory,
     pub(crate) sync_time: Duration,
     pub(crate) legacy: Vec<RosterEntry>,
-    /// Its `bootstrap` is replaced by the one above.
-    pub(crate) membership: MembershipOptions,
+    pub(crate) members_max: usize,
+    pub(crate) reunites: bool,
 }
 
 impl Spec {
@@ -138,7 +139,8 @@ impl Spec {
             engine: Memory::new(),
             sync_time: SYNC_TIME,
             legacy: Vec::new(),
-            membership: MembershipOptions::default(),
+            members_max: ROSTER_MAX,
+            reunites: false,
         }
     }
 }
@@ -194,19 +196,21 @@ impl Net {
             seeds: spec.seeds,
             pulse: Duration::from_secs(4),
             repair_timeout: Duration::from_millis(500),
-            retention: Duration::from_secs(7 * 86_400),
             drift_max: Duration::from_millis(500),
             versions: spec.versions,
             software: "0.1.0".to_owned(),
             legacy: spec.legacy,
+            bootstrap: spec.bootstrap,
+            voter_replacement: VoterReplacement::default(),
+            members_max: spec.members_max,
+            reunites: spec.reunites,
         };
         let network = Network {
             listener: Box::new(Handed(address.parse().unwrap(), handed)),
             connector: Arc::new(self.clone()),
             security: Security::Plain,
         };
-        let membership = MembershipOptions { bootstrap: spec.bootstrap, ..spec.membership };
-        let started = Cluster::start_with(options, membership, projections.clone(), network, clock, spec.seed);
+        let started = Cluster::start(options, projections.clone(), network, clock, spec.seed);
         let (cluster, tasks) = started.await.unwrap();
         Member { cluster, projections, address, ahead_ms, tasks, writer }
     }

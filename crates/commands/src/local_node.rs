@@ -8,9 +8,8 @@ use anyhow::{Context as _, anyhow};
 use plimsoll_client::wire::http::v1::{LedgerState, RepositoryState};
 use plimsoll_client::{Client, PageQuery};
 use plimsoll_node::config::{Config, Sources};
-use plimsoll_node::node::Node;
+use plimsoll_node::node::{Node, NodeOptions};
 use plimsoll_node::platform::Platform;
-use plimsoll_node::validation::ValidationSetup;
 use plimsoll_scm::clone_at;
 use tokio::time::{sleep, timeout};
 
@@ -39,8 +38,8 @@ pub(crate) async fn with_client(command: impl AsyncFnOnce(&Client) -> Result<(),
     let config = Config::load(&Sources { flags, ..Sources::default() });
     let config = config.map_err(|error| Failure::Config { detail: error.to_string() })?;
     let started = async {
-        let (platform, setup) = (Platform::real(&config).await?, ValidationSetup::real(&config).await?);
-        Node::start_with(config.node_options(), platform, setup).await
+        let platform = Platform::real(&config).await?;
+        Node::start(NodeOptions::real(&config).await?, platform).await
     };
     let node = started.await.map_err(|error| failure(&error))?;
     let answered = async {

@@ -21,7 +21,6 @@ use plimsoll_node::config::{self, Config, ConfigError, SETTING_GROUPS, SETTINGS,
 use plimsoll_node::members_file;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode, StartError, StopError};
 use plimsoll_node::platform::{LedgerStorage, Platform};
-use plimsoll_node::validation::ValidationSetup;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{sleep, timeout};
@@ -165,10 +164,7 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
     let mut config = load(arguments, &variables)?;
     config.refuse_open_keys().map_err(refused)?;
     // The ledger would later open with the votes of the snapshot, and could vote twice in a term.
-    if arguments.is_restored
-        && config.validation.runs_only_projections
-        && plimsoll_node::restore::has_ledger(&config.data_dir)
-    {
+    if arguments.is_restored && config.runs_only_projections && plimsoll_node::restore::has_ledger(&config.data_dir) {
         let detail = "--restored, --only: the data directory has a ledger, which also has to learn that it was restored. Start the node \
                       once with --restored alone";
         return Err(Failure::Config { detail: detail.to_owned() });
@@ -351,41 +347,31 @@ pub(crate) fn failed() -> Failure {
 
 async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetry) -> Result<RunningNode, StartError> {
     let is_restored = arguments.is_restored;
-    let runs_only_projections = config.validation.runs_only_projections;
-    let mut platform = if runs_only_projections {
-        Platform::real_for_projections(config).await?
-    } else {
-        Platform::real(config).await?
-    };
+    let mut platform = Platform::real(config).await?;
+    platform.is_restored = is_restored;
     platform.log_lines_lost = telemetry.lines_lost();
     // The node can run without a ledger that does not open, but then neither plane would learn that it was restored.
-    let lacks_ledger = platform.ledger.is_none() && !runs_only_projections;
+    let lacks_ledger = platform.ledger.is_none() && !config.runs_only_projections;
     if is_restored
         && lacks_ledger
         && let Some(directory) = &platform.directory
     {
         platform.ledger = Some(LedgerStorage::over(directory.open_ledger()?));
     }
-    if let Some(ledger) = &mut platform.ledger {
-        ledger.is_restored = is_restored;
-    }
-    let options = NodeOptions { legacy: members_file::read(&config.data_dir)?, ..config.node_options() };
+    let legacy = members_file::read(&config.data_dir)?;
     let engine = platform.directory.as_ref().map_or("none", |directory| directory.kind().name());
-    let mut setup = if runs_only_projections {
-        ValidationSetup::real_for_projections(config)
-    } else {
-        ValidationSetup::real(config).await?
-    };
-    setup.commit = version::COMMIT;
-    setup.reunites = arguments.reunites;
-    let node = if runs_only_projections {
+    let mut options = NodeOptions::real(config).await?;
+    options.commit = version::COMMIT;
+    if let Some(cluster) = &mut options.cluster {
+        cluster.legacy = legacy;
+        cluster.reunites = arguments.reunites;
+    }
+    if config.runs_only_projections {
         tracing::info!(
             "running only the projection store: the ledger, the packages, the repositories and gRPC stay closed"
         );
-        Node::start_only_projections(options, platform, setup, is_restored).await?
-    } else {
-        Node::start_with(options, platform, setup).await?
-    };
+    }
+    let node = Node::start(options, platform).await?;
     node.hand_out_program();
     if node.peer_address().is_some() {
         members_file::remove(&config.data_dir);

@@ -14,7 +14,6 @@ mod file;
 mod loading;
 mod settings;
 mod token_list;
-pub(crate) mod validation_options;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -24,8 +23,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use loading::{Sources, refuse_misspelt_variables, unknown_variables};
-use plimsoll_cluster::cluster::ClusterOptions;
+use plimsoll_cluster::cluster::{Bootstrap, ClusterOptions};
+use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_node_kernel::http::api_token::{BearerToken, TOKENS_MAX};
 pub use plimsoll_node_kernel::http::cors::CorsOrigins;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
@@ -34,27 +35,35 @@ use plimsoll_node_kernel::http::scopes::{Need, Scopes, only_tenant};
 use plimsoll_node_kernel::http::secret_forms;
 use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_store::directory::{Directory, EngineKind};
-use plimsoll_wire::peer::v1::SPOKEN;
+use plimsoll_wire::peer::v1::{ROSTER_MAX, SPOKEN};
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
 use thiserror::Error;
-use validation_options::ValidationOptions;
 
+use self::compared::ComparedSettings;
+use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
-use crate::node_options::NodeOptions;
+use crate::forges::options::WebhookSecrets;
+use crate::node_options::{AccessOptions, HttpOptions, NodeOptions, ProductOptions, ProjectionOptions};
 use crate::packages::PackageOptions;
+use crate::repositories::options::RepositoryOptions;
+use crate::repositories::settings::Locations;
 use crate::settings::{MIB, flag_of, variable_of};
 pub use crate::settings::{SEEDS_MAX, VARIABLE_PREFIX};
+use crate::validation::leader::webhooks::WebhookOptions;
+use crate::validation::options::QueueOptions;
 
 /// The tenant of anonymous reads if no token is configured, and no setting names a tenant.
 const LONE_TENANT: &str = "default";
 
-/// The settings of a node. Each field is a row of [`SETTINGS`], which documents it.
+/// The settings of a node. [`SETTINGS`] documents them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// Where the data directory is.
     pub data_dir: PathBuf,
     /// The address clients connect to.
     pub listen: SocketAddr,
+    /// The address of the gRPC API; `None` turns it off.
+    pub grpc_listen: Option<SocketAddr>,
     /// The address peers connect to; `None` for a node alone.
     pub peer_listen: Option<SocketAddr>,
     /// Where peers reach this node: `<host>:<port>`.
@@ -67,6 +76,13 @@ pub struct Config {
     pub region: Region,
     /// The name of its cluster.
     pub cluster: ClusterName,
+    pub(crate) cluster_key_file: Option<PathBuf>,
+    bootstrap: Bootstrap,
+    /// Whether `bootstrap` was set. Otherwise it depends on the cluster key.
+    is_bootstrap_set: bool,
+    voter_replacement: VoterReplacement,
+    /// Whether the node is to leave its cluster when it is stopped.
+    leaves_on_stop: bool,
     /// The folder of its certificates.
     pub tls: Option<PathBuf>,
     /// The certificate for clients.
@@ -81,6 +97,8 @@ pub struct Config {
     pub pulse: Duration,
     /// How long retired artifacts are kept.
     pub retention: Duration,
+    /// Whether the node is to run the projection store and nothing else.
+    pub runs_only_projections: bool,
     /// The storage engine of a new data directory; an existing one must have it.
     pub engine: Option<EngineKind>,
     /// Bytes of memory for caches; `None` for the default of the engine.
@@ -89,18 +107,28 @@ pub struct Config {
     pub drift_max: Duration,
     /// The API tokens of clients.
     pub tokens: Vec<BearerToken>,
+    issuers: Vec<IssuerOptions>,
+    default_tenant: Option<TenantId>,
     /// The tenant whose data can be read without an API token.
     pub anon_read: AnonRead,
     /// The tenant whose projections can be read without an API token.
     pub anon_projections: AnonRead,
+    /// The artifacts that `anon_projections` opens.
+    anonymous_prefixes: Prefixes,
+    are_anonymous_prefixes_literal: bool,
     /// The origins of web pages that may call the API.
     pub cors_origins: CorsOrigins,
     /// The settings `github_…`.
     pub github: GithubOptions,
+    forge_secrets: WebhookSecrets,
     /// Retention, quota and storage of packages.
     pub packages: PackageOptions,
-    /// Post-merge validation.
-    pub validation: ValidationOptions,
+    pub(crate) queues: Vec<QueueOptions>,
+    pub(crate) webhooks: Vec<WebhookOptions>,
+    repository_locations: Locations,
+    /// `[[repositories]]`, then an entry for each of `repository_locations`.
+    pub(crate) repositories: Vec<RepositoryOptions>,
+    environments: ConfiguredEnvironments,
     /// Requests a second of one tenant; 0 for no limit.
     pub rate_per_second: u32,
     /// Requests at once of one tenant; 0 for the number of a second.
@@ -121,6 +149,7 @@ pub struct Config {
     pub log_format: LogFormat,
     /// The levels of the log.
     pub log: String,
+    compared: ComparedSettings,
 }
 
 /// A setting of a node.
@@ -132,7 +161,7 @@ impl Setting {
         if let Some(rule) = secret_forms::misplaced(text).filter(|_| self.has_flag) {
             return Err(self.broken(&rule.into(), origin));
         }
-        config.validation.compared.note_text(self.key, text);
+        config.compared.note_text(self.key, text);
         (self.set)(config, text).map_err(|rule| self.broken(&rule, origin))
     }
 
@@ -298,7 +327,7 @@ impl Config {
     /// Warnings about settings that are valid but unwise, one sentence each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let queues = self.validation.queues.iter().map(|queue| &queue.settings);
+        let queues = self.queues.iter().map(|queue| &queue.settings);
         let without_token =
             queues.filter(|queue| self.grants().all(|(tenant, _)| *tenant != queue.tenant)).map(|queue| {
                 format!("the tenant {} of the validation queue {} has no API token", queue.tenant, queue.name)
@@ -307,18 +336,18 @@ impl Config {
         let has_reader = |tenant: &TenantId| {
             anonymous.as_ref() == Some(tenant) || self.grants().any(|(granted, _)| granted == tenant)
         };
-        let tenants = self.validation.repositories.iter().map(|entry| &entry.settings.tenant);
+        let tenants = self.repositories.iter().map(|entry| &entry.settings.tenant);
         let unread = (1..).zip(tenants).filter(|(_, tenant)| !has_reader(tenant));
         let unread =
             unread.map(|(place, tenant)| format!("the tenant {tenant} of repository {place} has no API token"));
-        let environments = self.validation.environments.iter().filter(|one| !has_reader(&one.tenant));
+        let environments = self.environments.iter().filter(|one| !has_reader(&one.tenant));
         let environments = environments
             .map(|one| format!("the tenant {} of the environment {} has no API token", one.tenant, one.name));
-        let webhooks = self.validation.webhooks.iter().filter_map(|webhook| {
+        let webhooks = self.webhooks.iter().filter_map(|webhook| {
             let tenant = webhook.tenant.as_ref().filter(|tenant| !has_reader(tenant))?;
             Some(format!("the tenant {tenant} of the webhook {} has no API token", webhook.name))
         });
-        let of_issuers = self.validation.issuers.iter().flat_map(IssuerOptions::warnings);
+        let of_issuers = self.issuers.iter().flat_map(IssuerOptions::warnings);
         let of_tenants =
             without_token.chain(unread).chain(environments).chain(webhooks).filter(|_| !self.can_manage_tokens());
         self.guessable_secrets()
@@ -355,40 +384,57 @@ impl Config {
         })
     }
 
-    /// The options for starting a node with these settings.
+    /// The options of a node with these settings, but without queues, repositories and webhooks: [`NodeOptions::real`] adds those.
     #[must_use]
     pub fn node_options(&self) -> NodeOptions {
         let unless_zero = |number: u64| if number == 0 { u64::MAX } else { number };
         let cache_bytes = self.cache_bytes();
         NodeOptions {
             region: self.region.clone(),
-            cluster: self.peer_listen.is_some().then(|| self.cluster_options()),
-            ack_timeout: self.ack_timeout,
+            commit: None,
+            runs_only_projections: self.runs_only_projections,
             has_test_controls: false,
-            drift_max: self.drift_max,
-            cursor_cache_bytes: cache_bytes / 3,
-            head_cache_bytes: cache_bytes / 2,
-            tenant_transitions_max: unless_zero(self.tenant_transitions_max),
-            tenant_bytes_max: unless_zero(self.tenant_bytes_max),
-            reserve_bytes: self.reserve_bytes,
-            retention: self.retention,
-            legacy: Vec::new(),
-            tokens: self.tokens.clone(),
-            anonymous: self.tenant_of(&self.anon_read),
-            anonymous_projections: self.tenant_of(&self.anon_projections),
-            rate: self.rate(),
-            cors_origins: self.cors_origins.clone(),
-            github: self.github.clone(),
-            packages: self.packages.clone(),
-            connections_max: self.connections_max,
-            shutdown_grace: self.shutdown_grace.saturating_sub(self.time_to_leave().unwrap_or_default()),
+            compared: self.compared.clone(),
+            cluster: self.peer_listen.is_some().then(|| self.cluster_options()),
+            http: HttpOptions {
+                rate: self.rate(),
+                cors_origins: self.cors_origins.clone(),
+                connections_max: self.connections_max,
+                shutdown_grace: self.shutdown_grace.saturating_sub(self.time_to_leave().unwrap_or_default()),
+            },
+            access: AccessOptions {
+                tokens: self.tokens.clone(),
+                issuers: self.issuers.clone(),
+                cluster_key_file: self.cluster_key_file.clone(),
+                anonymous: self.tenant_of(&self.anon_read),
+                anonymous_projections: self.tenant_of(&self.anon_projections),
+                anonymous_prefixes: self.anonymous_prefixes.clone(),
+            },
+            projections: ProjectionOptions {
+                ack_timeout: self.ack_timeout,
+                drift_max: self.drift_max,
+                retention: self.retention,
+                cursor_cache_bytes: cache_bytes / 3,
+                head_cache_bytes: cache_bytes / 2,
+                tenant_transitions_max: unless_zero(self.tenant_transitions_max),
+                tenant_bytes_max: unless_zero(self.tenant_bytes_max),
+                reserve_bytes: self.reserve_bytes,
+                has_small_batches: false,
+            },
+            products: ProductOptions {
+                packages: self.packages.clone(),
+                environments: self.environments.clone(),
+                github: self.github.clone(),
+                forge_secrets: self.forge_secrets.clone(),
+                ..ProductOptions::default()
+            },
         }
     }
 
     /// With `leave_on_stop`, the part of `shutdown_grace` in which the node tries to leave. The rest is for open requests.
     #[must_use]
     pub fn time_to_leave(&self) -> Option<Duration> {
-        self.validation.leaves_on_stop.then(|| self.shutdown_grace * 2 / 3)
+        self.leaves_on_stop.then(|| self.shutdown_grace * 2 / 3)
     }
 
     fn cluster_options(&self) -> ClusterOptions {
@@ -400,11 +446,14 @@ impl Config {
             seeds: self.seed.clone(),
             pulse: self.pulse,
             repair_timeout: self.repair_timeout,
-            retention: self.retention,
             drift_max: self.drift_max,
             versions: SPOKEN,
             software: env!("CARGO_PKG_VERSION").to_owned(),
             legacy: Vec::new(),
+            bootstrap: self.bootstrap,
+            voter_replacement: self.voter_replacement,
+            members_max: ROSTER_MAX,
+            reunites: false,
         }
     }
 
@@ -421,7 +470,7 @@ impl Config {
 
     /// The tenant and the scopes of each API token, and of each rule of an issuer.
     fn grants(&self) -> impl Iterator<Item = (&TenantId, Scopes)> {
-        let rules = self.validation.issuers.iter().flat_map(|issuer| &issuer.rules);
+        let rules = self.issuers.iter().flat_map(|issuer| &issuer.rules);
         self.tokens
             .iter()
             .map(|token| (token.tenant(), token.scopes()))
@@ -429,12 +478,12 @@ impl Config {
     }
 
     fn only_tenant(&self) -> Option<&TenantId> {
-        self.validation.default_tenant.as_ref().or_else(|| only_tenant(self.grants()))
+        self.default_tenant.as_ref().or_else(|| only_tenant(self.grants()))
     }
 
     /// Whether an operator can create managed tokens, whose tenants the settings do not show.
     fn can_manage_tokens(&self) -> bool {
-        self.validation.cluster_key_file.is_some() || self.grants().any(|(_, scopes)| scopes.allow(Need::MANAGE_TOKENS))
+        self.cluster_key_file.is_some() || self.grants().any(|(_, scopes)| scopes.allow(Need::MANAGE_TOKENS))
     }
 
     fn rate(&self) -> Option<Rate> {

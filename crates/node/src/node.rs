@@ -1,5 +1,6 @@
 //! Starts a node: opens the two planes, builds the kernel over them, and then starts the products and the servers.
 
+use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use futures_util::future::{OptionFuture, join as join_pair};
 use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks, MembershipOptions};
+use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::Network;
@@ -41,17 +42,16 @@ use crate::backup::{self, empty_ledger, restore_marks};
 use crate::cluster::ledger_tasks::{self, Peers};
 use crate::cluster::state::OverviewSettings;
 pub use crate::error::StartError;
-pub use crate::node_options::NodeOptions;
-use crate::packages::state::PackageSettings;
+pub use crate::node_options::{AccessOptions, HttpOptions, NodeOptions, ProductOptions, ProjectionOptions};
 use crate::platform::{Platform, Writing};
 use crate::products::{Products, Settings};
 use crate::reloading::Reloader;
 use crate::routes::{self, ROUTES};
 pub use crate::running_node::RunningNode;
-use crate::setup::{ValidationSetup, cluster_keys};
+use crate::setup::cluster_keys;
 use crate::validation::stovepipe::server::GrpcServer;
 
-/// See [`ValidationSetup::has_small_batches`].
+/// See [`ProjectionOptions::has_small_batches`].
 const SMALL_GROUP_WRITES: usize = 8;
 
 /// Starts nodes.
@@ -59,131 +59,63 @@ const SMALL_GROUP_WRITES: usize = 8;
 pub struct Node;
 
 impl Node {
-    /// Starts a node on the current runtime, which must drive timers and, for real sockets, I/O. It serves when this
-    /// returns. It has no validation queues: see [`Node::start_with`].
-    pub async fn start(options: NodeOptions, platform: Platform) -> Result<RunningNode, StartError> {
-        Self::start_with(options, platform, ValidationSetup::default()).await
-    }
-
-    /// Starts a node that also validates branches and follows repositories.
-    pub async fn start_with(
-        options: NodeOptions,
-        platform: Platform,
-        validation: ValidationSetup,
-    ) -> Result<RunningNode, StartError> {
-        let is_restored = platform.ledger.as_ref().is_some_and(|ledger| ledger.is_restored);
-        boxed_start(options, platform, validation, Mode { runs_only_projections: false, is_restored }).await
-    }
-
-    /// Starts a node that runs the projection store and nothing else. All other routes answer 503.
-    ///
-    /// It uses no ledger and no files of the platform, so take [`Platform::real_for_projections`], which does not open them, and
-    /// [`ValidationSetup::real_for_projections`]. `is_restored` says that the store was put back from a snapshot.
-    pub async fn start_only_projections(
-        options: NodeOptions,
-        platform: Platform,
-        setup: ValidationSetup,
-        is_restored: bool,
-    ) -> Result<RunningNode, StartError> {
-        let platform = Platform { ledger: None, blobs: None, bucket: None, ..platform };
-        let ValidationSetup {
-            issuers,
-            anonymous_prefixes,
-            bootstrap,
-            cluster_key_file,
-            compared,
-            entropy,
-            commit,
-            has_small_batches,
-            members_max,
-            reunites,
-            voter_replacement,
-            ..
-        } = setup;
-        let setup = ValidationSetup {
-            issuers,
-            anonymous_prefixes,
-            bootstrap,
-            cluster_key_file,
-            compared,
-            entropy,
-            commit,
-            has_small_batches,
-            members_max,
-            reunites,
-            voter_replacement,
-            ..ValidationSetup::default()
-        };
-        boxed_start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
+    /// Starts a node on the current runtime, which must drive timers and, for real sockets, I/O. It serves when this returns.
+    pub fn start(options: NodeOptions, platform: Platform) -> LocalBoxFuture<'static, Result<RunningNode, StartError>> {
+        // Without the box, each program that starts a node would compile all that `start` calls.
+        Box::pin(start(options, platform))
     }
 }
 
-struct Mode {
-    runs_only_projections: bool,
-    is_restored: bool,
-}
-
-/// Without the box, each program that starts a node would compile all that [`start`] calls.
-fn boxed_start(
-    options: NodeOptions,
-    platform: Platform,
-    validation: ValidationSetup,
-    mode: Mode,
-) -> LocalBoxFuture<'static, Result<RunningNode, StartError>> {
-    Box::pin(start(options, platform, validation, mode))
-}
-
-async fn start(
-    options: NodeOptions,
-    mut platform: Platform,
-    mut validation: ValidationSetup,
-    Mode { runs_only_projections, is_restored }: Mode,
-) -> Result<RunningNode, StartError> {
+async fn start(mut options: NodeOptions, mut platform: Platform) -> Result<RunningNode, StartError> {
+    if options.runs_only_projections {
+        options.products = ProductOptions::default();
+        platform = Platform { ledger: None, blobs: None, bucket: None, grpc_listener: None, ..platform };
+    }
     // From here on, only the checks of certificates see the machine's clock.
     let clock = NodeClock::start(platform.wall_clock);
     platform.wall_clock = clock.as_wall_clock();
     let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
     let random = SplitMix64::new(platform.seed);
-    let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform));
+    let grpc = platform.grpc_listener.take().map(|listener| GrpcServer::new(listener, &platform));
     let grpc = grpc.transpose().map_err(StartError::Address)?;
     let mut supervisor = Supervisor::default();
-    let keys = cluster_keys(validation.cluster_key_file.as_deref())?;
+    let keys = cluster_keys(options.access.cluster_key_file.as_deref())?;
 
     let (projections, writer) =
-        open_store(&store_options(&options, &validation, &platform, &clock), &platform, &random, is_restored)?;
-    if !runs_only_projections {
+        open_store(&store_options(&options.projections, &platform, &clock), &platform, &random)?;
+    if !options.runs_only_projections {
         empty_ledger::remove_note(&projections).await;
     }
-    let joining = join(&options, &validation, platform.peers.take(), &projections, &clock, local_addr, &random);
+    let joining = join(&options, platform.peers.take(), &projections, &clock, local_addr, &random);
     let (cluster, cluster_tasks) = joining.await?.unzip();
     begin_run_if_alone(&projections, cluster.as_ref(), random.draw()).await;
     let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
 
     let alone = Peers::alone(projections.identity().node, &options.region, &clock, lacks_peer_port);
-    let peers = cluster.as_ref().map_or(alone, |cluster| Peers::Members(cluster, validation.voter_replacement));
+    let peers = cluster.as_ref().map_or(alone, Peers::Members);
     let (ledger, ledger_tasks) =
         ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
 
     let (stop, stopping) = watch::channel(false);
-    let planes = Planes { projections, clock, cluster, ledger, lacks_peer_port, runs_only_projections };
-    let app = kernel(planes, &options, &platform, &mut validation, &supervisor, stopping)?;
+    let planes = Planes { projections, clock, cluster, ledger, lacks_peer_port };
+    let app = kernel(planes, &options, &platform, &supervisor, stopping)?;
     if let Some(keys) = &keys {
         app.access.set_cluster_keys(keys);
     }
     start_kernel_tasks(&app, &mut supervisor, &platform);
-    if is_restored {
+    if platform.is_restored {
         supervisor.spawn_essential(backup::tokens::log_after_snapshot(app.clone()));
     }
 
-    let reloader = start_reloader(&app, &mut supervisor, &validation);
-    let settings = product_settings(&app, &options, &mut platform, validation)?;
+    let reloader = start_reloader(&app, &mut supervisor, &options);
+    let settings = product_settings(&app, &mut options, &mut platform)?;
     let products = Arc::new(Products::start(&app, &mut supervisor, settings).map_err(FormatError::Read)?);
 
-    let api = routes::api(ROUTES.mount(&app, &products), &app, &products, &options.cors_origins, random.draw());
+    let api = routes::api(ROUTES.mount(&app, &products), &app, &products, &options.http.cors_origins, random.draw());
     start_proxy(&app, &api, &mut supervisor);
-    let grace = options.shutdown_grace;
+    let grace = options.http.shutdown_grace;
     let server = Server { api, app: app.clone(), date_header: platform.date_header, grace };
-    let http = server::serve(platform.listener, server, options.connections_max);
+    let http = server::serve(platform.listener, server, options.http.connections_max);
     let grpc_addr = grpc.as_ref().map(|grpc| grpc.local_addr);
     let grpc = OptionFuture::from(grpc.map(|grpc| grpc.serve(Arc::clone(&products.validation), grace)));
     Ok(RunningNode {
@@ -212,21 +144,20 @@ struct Planes {
     cluster: Option<Cluster>,
     ledger: Option<Consensus>,
     lacks_peer_port: bool,
-    runs_only_projections: bool,
 }
 
 fn kernel(
     planes: Planes,
     options: &NodeOptions,
     platform: &Platform,
-    validation: &mut ValidationSetup,
     supervisor: &Supervisor,
     stopping: watch::Receiver<bool>,
 ) -> Result<App, StartError> {
-    let Planes { projections, clock, cluster, ledger, lacks_peer_port, runs_only_projections } = planes;
-    let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_latest_clock());
+    let Planes { projections, clock, cluster, ledger, lacks_peer_port } = planes;
+    let runs_only_projections = options.runs_only_projections;
     let directory = platform.directory.as_ref().map(Directory::path);
     let managed_tokens = managed_tokens(&projections, cluster.as_ref())?;
+    let access = access(&options.access, &clock, &managed_tokens);
     Ok(App::new(Inner {
         own_settings: cluster.as_ref().map(Cluster::own_settings).unwrap_or_default(),
         has_lost_ledger: ledger.is_none() && directory.is_some() && !runs_only_projections,
@@ -239,10 +170,10 @@ fn kernel(
         ledger,
         lacks_peer_port,
         is_drill: directory.is_some_and(restore_marks::is_drill),
-        access: access(options, issuers, &managed_tokens).with_open_prefixes(validation.anonymous_prefixes.clone()),
+        access,
         managed_tokens,
         https: platform.https.clone(),
-        rate_limits: RateLimits::new(options.rate),
+        rate_limits: RateLimits::new(options.http.rate),
         metrics: Metrics::new(ROUTES.measured()),
         health: Arc::clone(&supervisor.health),
         runs_only_projections,
@@ -250,16 +181,18 @@ fn kernel(
         draining: false.into(),
         log_lines_lost: Arc::clone(&platform.log_lines_lost),
         free_bytes: Arc::clone(&platform.free_bytes),
-        reserve_bytes: options.reserve_bytes,
-        requests: RequestState::new(options.connections_max),
+        reserve_bytes: options.projections.reserve_bytes,
+        requests: RequestState::new(options.http.connections_max),
     }))
 }
 
-fn access(options: &NodeOptions, issuers: Issuers, managed: &TokenStore) -> Access {
+fn access(options: &AccessOptions, clock: &NodeClock, managed: &TokenStore) -> Access {
+    let issuers = Issuers::new(options.issuers.clone(), clock.as_latest_clock());
     Access::new(options.tokens.clone(), options.anonymous.clone())
         .with_open_projections(options.anonymous_projections.clone())
         .with_issuers(Arc::new(issuers))
         .with_managed_tokens(managed.watch())
+        .with_open_prefixes(options.anonymous_prefixes.clone())
 }
 
 fn managed_tokens(projections: &Projections, cluster: Option<&Cluster>) -> Result<TokenStore, FormatError> {
@@ -270,12 +203,12 @@ fn managed_tokens(projections: &Projections, cluster: Option<&Cluster>) -> Resul
 }
 
 /// Lets the other members compare their settings with this node's, and watches the files that can change.
-fn start_reloader(app: &App, supervisor: &mut Supervisor, setup: &ValidationSetup) -> Reloader {
-    setup.compared.publish_for_projections(&app.own_settings);
+fn start_reloader(app: &App, supervisor: &mut Supervisor, options: &NodeOptions) -> Reloader {
+    options.compared.publish_for_projections(&app.own_settings);
     if !app.runs_only_projections {
-        setup.compared.publish_for_ledger(&app.own_settings);
+        options.compared.publish_for_ledger(&app.own_settings);
     }
-    let reloader = Reloader { app: app.clone(), key_file: setup.cluster_key_file.clone() };
+    let reloader = Reloader { app: app.clone(), key_file: options.access.cluster_key_file.clone() };
     reloader.publish_tokens();
     if reloader.key_file.is_some() || app.https.is_some() {
         supervisor.spawn("certificates", reloader.clone(), Reloader::watch_files);
@@ -283,46 +216,33 @@ fn start_reloader(app: &App, supervisor: &mut Supervisor, setup: &ValidationSetu
     reloader
 }
 
-/// Converts the released structs, which mix the settings of all products.
-fn product_settings(
-    app: &App,
-    options: &NodeOptions,
-    platform: &mut Platform,
-    validation: ValidationSetup,
-) -> Result<Settings, StartError> {
+/// Takes the options of the products, and the parts of the platform that only they use.
+fn product_settings(app: &App, options: &mut NodeOptions, platform: &mut Platform) -> Result<Settings, StartError> {
+    let products = take(&mut options.products);
     let projections = app.projections.clone();
     let free_bytes = Arc::clone(&app.free_bytes);
     let reserve_bytes = app.reserve_bytes;
     let spare_bytes =
         move || Some(free_bytes()?.saturating_sub(reserve_bytes).saturating_sub(projections.room_needed()));
-    validation.mirror_room.measure_with(Arc::new(spare_bytes));
-    let bucket = |storage| Bucket::new(storage, options.packages.bucket.folder(), platform.seed);
+    products.mirror_room.measure_with(Arc::new(spare_bytes));
+    let bucket = |storage| Bucket::new(storage, products.packages.bucket.folder(), platform.seed);
     Ok(Settings {
         projections: ProjectionSettings {
-            ack_timeout: options.ack_timeout,
-            retention: options.retention,
+            ack_timeout: options.projections.ack_timeout,
+            retention: options.projections.retention,
             lacked_protocols: lacked_protocols(app)?,
-            has_small_batches: validation.has_small_batches,
+            has_small_batches: options.projections.has_small_batches,
         },
-        packages: PackageSettings {
-            options: options.packages.clone(),
-            blobs: platform.blobs.take(),
-            bucket: platform.bucket.take().map(bucket),
-        },
-        entropy: validation.entropy,
-        queues: validation.queues,
-        webhooks: validation.webhooks,
-        repositories: validation.repositories,
-        environments: validation.environments,
-        github: options.github.clone(),
-        forge_secrets: validation.forge_secrets,
-        forge_sessions: validation.forge_sessions,
+        blobs: platform.blobs.take(),
+        bucket: platform.bucket.take().map(bucket),
+        entropy: take(&mut platform.entropy),
         overview: OverviewSettings {
-            github_tenants: options.github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
-            version: with_commit(env!("CARGO_PKG_VERSION"), validation.commit),
+            github_tenants: products.github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
+            version: with_commit(env!("CARGO_PKG_VERSION"), options.commit),
             has_test_controls: options.has_test_controls,
         },
-        connector: if app.runs_only_projections { None } else { platform.github.take() },
+        connector: if app.runs_only_projections { None } else { platform.outbound.take() },
+        options: products,
     })
 }
 
@@ -341,10 +261,9 @@ fn open_store(
     options: &Options,
     platform: &Platform,
     random: &SplitMix64,
-    is_restored: bool,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
-    if is_restored {
+    if platform.is_restored {
         Projections::set_restored(&*platform.engine, fresh)?;
     }
     let (projections, writer) = Projections::open(Arc::clone(&platform.engine), fresh, options)?;
@@ -361,7 +280,7 @@ async fn begin_run_if_alone(projections: &Projections, cluster: Option<&Cluster>
 
 /// Starts the tasks that fetch the keys of issuers, watch the disk, and follow the clock of a node alone.
 fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platform) {
-    let dialer = platform.github.clone().map(Dialer::new);
+    let dialer = platform.outbound.clone().map(Dialer::new);
     issuers::fetching::start(app.access.issuers(), supervisor, &app.projections, dialer.as_ref());
     if matches!(platform.writing, Writing::Threads) {
         supervisor.spawn_essential(app.projections.clone().watch_disk());
@@ -384,7 +303,6 @@ fn start_proxy(app: &App, api: &Api, supervisor: &mut Supervisor) {
 /// Starts the node's part in its cluster, where it has one.
 async fn join(
     options: &NodeOptions,
-    setup: &ValidationSetup,
     network: Option<Network>,
     projections: &Projections,
     clock: &NodeClock,
@@ -392,20 +310,12 @@ async fn join(
     random: &SplitMix64,
 ) -> Result<Option<(Cluster, ClusterTasks)>, StartError> {
     let (Some(mut told), Some(network)) = (options.cluster.clone(), network) else { return Ok(None) };
-    told.legacy.clone_from(&options.legacy);
-    (told.retention, told.drift_max) = (options.retention, options.drift_max);
-    told.software = with_commit(&told.software, setup.commit);
+    told.software = with_commit(&told.software, options.commit);
     if told.http.is_empty() {
         told.http = http_address(local_addr, told.advertise.as_deref());
     }
     let has_seeds = !told.seeds.is_empty();
-    let mut membership = MembershipOptions::default();
-    membership.bootstrap = setup.bootstrap;
-    membership.grace = setup.voter_replacement.grace();
-    membership.members_max = setup.members_max.unwrap_or(membership.members_max);
-    membership.reunites = setup.reunites;
-    let starting = Cluster::start_with(told, membership, projections.clone(), network, clock.clone(), random.draw());
-    let (cluster, tasks) = starting.await?;
+    let (cluster, tasks) = Cluster::start(told, projections.clone(), network, clock.clone(), random.draw()).await?;
     if options.has_test_controls && has_seeds && cluster.size() == 1 {
         meet_local_seeds(&cluster).await;
     }
@@ -451,7 +361,7 @@ fn http_address(listens: SocketAddr, advertised: Option<&str>) -> String {
     }
 }
 
-fn store_options(options: &NodeOptions, setup: &ValidationSetup, platform: &Platform, clock: &NodeClock) -> Options {
+fn store_options(options: &ProjectionOptions, platform: &Platform, clock: &NodeClock) -> Options {
     let lagging = clock.clone();
     Options {
         drift_max: options.drift_max,
@@ -460,7 +370,7 @@ fn store_options(options: &NodeOptions, setup: &ValidationSetup, platform: &Plat
         tenant_facts_max: options.tenant_transitions_max,
         tenant_bytes_max: options.tenant_bytes_max,
         reserve_bytes: options.reserve_bytes,
-        group_writes_max: if setup.has_small_batches { SMALL_GROUP_WRITES } else { Options::GROUP_WRITES_USUAL },
+        group_writes_max: if options.has_small_batches { SMALL_GROUP_WRITES } else { Options::GROUP_WRITES_USUAL },
         wall_clock: clock.as_wall_clock(),
         clock_lag: Arc::new(move || lagging.possible_lag()),
         free_bytes: Arc::clone(&platform.free_bytes),
@@ -475,9 +385,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::time::Duration;
 
-    use plimsoll_domain::id::Region;
     use plimsoll_domain::timestamp::UnixNanos;
-    use plimsoll_node_kernel::http::cors::CorsOrigins;
     use plimsoll_node_kernel::http::signature;
     use plimsoll_store::engine::memory::Memory;
     use plimsoll_store::options::{FreeBytes, WallClock};
@@ -485,8 +393,8 @@ mod tests {
     use tokio::sync::mpsc;
 
     use super::*;
-    use crate::forges::github::{GithubOptions, Secret, secrets};
-    use crate::packages::PackageOptions;
+    use crate::config::{Config, Sources};
+    use crate::forges::github::Secret;
     use crate::platform::fixture::in_memory;
     use plimsoll_node_kernel::fixture::Handed;
 
@@ -504,29 +412,12 @@ mod tests {
     ) -> (RunningNode, mpsc::Sender<DuplexStream>) {
         let (connect, handed) = Handed::new();
         let platform = Platform { seed, engine: Arc::new(engine), free_bytes, ..in_memory(handed, wall_clock) };
-        let options = NodeOptions {
-            region: Region::parse("eu").unwrap(),
-            cluster: None,
-            ack_timeout: Duration::from_secs(1),
-            has_test_controls: false,
-            drift_max: Duration::from_millis(500),
-            cursor_cache_bytes: 1 << 20,
-            head_cache_bytes: 1 << 20,
-            tenant_transitions_max: u64::MAX,
-            tenant_bytes_max: u64::MAX,
-            reserve_bytes: 0,
-            retention: Duration::from_secs(7 * 86_400),
-            legacy: Vec::new(),
-            tokens: vec!["default:secret".parse().unwrap()],
-            anonymous: None,
-            anonymous_projections: None,
-            rate: None,
-            cors_origins: CorsOrigins::None,
-            github: GithubOptions { secrets: secrets("default:hush").unwrap(), ..GithubOptions::default() },
-            packages: PackageOptions::default(),
-            connections_max: 8,
-            shutdown_grace: Duration::from_secs(1),
-        };
+        let file = "region = 'eu'\ntokens = 'default:secret'\ngithub_secrets = 'default:hush'\n";
+        let sources = Sources { file: Some(("plimsoll.toml".into(), file.to_owned())), ..Sources::default() };
+        let mut options = Config::load(&sources).unwrap().node_options();
+        options.projections.reserve_bytes = 0;
+        options.http.connections_max = 8;
+        options.http.shutdown_grace = Duration::from_secs(1);
         (Node::start(options, platform).await.unwrap(), connect)
     }
 

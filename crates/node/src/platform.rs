@@ -26,6 +26,8 @@ pub use plimsoll_store::engine::{Engine, EngineError, EngineOptions, Plane};
 use plimsoll_store::ledger::LedgerDisk;
 use plimsoll_store::options::{FreeBytes, WallClock};
 
+use crate::tokens::entropy::Entropy;
+
 /// The disk of the ledger.
 #[derive(Clone)]
 pub struct LedgerStorage {
@@ -33,8 +35,6 @@ pub struct LedgerStorage {
     pub engine: Arc<dyn Engine>,
     /// How many entries of the log stay on it when all nodes have applied them.
     pub log_kept: u64,
-    /// Whether it was put back from a snapshot, and the projections with it.
-    pub is_restored: bool,
 }
 
 impl fmt::Debug for LedgerStorage {
@@ -47,7 +47,7 @@ impl LedgerStorage {
     /// One that keeps as much as a cluster needs.
     #[must_use]
     pub fn over(engine: Arc<dyn Engine>) -> Self {
-        Self { engine, log_kept: LedgerDisk::LOG_KEPT, is_restored: false }
+        Self { engine, log_kept: LedgerDisk::LOG_KEPT }
     }
 }
 
@@ -57,10 +57,14 @@ pub struct Platform {
     pub wall_clock: WallClock,
     /// Seeds the node's id and incarnation, if its store is new, and the ids of requests. It must differ at each start.
     pub seed: u64,
+    /// Where the secrets of managed API tokens come from.
+    pub entropy: Entropy,
     /// The disk.
     pub engine: Arc<dyn Engine>,
     /// The disk of the ledger; `None` for a node without one.
     pub ledger: Option<LedgerStorage>,
+    /// Whether both disks were put back from a snapshot.
+    pub is_restored: bool,
     /// Where the bytes of files are; `None` for a node that keeps none.
     pub blobs: Option<Blobs>,
     /// The storage that all members share for them; `None` for disks alone.
@@ -71,6 +75,8 @@ pub struct Platform {
     pub writing: Writing,
     /// Where clients connect.
     pub listener: Box<dyn Listener>,
+    /// Where clients of the gRPC API connect, without TLS; `None` turns that API off.
+    pub grpc_listener: Option<Box<dyn Listener>>,
     /// Whether answers carry a `date`.
     pub date_header: DateHeader,
     /// The number of log lines that were dropped because their reader was too slow.
@@ -79,8 +85,8 @@ pub struct Platform {
     pub https: Option<Arc<Https>>,
     /// The network for peers; `None` for a single node.
     pub peers: Option<Network>,
-    /// Connects to forges, and to URLs that show a version; `None` turns polling off.
-    pub github: Option<Arc<dyn Connector>>,
+    /// Connects to forges, issuers and URLs that show a version; with `None`, as in a drill, none of them is contacted.
+    pub outbound: Option<Arc<dyn Connector>>,
     /// The directory of the engine, kept locked as long as the node runs; `None` for an engine without one.
     pub directory: Option<Directory>,
 }
@@ -106,17 +112,20 @@ pub(crate) mod fixture {
         Platform {
             wall_clock,
             seed: 1,
+            entropy: Entropy::default(),
             engine: Arc::new(Memory::new()),
             ledger: Some(LedgerStorage::over(Arc::new(Memory::new()))),
+            is_restored: false,
             blobs: None,
             free_bytes: Arc::new(|| None),
             listener: Box::new(handed),
+            grpc_listener: None,
             https: None,
             log_lines_lost: Arc::new(|| 0),
             date_header: DateHeader::Absent,
             writing: Writing::Threads,
             peers: None,
-            github: None,
+            outbound: None,
             bucket: None,
             directory: None,
         }

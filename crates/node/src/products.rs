@@ -4,28 +4,25 @@
 
 use std::sync::{Arc, OnceLock};
 
+use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::net::Connector;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_node_kernel::projections::plane::{ProjectionPlane, ProjectionSettings};
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::ReadError;
 
 use crate::cluster::state::{Overview, OverviewSettings};
 use crate::directives::comparison_cache::ComparisonCache;
-use crate::environments::settings::ConfiguredEnvironments;
 use crate::environments::state::AllEnvironments;
-use crate::forge_api::account::Sessions;
-use crate::forges::github::GithubOptions;
-use crate::forges::options::WebhookSecrets;
 use crate::forges::state::Forges;
+use crate::node_options::ProductOptions;
 use crate::packages::state::{PackageSettings, Packages};
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
-use crate::repositories::{RepositorySetup, fetching};
+use crate::repositories::fetching;
 use crate::tokens::entropy::Entropy;
-use crate::validation::QueueSetup;
-use crate::validation::leader::webhooks::Webhook;
 use crate::validation::state::Validation;
 use crate::whereabouts::comparisons_in_progress::ComparisonsInProgress;
 use crate::whereabouts::lookup::Indexes;
@@ -33,19 +30,14 @@ use crate::whereabouts::merge_times::MergeTimes;
 use crate::whereabouts::state::WhereState;
 use crate::{announcements, forges};
 
-/// The settings of each product. [`crate::node`] makes them from the released structs.
+/// What the products start with. [`crate::node`] takes it from the options and the platform.
 #[cfg_attr(test, derive(Default))]
 pub(crate) struct Settings {
     pub(crate) projections: ProjectionSettings,
-    pub(crate) packages: PackageSettings,
+    pub(crate) options: ProductOptions,
+    pub(crate) blobs: Option<Blobs>,
+    pub(crate) bucket: Option<Bucket>,
     pub(crate) entropy: Entropy,
-    pub(crate) queues: Vec<QueueSetup>,
-    pub(crate) webhooks: Vec<Arc<Webhook>>,
-    pub(crate) repositories: Vec<RepositorySetup>,
-    pub(crate) environments: ConfiguredEnvironments,
-    pub(crate) github: GithubOptions,
-    pub(crate) forge_secrets: WebhookSecrets,
-    pub(crate) forge_sessions: Sessions,
     pub(crate) overview: OverviewSettings,
     /// The way to forges and to URLs that show a version. Without it, as in a drill, nothing is polled or announced.
     pub(crate) connector: Option<Arc<dyn Connector>>,
@@ -68,22 +60,24 @@ pub(crate) struct Products {
 impl Products {
     /// A product starts no task if it has no ledger, or nothing is configured for it.
     pub(crate) fn start(app: &App, supervisor: &mut Supervisor, settings: Settings) -> Result<Self, ReadError> {
+        let options = settings.options;
         let dialer = settings.connector.map(Dialer::new);
 
         let projections = ProjectionPlane::start(app, supervisor, settings.projections);
 
-        let packages = Packages::start(app, supervisor, settings.packages);
+        let packages = PackageSettings { options: options.packages, blobs: settings.blobs, bucket: settings.bucket };
+        let packages = Packages::start(app, supervisor, packages);
 
-        let queues = Validation::queues(app, settings.queues, packages.blobs.as_ref());
-        let repositories = Repositories::new(&settings.repositories, &queues);
+        let queues = Validation::queues(app, options.queues, packages.blobs.as_ref());
+        let repositories = Repositories::new(&options.repositories, &queues);
         fetching::start(supervisor, &repositories, &app.clock.as_wall_clock());
         let tags = Box::new(repositories.clone());
-        let validation = Validation::start(app, supervisor, queues, settings.webhooks.clone(), tags);
+        let validation = Validation::start(app, supervisor, queues, options.webhooks.clone(), tags);
 
         let reports = Reports::start(app, supervisor)?;
 
         let environments = AllEnvironments {
-            configured: settings.environments,
+            configured: options.environments,
             repositories: repositories.clone(),
             reports: Arc::clone(&reports),
         };
@@ -91,9 +85,9 @@ impl Products {
 
         let forges = Arc::new(Forges {
             app: app.clone(),
-            github: settings.github,
-            secrets: settings.forge_secrets,
-            sessions: settings.forge_sessions,
+            github: options.github,
+            secrets: options.forge_secrets,
+            sessions: options.forge_sessions,
             repositories: repositories.clone(),
             reports: Arc::clone(&reports),
             metrics: Arc::default(),
@@ -109,7 +103,7 @@ impl Products {
             comparisons: ComparisonsInProgress::default(),
         });
 
-        announcements::start(supervisor, &forges, &environments, &settings.webhooks);
+        announcements::start(supervisor, &forges, &environments, &options.webhooks);
 
         let overview = Arc::new(Overview {
             is_in_tour: false.into(),

@@ -38,7 +38,3 @@ pub(crate) mod worker_protocol;
 pub use runner::{Build, RunStatus, Runner, RunnerError};
 pub use runners::fake::FakeRunner;
 pub use setup::{QueueSettings, QueueSetup};
-
-// These were released under this path. They also carry the settings of other products, so they are defined above all of them.
-pub use crate::config::validation_options::ValidationOptions;
-pub use crate::setup::ValidationSetup;

@@ -9,7 +9,8 @@ use std::time::Duration;
 use plimsoll_domain::id::SeatId;
 use tokio::time::Instant;
 
-use crate::options::MembershipOptions;
+/// The grace period, unless the node has a time for the replacement of voters.
+const GRACE_USUAL: Duration = Duration::from_secs(60);
 
 /// The longest time between two polls of a leader that runs. A round may wait for three timeouts of RPCs, and for a commit.
 const POLL_GAP_MAX: Duration = Duration::from_secs(35);
@@ -24,7 +25,7 @@ pub enum VoterReplacement {
 
 impl Default for VoterReplacement {
     fn default() -> Self {
-        Self::After(MembershipOptions::GRACE_USUAL)
+        Self::After(GRACE_USUAL)
     }
 }
 
@@ -33,7 +34,7 @@ impl VoterReplacement {
     pub const fn grace(self) -> Duration {
         match self {
             Self::After(grace) => grace,
-            Self::Never => MembershipOptions::GRACE_USUAL,
+            Self::Never => GRACE_USUAL,
         }
     }
 }

@@ -37,7 +37,9 @@ impl Context {
     pub(crate) fn standing(&self, peer: &Peer) -> Standing {
         if peer.entry.gone {
             Standing::Gone
-        } else if self.absence_of(peer) >= Some(self.membership.grace) && !planted::has(Bug::DeadMemberCounts) {
+        } else if self.absence_of(peer) >= Some(self.options.voter_replacement.grace())
+            && !planted::has(Bug::DeadMemberCounts)
+        {
             Standing::LongDead
         } else {
             Standing::Living

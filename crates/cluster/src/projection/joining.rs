@@ -83,7 +83,7 @@ pub(crate) async fn run(context: Arc<Context>) {
 
 /// Whether this node has never been ready, and must not begin a cluster.
 pub(crate) fn must_join(context: &Context) -> bool {
-    context.membership.bootstrap == Bootstrap::Never && !context.lifecycle.has_joined()
+    context.options.bootstrap == Bootstrap::Never && !context.lifecycle.has_joined()
 }
 
 /// Tells an operator what such a node waits for.

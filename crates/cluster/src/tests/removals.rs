@@ -27,10 +27,9 @@ impl Disks {
     async fn boot(&mut self, number: u8, reunites: bool) -> Member {
         self.starts += 1;
         let engine = self.engines[usize::from(number) - 1].clone();
-        let membership = MembershipOptions { reunites, ..MembershipOptions::default() };
         let seeds = vec![address(1), address(2), address(3)];
         let region = NINE[usize::from(number) - 1];
-        self.net.start(Spec { engine, membership, seeds, seed: self.starts, ..Spec::new(number, region) }).await
+        self.net.start(Spec { engine, reunites, seeds, seed: self.starts, ..Spec::new(number, region) }).await
     }
 
     async fn restart(&mut self, members: &mut Vec<Member>, number: u8, reunites: bool) {

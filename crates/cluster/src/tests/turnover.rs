@@ -12,8 +12,7 @@ use crate::members::standing::Standing;
 const MEMBERS_MAX: usize = 12;
 
 fn spec(number: u8, region: &'static str) -> Spec {
-    let membership = MembershipOptions { members_max: MEMBERS_MAX, ..MembershipOptions::default() };
-    Spec { membership, seeds: vec![address(1), address(2)], ..Spec::new(number, region) }
+    Spec { members_max: MEMBERS_MAX, seeds: vec![address(1), address(2)], ..Spec::new(number, region) }
 }
 
 async fn start_three(net: &Net, third: &Memory) -> Vec<Member> {

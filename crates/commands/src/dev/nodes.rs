@@ -10,7 +10,6 @@ use plimsoll_node::access::BearerToken;
 use plimsoll_node::config::{Config, Sources};
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
 use plimsoll_node::platform::Platform;
-use plimsoll_node::validation::ValidationSetup;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
 
@@ -154,15 +153,11 @@ async fn restart(settings: &Sources, link: Link) -> Result<Instance, Failure> {
 }
 
 pub(super) async fn start_on(config: &Config, platform: Platform) -> Result<RunningNode, Failure> {
-    let options = config.node_options();
-    let tokens = options.tokens.into_iter().map(BearerToken::for_console_guests).collect();
-    let options = NodeOptions { has_test_controls: true, tokens, ..options };
-    let started = async {
-        let mut setup = ValidationSetup::real(config).await?;
-        setup.commit = crate::version::COMMIT;
-        Node::start_with(options, platform, setup).await
-    };
-    let node = started.await.map_err(|error| failure(&error))?;
+    let mut options = NodeOptions::real(config).await.map_err(|error| failure(&error))?;
+    options.commit = crate::version::COMMIT;
+    options.has_test_controls = true;
+    options.access.tokens = options.access.tokens.into_iter().map(BearerToken::for_console_guests).collect();
+    let node = Node::start(options, platform).await.map_err(|error| failure(&error))?;
     node.refuse_foreign_hosts();
     node.hand_out_program();
     Ok(node)

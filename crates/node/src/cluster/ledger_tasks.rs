@@ -11,7 +11,6 @@ use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
 use plimsoll_node_kernel::tasks::health::LEDGER;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
-use plimsoll_store::options::FreeBytes;
 use plimsoll_wire::peer::HAS_LEDGER;
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -42,7 +41,7 @@ enum StartError {
 /// The nodes that share the ledger.
 pub(crate) enum Peers<'a> {
     /// The members of its cluster.
-    Members(&'a Cluster, VoterReplacement),
+    Members(&'a Cluster),
     /// No other node.
     Alone {
         node: NodeId,
@@ -58,7 +57,7 @@ impl Peers<'_> {
     /// `false` if the node is limited to a protocol version without the ledger.
     fn have_ledgers(&self) -> bool {
         match self {
-            Self::Members(cluster, _) => cluster.here().versions.newest >= HAS_LEDGER,
+            Self::Members(cluster) => cluster.here().versions.newest >= HAS_LEDGER,
             Self::Alone { .. } => true,
         }
     }
@@ -79,12 +78,12 @@ pub(crate) async fn start(
         platform.ledger = None;
     }
     let Some(storage) = platform.ledger.take() else {
-        if let Peers::Members(cluster, _) = peers {
+        if let Peers::Members(cluster) = peers {
             cluster.run_without_ledger();
         }
         return None;
     };
-    let started = try_to_start(storage, platform.writing.clone(), Arc::clone(&platform.free_bytes), peers, seed).await;
+    let started = try_to_start(storage, platform, peers, seed).await;
     let tasks =
         started.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger")).ok()?;
     for task in ConsensusTask::ALL {
@@ -95,14 +94,13 @@ pub(crate) async fn start(
 
 async fn try_to_start(
     storage: LedgerStorage,
-    writing: Writing,
-    free_bytes: FreeBytes,
+    platform: &Platform,
     peers: Peers<'_>,
     seed: u64,
 ) -> Result<LedgerTasks, StartError> {
-    let LedgerStorage { engine, log_kept, is_restored } = storage;
+    let LedgerStorage { engine, log_kept } = storage;
     let mut writer = LedgerWriter::open(engine)?;
-    if is_restored {
+    if platform.is_restored {
         let former = writer.ledger().seat()?;
         writer.renew_seat(SeatId::new(!seed), LedgerId::new(seed.rotate_left(32)))?;
         if let (Some(former), Some(present)) = (former, writer.ledger().seat()?) {
@@ -110,11 +108,11 @@ async fn try_to_start(
             tracing::warn!(former = %former.ledger, ledger = %present.ledger, "{message}");
         }
     }
-    let (disk, work) = LedgerDisk::with_room(writer, free_bytes);
+    let (disk, work) = LedgerDisk::with_room(writer, Arc::clone(&platform.free_bytes));
     let disk = disk.keeping(log_kept);
     let (done, written) = oneshot::channel::<()>();
     let mut tasks = JoinSet::new();
-    match writing {
+    match platform.writing.clone() {
         Writing::Threads => {
             let run = move || {
                 work.run();
@@ -130,7 +128,7 @@ async fn try_to_start(
         }
     }
     let consensus = match peers {
-        Peers::Members(cluster, voter_replacement) => cluster.start_ledger(disk, voter_replacement, seed).await?,
+        Peers::Members(cluster) => cluster.start_ledger(disk, seed).await?,
         Peers::Alone { node, region, lacks_peer_port, clock } => {
             let peers = Arc::new(Alone { node, region });
             let options = ConsensusOptions {

@@ -63,10 +63,6 @@ impl ComparedSettings {
     }
 
     fn publish(&self, keys: &[&'static str], settings: &OwnSettings) {
-        // A program that embeds a node may have made its options without a `Config`, whose defaults would be here.
-        if self.0.is_empty() {
-            return;
-        }
         for key in keys {
             settings.set(key, self.0.get(key).map_or(&[], blake3::Hash::as_slice));
         }
@@ -105,7 +101,7 @@ mod tests {
     fn compared(file: &str, variables: &[(&str, &str)]) -> ComparedSettings {
         let file = Some(("plimsoll.toml".into(), format!("anon_read = 'acme'\n{file}")));
         let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Config::load(&Sources { file, variables, flags: Vec::new() }).unwrap().validation.compared
+        Config::load(&Sources { file, variables, flags: Vec::new() }).unwrap().compared
     }
 
     #[test]

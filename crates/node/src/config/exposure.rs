@@ -34,7 +34,7 @@ impl Config {
     }
 
     fn client_addresses(&self) -> impl Iterator<Item = SocketAddr> {
-        [self.listen].into_iter().chain(self.validation.grpc_listen)
+        [self.listen].into_iter().chain(self.grpc_listen)
     }
 
     pub(super) fn guessable_secrets(&self) -> impl Iterator<Item = String> {
@@ -49,7 +49,7 @@ impl Config {
 
     pub(super) fn open_keys(&self) -> impl Iterator<Item = String> {
         let of_tls = self.tls.as_ref().map(|folder| folder.join("node.key"));
-        self.validation.cluster_key_file.clone().into_iter().chain(of_tls).filter_map(|path| {
+        self.cluster_key_file.clone().into_iter().chain(of_tls).filter_map(|path| {
             let mode = path.metadata().ok()?.permissions().mode() & 0o777;
             // The group is trusted, because that is how Kubernetes lets a pod read its secrets.
             let is_open = mode & 0o002 != 0 || mode & 0o004 != 0 && !is_mounted_secret(&path);

@@ -39,7 +39,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
     {
         if let Some(tables) = table.get(key) {
             refuse_secrets(tables).map_err(|rule| ConfigError::of_rule(key, origin.clone(), &rule))?;
-            config.validation.compared.note_tables(key, tables);
+            config.compared.note_tables(key, tables);
         }
     }
     let deferred = Deferred {
@@ -49,7 +49,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
     };
     if let Some(list) = table.remove(issuers::options::KEY) {
         let invalid = |rule| ConfigError::of_rule(issuers::options::KEY, origin.clone(), &rule);
-        config.validation.issuers = issuers::options::parse(&list).map_err(invalid)?;
+        config.issuers = issuers::options::parse(&list).map_err(invalid)?;
     }
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {

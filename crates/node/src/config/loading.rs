@@ -5,15 +5,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use plimsoll_cluster::cluster::Bootstrap;
+use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
+use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_node_kernel::http::prefix_access::slip_in;
 
+use super::compared::ComparedSettings;
 use super::settings::SETTINGS;
-use super::validation_options::ValidationOptions;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
+use crate::forges::options::WebhookSecrets;
 use crate::packages::PackageOptions;
+use crate::repositories::settings::Locations;
 use crate::settings::{BOOTSTRAP, REPOSITORY, SEED, variable_of};
 use crate::typo::is_typo_of;
 use crate::{environments, repositories, validation};
@@ -74,10 +78,10 @@ impl Config {
         if let Some((path, deferred)) = deferred {
             config.apply_deferred(path, &deferred)?;
         }
-        let locations = &config.validation.repository_locations;
+        let locations = &config.repository_locations;
         let entries = repositories::settings::of_locations(locations, config.tenant_of_repositories().as_ref());
         let invalid = |rule| ConfigError::of_rule(REPOSITORY, sources.origin_of(REPOSITORY), &rule);
-        config.validation.repositories.extend(entries.map_err(invalid)?);
+        config.repositories.extend(entries.map_err(invalid)?);
         Ok(config)
     }
 
@@ -88,21 +92,20 @@ impl Config {
             origin: sources.origin_of(setting),
             rule: rule.to_owned(),
         };
-        let joins_with_key =
-            self.validation.cluster_key_file.is_some() && (self.advertise.is_some() || !self.seed.is_empty());
+        let joins_with_key = self.cluster_key_file.is_some() && (self.advertise.is_some() || !self.seed.is_empty());
         if joins_with_key && self.peer_listen.is_none() {
             let lacks_address =
                 || invalid(SEED, "needs `advertise`, the address at which the other nodes reach this one");
             self.peer_listen = Some(default_peer_listen(self.advertise.as_deref().ok_or_else(lacks_address)?));
         }
-        if self.validation.bootstrap == Bootstrap::Never && (self.seed.is_empty() || self.peer_listen.is_none()) {
+        if self.bootstrap == Bootstrap::Never && (self.seed.is_empty() || self.peer_listen.is_none()) {
             return Err(invalid(
                 BOOTSTRAP,
                 "`false` needs `seed` and `peer_listen`, or the node could never find its cluster",
             ));
         }
-        if joins_with_key && !self.validation.is_bootstrap_set {
-            self.validation.bootstrap = Bootstrap::Never;
+        if joins_with_key && !self.is_bootstrap_set {
+            self.bootstrap = Bootstrap::Never;
         }
         Ok(())
     }
@@ -112,23 +115,23 @@ impl Config {
         if let Some(table) = &deferred.validation {
             let tenant = self.only_tenant().cloned();
             let inherited = validation::settings::Inherited { tenant: tenant.as_ref(), github_api: &self.github.api };
-            (self.validation.queues, self.validation.webhooks) = validation::settings::parse(table, &inherited)
+            (self.queues, self.webhooks) = validation::settings::parse(table, &inherited)
                 .map_err(|rule| invalid(validation::settings::KEY, rule))?;
         }
         if let Some(list) = &deferred.repositories {
             let entries = repositories::settings::of_tables(list, self.tenant_of_repositories().as_ref());
-            self.validation.repositories = entries.map_err(|rule| invalid(repositories::settings::KEY, rule))?;
+            self.repositories = entries.map_err(|rule| invalid(repositories::settings::KEY, rule))?;
         }
         if let Some(list) = &deferred.environments {
             let entries = ConfiguredEnvironments::parse(list, self.tenant_of_repositories().as_ref());
-            self.validation.environments = entries.map_err(|rule| invalid(environments::settings::KEY, rule))?;
+            self.environments = entries.map_err(|rule| invalid(environments::settings::KEY, rule))?;
         }
         Ok(())
     }
 
     /// The tenant of a repository that names none: `default_tenant`, the only one with API tokens, or the anonymous one if there are no tokens.
     fn tenant_of_repositories(&self) -> Option<TenantId> {
-        if self.grants().next().is_none() && self.validation.default_tenant.is_none() {
+        if self.grants().next().is_none() && self.default_tenant.is_none() {
             self.tenant_of(&self.anon_read).or_else(|| self.tenant_of(&self.anon_projections))
         } else {
             self.only_tenant().cloned()
@@ -139,12 +142,18 @@ impl Config {
         let mut config = Self {
             data_dir: PathBuf::new(),
             listen: SocketAddr::from(([127, 0, 0, 1], 0)),
+            grpc_listen: None,
             peer_listen: None,
             advertise: None,
             advertise_http: None,
             seed: Vec::new(),
             region: Region::parse("default").expect("it is of these letters"),
             cluster: ClusterName::parse("plimsoll").expect("it is of these letters"),
+            cluster_key_file: None,
+            bootstrap: Bootstrap::default(),
+            is_bootstrap_set: false,
+            voter_replacement: VoterReplacement::default(),
+            leaves_on_stop: false,
             tls: None,
             https_cert: None,
             https_key: None,
@@ -152,16 +161,26 @@ impl Config {
             repair_timeout: Duration::ZERO,
             pulse: Duration::ZERO,
             retention: Duration::ZERO,
+            runs_only_projections: false,
             engine: None,
             cache_bytes: None,
             drift_max: Duration::ZERO,
             tokens: Vec::new(),
+            issuers: Vec::new(),
+            default_tenant: None,
             anon_read: AnonRead::Nothing,
             anon_projections: AnonRead::Nothing,
+            anonymous_prefixes: Prefixes::default(),
+            are_anonymous_prefixes_literal: false,
             cors_origins: CorsOrigins::None,
             github: GithubOptions::default(),
+            forge_secrets: WebhookSecrets::default(),
             packages: PackageOptions::default(),
-            validation: ValidationOptions::default(),
+            queues: Vec::new(),
+            webhooks: Vec::new(),
+            repository_locations: Locations::default(),
+            repositories: Vec::new(),
+            environments: ConfiguredEnvironments::default(),
             rate_per_second: 0,
             rate_burst: 0,
             tenant_transitions_max: 0,
@@ -172,6 +191,7 @@ impl Config {
             drain: Duration::ZERO,
             log_format: LogFormat::Text,
             log: String::new(),
+            compared: ComparedSettings::default(),
         };
         for setting in SETTINGS.iter().filter(|setting| !setting.default.is_empty()) {
             setting.apply(&mut config, setting.default, &Origin::Flag).expect("a test applies every default");
@@ -193,9 +213,9 @@ impl Config {
     }
 
     fn check_anonymous_prefixes(&self, sources: &Sources) -> Result<(), ConfigError> {
-        let prefixes = self.validation.anonymous_prefixes.listed().unwrap_or_default();
+        let prefixes = self.anonymous_prefixes.listed().unwrap_or_default();
         match prefixes.iter().find_map(|prefix| slip_in(prefix.as_str())) {
-            Some(slip) if !self.validation.are_anonymous_prefixes_literal => Err(ConfigError::Invalid {
+            Some(slip) if !self.are_anonymous_prefixes_literal => Err(ConfigError::Invalid {
                 setting: "anon_projections",
                 origin: sources.origin_of("anon_projections"),
                 rule: format!("{slip}. If it is meant as written, set anon_literal_prefixes to true"),
@@ -206,7 +226,7 @@ impl Config {
 
     fn check(&self) -> Result<(), ConfigError> {
         let anonymous = [&self.anon_read, &self.anon_projections];
-        let has_tokens = !self.tokens.is_empty() || !self.validation.issuers.is_empty() || self.can_manage_tokens();
+        let has_tokens = !self.tokens.is_empty() || !self.issuers.is_empty() || self.can_manage_tokens();
         if !has_tokens && anonymous == [&AnonRead::Nothing; 2] {
             return Err(ConfigError::NoTokens);
         }

@@ -47,7 +47,7 @@ impl Has<PackageOptions> for Config {
 
 impl Has<Locations> for Config {
     fn options(&mut self) -> &mut Locations {
-        &mut self.validation.repository_locations
+        &mut self.repository_locations
     }
 }
 
@@ -59,7 +59,7 @@ impl Has<GithubOptions> for Config {
 
 impl Has<WebhookSecrets> for Config {
     fn options(&mut self) -> &mut WebhookSecrets {
-        &mut self.validation.forge_secrets
+        &mut self.forge_secrets
     }
 }
 

@@ -33,8 +33,11 @@ fn a_token_is_the_only_required_setting() {
     assert_eq!(config.log, "info");
     assert_eq!(config.warnings(), [""; 0]);
     let options = config.node_options();
-    assert_eq!((options.rate, options.anonymous, options.anonymous_projections), (None, None, None));
-    assert_eq!((options.tenant_transitions_max, options.tenant_bytes_max), (u64::MAX, u64::MAX));
+    assert_eq!((options.http.rate, options.access.anonymous, options.access.anonymous_projections), (None, None, None));
+    assert_eq!(
+        (options.projections.tenant_transitions_max, options.projections.tenant_bytes_max),
+        (u64::MAX, u64::MAX)
+    );
 }
 
 #[test]
@@ -111,9 +114,9 @@ fn an_error_names_the_setting_its_place_and_the_rule() {
 fn a_node_without_tokens_needs_anonymous_reads_enabled() {
     assert!(load("", &[], &[]).unwrap_err().contains("PLIMSOLL_TOKENS=default:<secret>"));
     for (text, tenant) in [("true", "default"), ("\"a\"", "a")] {
-        let everything = load(&format!("anon_read = {text}"), &[], &[]).unwrap().node_options();
+        let everything = load(&format!("anon_read = {text}"), &[], &[]).unwrap().node_options().access;
         assert_eq!((everything.anonymous.unwrap().as_str(), everything.anonymous_projections), (tenant, None));
-        let projections = load(&format!("anon_projections = {text}"), &[], &[]).unwrap().node_options();
+        let projections = load(&format!("anon_projections = {text}"), &[], &[]).unwrap().node_options().access;
         assert_eq!((projections.anonymous, projections.anonymous_projections.unwrap().as_str()), (None, tenant));
     }
     let both = load("anon_read = \"a\"\nanon_projections = \"a\"", &[], &[]).unwrap_err();
@@ -125,7 +128,7 @@ fn a_node_without_tokens_needs_anonymous_reads_enabled() {
 fn anonymous_reads_need_an_unambiguous_tenant() {
     let anonymous = |tokens: &str, read: &str| {
         let config = load("", &[("PLIMSOLL_TOKENS", tokens), ("PLIMSOLL_ANON_READ", read)], &[])?;
-        Ok(config.node_options().anonymous.map(Into::into))
+        Ok(config.node_options().access.anonymous.map(Into::into))
     };
     let expected = |tenant: &str| Ok(Some(tenant.to_owned()));
     assert_eq!(anonymous("a:1,a:2", "true"), expected("a"));
@@ -301,7 +304,7 @@ fn a_node_that_must_not_bootstrap_needs_seeds_and_a_peer_port() {
 fn an_issuer_can_take_the_place_of_api_tokens() {
     let issuer = "[[issuers]]\nurl = 'https://id.example'\naudience = 'plimsoll'\n[[issuers.rules]]\ntenant = 'acme'\nscopes = ['read']\n";
     let config = load(&format!("anon_projections = true\n{issuer}claims.sub = 'ci'"), &[], &[]).unwrap();
-    assert_eq!(config.node_options().anonymous_projections.unwrap().as_str(), "acme");
+    assert_eq!(config.node_options().access.anonymous_projections.unwrap().as_str(), "acme");
     assert!(load(&format!("{issuer}claims.sub = 'ci'"), &[], &[]).is_ok());
     assert!(
         load(issuer, &[], &[]).unwrap_err().starts_with("plimsoll.toml: issuers: issuer 1: rule 1: claims: must name")
@@ -338,7 +341,7 @@ fn a_node_without_tokens_takes_the_tenant_of_a_repository_from_default_tenant() 
     let file = "cluster_key_file = 'key'\nrepository = 'https://git.example/acme/web'";
     assert!(load(file, &[], &[]).unwrap_err().contains("default_tenant"));
     let config = load(file, &[], &[("default_tenant", "acme")]).unwrap();
-    assert_eq!(config.validation.repositories[0].settings.tenant.as_str(), "acme");
+    assert_eq!(config.repositories[0].settings.tenant.as_str(), "acme");
     assert_eq!(config.warnings(), Vec::<String>::new());
 }
 

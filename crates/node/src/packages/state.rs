@@ -43,7 +43,6 @@ pub(crate) struct Packages {
     pub(super) file_quota: Arc<FileQuota>,
 }
 
-#[cfg_attr(test, derive(Default))]
 pub(crate) struct PackageSettings {
     pub(crate) options: PackageOptions,
     pub(crate) blobs: Option<Blobs>,

@@ -159,7 +159,7 @@ mod tests {
     }
 
     fn connection(keys: &str) -> Result<Option<ForgeOptions>, String> {
-        Ok(load(&format!("repositories = [{{ {keys} }}]"))?.validation.repositories.remove(0).settings.forge)
+        Ok(load(&format!("repositories = [{{ {keys} }}]"))?.repositories.remove(0).settings.forge)
     }
 
     #[test]
@@ -171,7 +171,7 @@ mod tests {
         assert_eq!((connected.account.forge, connected.account.token), (Forge::Github, Token::File("token".into())));
         for (checks, is_connected) in [("", false), (", checks = ['ci.yml']", true)] {
             let text = format!("validation.queues = [{{ name = 'a', runner = 'external', {git}{checks} }}]");
-            let queue = load(&text).unwrap().validation.queues.remove(0);
+            let queue = load(&text).unwrap().queues.remove(0);
             assert_eq!(of_queue(&queue.settings, &queue.git).is_some(), is_connected);
         }
     }

@@ -172,12 +172,7 @@ mod tests {
     async fn real(text: &str, data_dir: Option<&str>) -> Vec<RepositorySetup> {
         let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n{text}")));
         let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
-        repositories(
-            &config.validation.repositories,
-            &config.validation.queues,
-            data_dir.map(Path::new).map(Mirrors::new).as_mut(),
-        )
-        .await
+        repositories(&config.repositories, &config.queues, data_dir.map(Path::new).map(Mirrors::new).as_mut()).await
     }
 
     #[test]

@@ -142,7 +142,7 @@ mod tests {
         let file = Some(("plimsoll.toml".into(), format!("{access}\n{rest}")));
         let flags = flag.map(|text| (REPOSITORY, text.to_owned())).into_iter().collect();
         let config = Config::load(&Sources { file, flags, ..Sources::default() });
-        config.map(|config| config.validation.repositories).map_err(|error| error.to_string())
+        config.map(|config| config.repositories).map_err(|error| error.to_string())
     }
 
     fn tenant(name: &str) -> TenantId {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use plimsoll_cluster::net::Tcp;
 
 use super::real_platform::{cluster_keys, https, security};
-use super::real_validation::check_secret_files;
+use super::real_products::check_secret_files;
 use crate::config::Config;
 use crate::error::StartError;
 
@@ -15,12 +15,12 @@ impl Config {
     /// # Errors
     /// The error with which a start would fail.
     pub fn check_files(&self) -> Result<(), StartError> {
-        cluster_keys(self.validation.cluster_key_file.as_deref())?;
+        cluster_keys(self.cluster_key_file.as_deref())?;
         https(self)?;
         if let Some(address) = self.peer_listen {
             security(self, address)?;
         }
-        if !self.validation.runs_only_projections {
+        if !self.runs_only_projections {
             check_secret_files(self)?;
             self.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
         }

@@ -19,9 +19,12 @@ use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::platform::{DateHeader, LedgerStorage, Platform, Writing, system_time};
+use crate::tokens::entropy::Entropy;
 
 impl Platform {
-    /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
+    /// The machine's own: its clock, its entropy, the data directory and the addresses of the configuration.
+    ///
+    /// With `only = "projections"`, the ledger, the files of packages and the gRPC port stay closed.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         Self::open_all(config, Ballast::Reserved).await
     }
@@ -34,6 +37,9 @@ impl Platform {
 
     async fn open_all(config: &Config, ballast: Ballast) -> Result<Self, StartError> {
         let mut platform = Self::open_projections(config, ballast).await?;
+        if config.runs_only_projections {
+            return Ok(platform);
+        }
         // The node accepts transitions even if its ledger or its files cannot be opened.
         let ledger = platform.directory.as_ref().expect("a real platform has a directory").open_ledger();
         let ledger = ledger.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger"));
@@ -44,13 +50,11 @@ impl Platform {
         let bucket = config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
         if !restore_marks::is_drill(&config.data_dir) {
             platform.bucket = bucket;
+            if let Some(address) = config.grpc_listen {
+                platform.grpc_listener = Some(listen(address).await?);
+            }
         }
         Ok(platform)
-    }
-
-    /// Like [`Platform::real`], but opens only what the projection store needs. The ledger and the files of packages stay closed.
-    pub async fn real_for_projections(config: &Config) -> Result<Self, StartError> {
-        Self::open_projections(config, Ballast::Reserved).await
     }
 
     async fn open_projections(config: &Config, ballast: Ballast) -> Result<Self, StartError> {
@@ -76,18 +80,21 @@ impl Platform {
         Ok(Self {
             wall_clock: Arc::new(system_time),
             seed,
+            entropy: Entropy::default(),
             engine,
             ledger: None,
+            is_restored: false,
             blobs: None,
             bucket: None,
             free_bytes: Arc::new(move || directory::free_bytes(&path)),
             writing: Writing::Threads,
             listener,
+            grpc_listener: None,
             https,
             date_header: DateHeader::OfTheSystem,
             log_lines_lost: Arc::new(|| 0),
             peers,
-            github: (!is_drill).then(|| Arc::new(Tcp) as Arc<dyn Connector>),
+            outbound: (!is_drill).then(|| Arc::new(Tcp) as Arc<dyn Connector>),
             directory: Some(directory),
         })
     }
@@ -102,7 +109,7 @@ async fn network(config: &Config) -> Result<Option<Network>, StartError> {
 
 /// The protection of a peer port at this address. Certificates of the setting `tls` take precedence over a cluster key.
 pub(super) fn security(config: &Config, address: SocketAddr) -> Result<Security, StartError> {
-    let security = match (&config.tls, cluster_keys(config.validation.cluster_key_file.as_deref())?) {
+    let security = match (&config.tls, cluster_keys(config.cluster_key_file.as_deref())?) {
         (Some(folder), _) => Security::Tls(Tls::open(folder, Arc::new(system_time))?),
         (None, Some(keys)) => Security::Tls(Tls::of_keys(keys, Arc::new(system_time))?),
         (None, None) => Security::Plain,
@@ -145,6 +152,6 @@ fn limit_unsent_bytes(socket: &TcpSocket) {
     }
 }
 
-pub(super) async fn listen(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {
+async fn listen(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {
     Ok(Box::new(TcpListener::bind(address).await.map_err(|source| StartError::Listen { address, source })?))
 }

@@ -35,7 +35,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   same value on every node.",
         has_flag: true,
         set: |config, text| {
-            config.validation.default_tenant = Some(TenantId::parse(text).map_err(BrokenRule::new)?);
+            config.default_tenant = Some(TenantId::parse(text).map_err(BrokenRule::new)?);
             Ok(())
         },
     },
@@ -59,7 +59,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   It cannot be combined with `anon_read`.",
         has_flag: true,
         set: |config, text| {
-            (config.anon_projections, config.validation.anonymous_prefixes) = anonymous_projections(text)?;
+            (config.anon_projections, config.anonymous_prefixes) = anonymous_projections(text)?;
             Ok(())
         },
     },
@@ -71,7 +71,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   `web` also opens `web-payroll/`.",
         has_flag: true,
         set: |config, text| {
-            config.validation.are_anonymous_prefixes_literal = text.parse().map_err(|_| "must be true or false")?;
+            config.are_anonymous_prefixes_literal = text.parse().map_err(|_| "must be true or false")?;
             Ok(())
         },
     },

@@ -25,7 +25,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   free port, which the log shows. Clients connect over TLS if `https_cert` is set. At most 256 connections are served \
                   at once, in addition to `connections_max`.",
         has_flag: true,
-        set: |config, text| socket_address(text).map(|address| config.validation.grpc_listen = Some(address)),
+        set: |config, text| socket_address(text).map(|address| config.grpc_listen = Some(address)),
     },
     Setting {
         key: "https_cert",

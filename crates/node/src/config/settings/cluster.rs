@@ -22,7 +22,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
                   TLS), unless `tls` is set. Anyone with the key can join and administer the cluster. The file may contain up to 8 keys, \
                   one per line. The first is used for signing, and all are trusted. A change takes effect within 5 seconds.",
         has_flag: true,
-        set: |config, text| path(text).map(|path| config.validation.cluster_key_file = Some(path)),
+        set: |config, text| path(text).map(|path| config.cluster_key_file = Some(path)),
     },
     Setting {
         key: "peer_listen",
@@ -75,8 +75,8 @@ pub(crate) const SETTINGS: &[Setting] = &[
         has_flag: true,
         set: |config, text| {
             let is_allowed = text.parse().map_err(|_| "must be true or false")?;
-            config.validation.bootstrap = if is_allowed { Bootstrap::Allowed } else { Bootstrap::Never };
-            config.validation.is_bootstrap_set = true;
+            config.bootstrap = if is_allowed { Bootstrap::Allowed } else { Bootstrap::Never };
+            config.is_bootstrap_set = true;
             Ok(())
         },
     },
@@ -89,7 +89,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
                   `shutdown_grace_s` stays a member.",
         has_flag: true,
         set: |config, text| {
-            config.validation.leaves_on_stop = text.parse().map_err(|_| "must be true or false")?;
+            config.leaves_on_stop = text.parse().map_err(|_| "must be true or false")?;
             Ok(())
         },
     },
@@ -102,7 +102,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
                   the time of a restart. Use the same value on every node.",
         has_flag: true,
         set: |config, text| {
-            config.validation.voter_replacement = match number(text, 0, 86_400)? {
+            config.voter_replacement = match number(text, 0, 86_400)? {
                 0 => VoterReplacement::Never,
                 seconds => VoterReplacement::After(Duration::from_secs(seconds)),
             };

@@ -67,7 +67,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   503. The node keeps its ledger membership, and catches up when restarted without this setting.",
         has_flag: true,
         set: |config, text| {
-            config.validation.runs_only_projections = match text {
+            config.runs_only_projections = match text {
                 "projections" => true,
                 "" => false,
                 _ => return Err("must be projections".into()),

@@ -12,7 +12,6 @@ use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::config::{Config, Sources};
 use crate::platform::system_time;
 
 const MAIN: &str = "refs/heads/main";
@@ -56,19 +55,19 @@ impl Member {
         );
         let config =
             Config::load(&Sources { file: Some(("plimsoll.toml".into(), text)), ..Sources::default() }).unwrap();
-        let mut setup = ValidationSetup::real(&config).await.unwrap();
-        setup.queues[0].source = Arc::clone(git) as _;
-        setup.repositories[0].upstream = Some(Arc::clone(git) as _);
+        let mut options = NodeOptions::real(&config).await.unwrap();
+        options.products.queues[0].source = Arc::clone(git) as _;
+        options.products.repositories[0].upstream = Some(Arc::clone(git) as _);
         let (connect, handed) = Handed::new();
         let listener = Box::new(TcpListener::bind("127.0.0.1:0").await.unwrap());
         let platform = Platform {
             seed: getrandom::u64().unwrap(),
             peers: Some(Network { listener, connector: Arc::new(Tcp), security: Security::Plain }),
             blobs: Some(Blobs::open(&folder.join("blobs")).unwrap()),
-            github: Some(Arc::new(Tcp)),
+            outbound: Some(Arc::new(Tcp)),
             ..in_memory(handed, Arc::new(system_time))
         };
-        Self { node: Node::start_with(config.node_options(), platform, setup).await.unwrap(), connect }
+        Self { node: Node::start(options, platform).await.unwrap(), connect }
     }
 
     async fn until(&self, request: &str, body: &str, is_so: impl Fn(&str) -> bool) {

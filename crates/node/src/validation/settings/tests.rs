@@ -40,7 +40,7 @@ fn defaults() -> QueueSettings {
 
 #[test]
 fn a_queue_needs_a_name_a_repository_and_a_clear_tenant() {
-    let read = load(&queue("")).unwrap().validation.queues.remove(0);
+    let read = load(&queue("")).unwrap().queues.remove(0);
     assert_eq!((read.settings, read.runner), (defaults(), RunnerOptions::Worker));
     assert!(load_with("a:one,b:two", &queue("")).unwrap_err().contains("tenant: must be set"));
     assert!(load(&queue("tenant = 'acne'")).unwrap().warnings()[0].contains("acne"));
@@ -76,7 +76,7 @@ fn every_key_of_a_queue_is_read() {
         poll: Duration::from_secs(5),
     });
     let git = GitOptions { location: "/git/web".to_owned(), token_file: Some("git".into()) };
-    assert_eq!(read.validation.queues, [QueueOptions { settings, git, runner }]);
+    assert_eq!(read.queues, [QueueOptions { settings, git, runner }]);
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn queues_that_contradict_each_other_are_refused_in_any_order() {
 #[test]
 fn a_webhook_has_its_own_name_and_selects_existing_queues() {
     let file = |lines| queue("") + &webhook(lines);
-    assert!(load(&file("tenant = 'acme'\nqueues = ['web']")).unwrap().validation.webhooks[0].covers(&defaults()));
+    assert!(load(&file("tenant = 'acme'\nqueues = ['web']")).unwrap().webhooks[0].covers(&defaults()));
     for line in
         ["url = 'https://u:hush@a'", "tenant = 'other'", "queues = ['web', 'api']", "queues = []", "queues = 'web'"]
     {

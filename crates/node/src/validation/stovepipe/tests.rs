@@ -31,7 +31,7 @@ use crate::node::{Node, RunningNode};
 use crate::platform::fixture::in_memory;
 use crate::platform::{Platform, Writing};
 use crate::validation::options::RunnerOptions;
-use crate::validation::{FakeRunner, QueueSetup, ValidationSetup};
+use crate::validation::{FakeRunner, QueueSetup};
 use plimsoll_node_kernel::fixture::Handed;
 
 /// An hour after the first commit of a fake repository.
@@ -79,15 +79,18 @@ impl Fixture {
         let (started, repository) = (Instant::now(), Arc::new(FakeRepository::default()));
         let clock: WallClock = Arc::new(move || UnixNanos::new(START_S * 1_000_000_000).after(started.elapsed()));
         let ((http, http_listener), (grpc, grpc_listener)) = (Handed::new(), Handed::new());
-        let mut setup = ValidationSetup { grpc: Some(Box::new(grpc_listener)), ..ValidationSetup::default() };
-        for queue in &config.validation.queues {
+        let mut options = config.node_options();
+        for queue in &config.queues {
             let runner =
                 (queue.runner == RunnerOptions::Fake).then(|| Arc::new(FakeRunner::new(Arc::clone(&clock))) as _);
-            setup.queues.push(QueueSetup::new(queue.settings.clone(), Arc::clone(&repository) as _, runner));
+            options.products.queues.push(QueueSetup::new(queue.settings.clone(), Arc::clone(&repository) as _, runner));
         }
-        let platform =
-            Platform { writing: Writing::Tasks(Arc::new(|| async {}.boxed())), ..in_memory(http_listener, clock) };
-        Self { node: Node::start_with(config.node_options(), platform, setup).await.unwrap(), repository, http, grpc }
+        let platform = Platform {
+            writing: Writing::Tasks(Arc::new(|| async {}.boxed())),
+            grpc_listener: Some(Box::new(grpc_listener)),
+            ..in_memory(http_listener, clock)
+        };
+        Self { node: Node::start(options, platform).await.unwrap(), repository, http, grpc }
     }
 
     /// A new connection, whose calls have a token unless it is empty.

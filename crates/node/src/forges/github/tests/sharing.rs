@@ -21,14 +21,15 @@ use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::comments::Comments;
 use crate::forges::github::{GithubOptions, repositories, tokens};
+use crate::node::{NodeOptions, ProductOptions};
 use crate::repositories::all::Repositories;
 use crate::validation::queues::Queues;
-use crate::validation::{QueueSettings, QueueSetup, RunnerError, ValidationSetup};
+use crate::validation::{QueueSettings, QueueSetup, RunnerError};
 
 /// `acme/web` is polled, `acme/api` gets comments, and a queue builds with GitHub Actions.
 struct Team {
     github: Github,
-    setup: ValidationSetup,
+    setup: ProductOptions,
     /// The runner would connect to this port.
     _listener: TcpListener,
     _token_file: NamedTempFile,
@@ -54,7 +55,7 @@ impl Team {
              runner = {{ github_actions = 'acme/web', workflow = 'ci.yml', api = '{api}', token_file = '{path}' }}"
         );
         let config = Config::load(&Sources { file: Some(("plimsoll.toml".into(), text)), ..Sources::default() });
-        let setup = ValidationSetup::real(&config.unwrap()).await.unwrap();
+        let setup = NodeOptions::real(&config.unwrap()).await.unwrap().products;
         let github = Github::at(&authority);
         github.set("/repos/acme/web", 1, "open", 1);
         Self { github, setup, _listener: listener, _token_file: token_file }

@@ -1,4 +1,4 @@
-//! Makes real repositories, runners, webhooks and the gRPC listener from the configuration.
+//! Makes real repositories, runners and webhooks from the configuration.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,12 +7,11 @@ use plimsoll_cluster::net::Tcp;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_node_kernel::http::secret::Secret;
 
-use super::ValidationSetup;
-use super::real_platform::listen;
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::forge_api::account::{Sessions, Token};
+use crate::node_options::NodeOptions;
 use crate::platform::system_time;
 use crate::repositories::real_setup::{Mirrors, repositories};
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
@@ -20,60 +19,34 @@ use crate::validation::options::{QueueOptions, RunnerOptions};
 use crate::validation::runners::github_actions::GithubActions;
 use crate::validation::{FakeRunner, QueueSettings, QueueSetup, Runner};
 
-impl ValidationSetup {
-    /// The queues, repositories, webhooks and gRPC listener of the configuration. No server is contacted yet, so a node starts while its
-    /// forge is down.
+impl NodeOptions {
+    /// The options of the configuration, with its queues, repositories and webhooks. No server is contacted yet, so a node starts while
+    /// its forge is down.
+    ///
+    /// It removes obsolete mirrors, so lock the data directory first, with [`Platform::real`](crate::platform::Platform::real).
     pub async fn real(config: &Config) -> Result<Self, StartError> {
-        let options = &config.validation;
+        let mut options = config.node_options();
+        if config.runs_only_projections {
+            return Ok(options);
+        }
+        let products = &mut options.products;
         let mut shared = Shared {
             mirrors: Mirrors::new(&config.data_dir),
-            sessions: Sessions::default(),
+            sessions: products.forge_sessions.clone(),
             dialer: Dialer::new(Arc::new(Tcp)),
         };
         shared.mirrors.remove_obsolete();
         if restore_marks::is_drill(&config.data_dir) {
-            return Ok(Self {
-                queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
-                environments: options.environments.clone(),
-                repositories: repositories(&options.repositories, &options.queues, None).await,
-                webhooks: Vec::new(),
-                forge_secrets: options.forge_secrets.clone(),
-                forge_sessions: shared.sessions,
-                ..Self::real_for_projections(config)
-            });
+            products.queues = config.queues.iter().map(|queue| shared.idle_queue(queue)).collect();
+            products.repositories = repositories(&config.repositories, &config.queues, None).await;
+            return Ok(options);
         }
         check_secret_files(config)?;
-        let grpc = match options.grpc_listen {
-            Some(address) => Some(listen(address).await?),
-            None => None,
-        };
-        let followed = repositories(&options.repositories, &options.queues, Some(&mut shared.mirrors)).await;
-        Ok(Self {
-            queues: options.queues.iter().map(|queue| shared.queue(queue)).collect(),
-            environments: options.environments.clone(),
-            repositories: followed,
-            mirror_room: shared.mirrors.room.clone(),
-            webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect(),
-            forge_secrets: options.forge_secrets.clone(),
-            forge_sessions: shared.sessions,
-            grpc,
-            ..Self::real_for_projections(config)
-        })
-    }
-
-    /// Only the settings that the projection store needs, such as `[[issuers]]`, `bootstrap` and the cluster key.
-    #[must_use]
-    pub fn real_for_projections(config: &Config) -> Self {
-        let options = &config.validation;
-        Self {
-            issuers: options.issuers.clone(),
-            anonymous_prefixes: options.anonymous_prefixes.clone(),
-            bootstrap: options.bootstrap,
-            voter_replacement: options.voter_replacement,
-            cluster_key_file: options.cluster_key_file.clone(),
-            compared: options.compared.clone(),
-            ..Self::default()
-        }
+        products.repositories = repositories(&config.repositories, &config.queues, Some(&mut shared.mirrors)).await;
+        products.queues = config.queues.iter().map(|queue| shared.queue(queue)).collect();
+        products.webhooks = config.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect();
+        products.mirror_room = shared.mirrors.room.clone();
+        Ok(options)
     }
 }
 
@@ -112,8 +85,7 @@ impl Shared {
 }
 
 pub(super) fn check_secret_files(config: &Config) -> Result<(), StartError> {
-    let options = &config.validation;
-    for (position, entry) in (1..).zip(&options.repositories) {
+    for (position, entry) in (1..).zip(&config.repositories) {
         let name = entry.settings.name.as_ref().map_or_else(|| format!("{position}"), |name| format!("{name:?}"));
         if let Some(path) = &entry.git.token_file {
             check_secret_file(format!("repository {name}: git_token_file"), path)?;
@@ -122,7 +94,7 @@ pub(super) fn check_secret_files(config: &Config) -> Result<(), StartError> {
             check_secret_file(format!("repository {name}: forge_token_file"), path)?;
         }
     }
-    for QueueOptions { settings, git, runner } in &options.queues {
+    for QueueOptions { settings, git, runner } in &config.queues {
         let setting = |key: &str| format!("queue {:?}: {key}", settings.name.as_str());
         if let Some(path) = &git.token_file {
             check_secret_file(setting("git_token_file"), path)?;
@@ -131,7 +103,7 @@ pub(super) fn check_secret_files(config: &Config) -> Result<(), StartError> {
             check_secret_file(setting("runner: token_file"), &runner.token_file)?;
         }
     }
-    for webhook in &options.webhooks {
+    for webhook in &config.webhooks {
         check_secret_file(format!("webhook {:?}: secret_file", webhook.name.as_str()), &webhook.secret_file)?;
     }
     Ok(())
@@ -146,10 +118,12 @@ fn check_secret_file(setting: String, path: &Path) -> Result<(), StartError> {
 mod tests {
     use super::*;
     use crate::config::Sources;
+    use crate::node_options::ProductOptions;
 
-    async fn real(validation: &str) -> Result<ValidationSetup, StartError> {
+    async fn real(validation: &str) -> Result<ProductOptions, StartError> {
         let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n[validation]\n{validation}")));
-        ValidationSetup::real(&Config::load(&Sources { file, ..Sources::default() }).unwrap()).await
+        let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
+        Ok(NodeOptions::real(&config).await?.products)
     }
 
     #[tokio::test]
