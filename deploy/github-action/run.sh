@@ -48,14 +48,14 @@ operands=(--)
 case $INPUT_COMMAND in
     install) ;;
     push)
-        options=(push)
+        options=(packages push)
         operand path
         for input in name producer subject retention-class metadata provenance exclude include-private; do option "$input"; done
         flag gitignore
         flag allow-empty
         ;;
     pull)
-        options=(pull)
+        options=(packages pull)
         operand package
         operand path
         flag delete-extra

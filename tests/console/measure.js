@@ -107,7 +107,7 @@ async function openPages(node, cookie) {
 async function load(node, cookie) {
   const env = { PLIMSOLL_URL: node.url, PLIMSOLL_TOKEN: ADMIN };
   const rate = async (kind) => {
-    const given = ["--output", "json", "bench", kind, "--max", "--seconds", "5", "--warmup", "1"];
+    const given = ["--output", "json", "cluster", "bench", kind, "--max", "--seconds", "5", "--warmup", "1"];
     const { stdout } = await promisify(execFile)(BINARY, given, { env });
     return Number(/"\w*per_s\w*": ?([\d.]+)/.exec(stdout)[1]);
   };

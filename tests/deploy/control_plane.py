@@ -94,7 +94,7 @@ class Region(Machine):
 
         hosts = ["--host", self.address, "kubernetes.default.svc"]
         for command in [["ca", "--out", "ca"], ["node", "--ca", "ca", "--out", "api", *hosts]]:
-            subprocess.run([BINARY, "tls", *command], cwd=self.folder, check=True, capture_output=True)
+            subprocess.run([BINARY, "cluster", "tls", *command], cwd=self.folder, check=True, capture_output=True)
         (self.folder / "users.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
         (self.folder / "kubeconfig").write_text(kubeconfig({"own": self}))
         self.run("etcd", "--data-dir=etcd", "--unsafe-no-fsync")

@@ -163,7 +163,7 @@ def test_arm_and_x86_64_form_a_cluster_and_open_each_others_data(tmp_path, engin
         members[0].run("cluster", "init")
         for member in members:
             member.run("set", f"specs/{member.region}", "in_review", "--attribute", "priority=2.5")
-        package = members[0].run("push", tmp_path / "site", "--producer", "ci", "--subject", "test").split()[-1]
+        package = members[0].run("packages", "push", tmp_path / "site", "--producer", "ci", "--subject", "test").split()[-1]
         until("all have the same data", lambda: len(digests(members)) == 1)
         lists = [member.ask("list") for member in members]
         assert len(lists[0]["items"]) == 3
@@ -177,5 +177,5 @@ def test_arm_and_x86_64_form_a_cluster_and_open_each_others_data(tmp_path, engin
 
     with running(members, [BINARY, arm, X86_64], engine):
         until("the ledger has a leader", lambda: members[1].ask("status")["ledger"]["leader"])
-        members[1].run("pull", package, tmp_path / "copy")
+        members[1].run("packages", "pull", package, tmp_path / "copy")
         assert (tmp_path / "copy/start").read_text() == (tmp_path / "site/start").read_text()

@@ -115,7 +115,7 @@ class Argo:
 
     def history(self, environment: str = "web/production") -> list[str]:
         """The commits, newest first."""
-        page = json.loads(self.node.run("--output", "json", "environment", environment, "--history"))
+        page = json.loads(self.node.run("--output", "json", "environments", "history", environment))
         return [deployment["commit"].split("acme/web@")[1] for deployment in page["items"]]
 
 

@@ -238,7 +238,7 @@ def test_the_pipeline_deploys_the_green_commit_while_the_first_node_is_down(proj
     assert (workspace / "deployed").read_text() == "green"
     assert (workspace / "site/start").stat().st_mode & 0o100, "it is still a program"
     assert (workspace / "site/.env.example").exists(), "a template is not private"
-    running = json.dumps(project.ask("environment", "production"))
+    running = json.dumps(project.ask("environments", "get", "production"))
     assert f"acme/web@{project.green}" in running
     assert "blake3:" in running
 
@@ -280,7 +280,7 @@ def test_the_action_reports_the_checkout_only_if_it_is_asked_to(job: Job) -> Non
     inputs = {"command": "deployed", "environment": "preview"}
     assert job.action(inputs | {"package": ""}).returncode == 2, "a misspelt output of another job is empty"
     succeeds(job.action(inputs | {"package": "HEAD"}))
-    assert job.project.green in json.dumps(job.project.ask("environment", "preview"))
+    assert job.project.green in json.dumps(job.project.ask("environments", "get", "preview"))
 
 
 def test_the_action_leaves_the_program_of_the_node_on_the_path(job):
@@ -302,7 +302,7 @@ def test_inputs_arrive_unchanged_and_are_never_run(job):
     inputs |= {"metadata": f"branch=main\nnote={odd}\n", "provenance": "run=7", "exclude": "a b\n\n*.log\n"}
     outputs = succeeds(job.action(inputs | {"gitignore": "true"})).outputs
 
-    package = job.project.ask("package", outputs["id"])
+    package = job.project.ask("packages", "get", outputs["id"])
     assert package["manifest_digest"] == outputs["digest"]
     assert (package["name"], package["producer"], package["retention_class"]) == ("odd", odd, "transient")
     assert package["subject"] == f"acme/web@{job.project.pushed}"
@@ -311,7 +311,7 @@ def test_inputs_arrive_unchanged_and_are_never_run(job):
     assert sorted(file.name for file in (job.workspace / "-copy").iterdir()) == [".gitignore", "kept"]
     link = "https://staging.example/?a=1&b=2"
     succeeds(job.action({"command": "deployed", "package": outputs["digest"], "environment": "staging", "link": link}))
-    assert link in json.dumps(job.project.ask("environment", "staging"))
+    assert link in json.dumps(job.project.ask("environments", "get", "staging"))
     assert not (job.workspace / "run").exists()
 
 
@@ -485,7 +485,7 @@ def test_after_a_wrong_digest_the_next_node_is_asked(job):
 def test_the_single_commands_of_the_page_fetch_find_and_pull(job):
     variables = {"NODE": job.project.node.url, "COMMIT": "4f1c2e9", "PATH": f"{job.workspace}:{job.variables['PATH']}"}
     succeeds(job.bash(snippet("The client"), **variables))
-    pushed = succeeds(job.bash("plimsoll push ci --producer ci --subject acme/web@4f1c2e9", **variables))
+    pushed = succeeds(job.bash("plimsoll packages push ci --producer ci --subject acme/web@4f1c2e9", **variables))
     digest = succeeds(job.bash(snippet("Find the newest build of a commit or branch"), **variables)).stdout.strip()
     assert digest == pushed.stdout.split()[1]
     succeeds(job.bash(snippet("Pull without plimsoll"), **variables, DIGEST=digest))

@@ -20,11 +20,11 @@ NODES = [name for name, service in SERVICES.items() if "ports" in service]
 # Up to 0.1.6, the volumes had certificates and no key.
 SETUP_WITH_CERTIFICATES = f"""
 umask 077
-plimsoll tls ca --out /setup/cluster/ca
+plimsoll cluster tls ca --out /setup/cluster/ca
 printf {TOKEN} > /setup/cluster/token
 for node in eu us ap; do
     cd /nodes/$node
-    plimsoll tls node --ca /setup/cluster/ca --out tls --host $node
+    plimsoll cluster tls node --ca /setup/cluster/ca --out tls --host $node
     cp /setup/cluster/token .
     echo 'tokens = [{{ tenant = "acme", secret = "{TOKEN}", scopes = ["read", "write", "admin"] }}]' > tokens.toml
     chown -R 10001:10001 .
@@ -35,7 +35,7 @@ done
 def services_with_certificates():
     services = copy.deepcopy(SERVICES)
     services["setup"]["command"] = [SETUP_WITH_CERTIFICATES]
-    services["ledger"]["command"] = ["until plimsoll ledger init; do sleep 1; done"]
+    services["ledger"]["command"] = ["until plimsoll cluster ledger init; do sleep 1; done"]
     for name in NODES:
         variables = services[name]["environment"]
         del variables["PLIMSOLL_CLUSTER_KEY_FILE"]
@@ -113,17 +113,17 @@ def test_three_regions_form_a_ledger_and_come_back_after_a_restart(tmp_path, fir
         def is_everywhere(script, text):
             return all(text in ask(node, script)[1] for node in NODES)
 
-        assert ask("us", f"echo '{TRANSITION}' | plimsoll post -")[0] == 0
-        assert ask("ap", "echo 'Before the restart.' | plimsoll directive put first -")[0] == 0
+        assert ask("us", f"echo '{TRANSITION}' | plimsoll artifacts post -")[0] == 0
+        assert ask("ap", "echo 'Before the restart.' | plimsoll directives put first -")[0] == 0
         until("all have the status", lambda: is_everywhere("plimsoll get spec-1", "in_review"))
         assert [machine.stop(node, signal.SIGTERM) for node in nodes] == [0, 0, 0]
 
         assert not is_healthy(image, "eu")
 
         up(image, SERVICES)
-        assert ask("us", "echo 'After the restart.' | plimsoll directive put second -")[0] == 0
-        until("all have the old directive", lambda: is_everywhere("plimsoll directive get first", "Before"))
-        until("all have the new directive", lambda: is_everywhere("plimsoll directive get second", "After"))
+        assert ask("us", "echo 'After the restart.' | plimsoll directives put second -")[0] == 0
+        until("all have the old directive", lambda: is_everywhere("plimsoll directives get first", "Before"))
+        until("all have the new directive", lambda: is_everywhere("plimsoll directives get second", "After"))
         assert succeeds(image, "ap", "plimsoll", "tokens", "create", "ci", "--tenant", "acme", "--scope", "read")
         if first is SERVICES:
             backup_token = (secrets / "backup-token").read_text()

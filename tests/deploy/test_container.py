@@ -87,9 +87,9 @@ def test_a_node_starts_with_a_read_only_root_and_keeps_its_data(tmp_path, user):
             return output
 
         assert image.start(volumes, {}, user, ["touch"], ["/tmp/file"]).wait() != 0
-        push = "mkdir /tmp/site; echo hello > /tmp/site/page; plimsoll push /tmp/site --producer ci --subject test"
-        digest = serve(f"echo '{TRANSITION}' | plimsoll post - > /dev/null; {push}").split()[-1]
-        output = serve(f"plimsoll get spec-1; plimsoll pull {digest} /tmp/copy; cat /tmp/copy/page")
+        push = "mkdir /tmp/site; echo hello > /tmp/site/page; plimsoll packages push /tmp/site --producer ci --subject test"
+        digest = serve(f"echo '{TRANSITION}' | plimsoll artifacts post - > /dev/null; {push}").split()[-1]
+        output = serve(f"plimsoll get spec-1; plimsoll packages pull {digest} /tmp/copy; cat /tmp/copy/page")
         assert "in_review" in output
         assert output.endswith("hello\n")
         image.outside('[ -z "$(find volumes/data -mindepth 1 -perm /077)" ]')

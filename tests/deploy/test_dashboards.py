@@ -39,12 +39,12 @@ class Cluster:
         self.numbers = itertools.count()
         hosts = [own_host() for _ in range(3)]
         self.start_prometheus([f"{host}:17171" for host in hosts], stack)
-        subprocess.check_output([BINARY, "tls", "ca", "--out", folder / "ca"])
+        subprocess.check_output([BINARY, "cluster", "tls", "ca", "--out", folder / "ca"])
         self.commits = make_repository(folder / "web")
         self.nodes = []
         for region, host in zip(["eu", "us", "ap"], hosts, strict=True):
             tls = folder / f"tls-{region}"
-            subprocess.check_output([BINARY, "tls", "node", "--ca", folder / "ca", "--out", tls, "--host", host])
+            subprocess.check_output([BINARY, "cluster", "tls", "node", "--ca", folder / "ca", "--out", tls, "--host", host])
             arguments = ["--region", region, "--tls", tls, "--peer-listen", f"{host}:17172"]
             arguments += ["--seed", ",".join(f"{seed}:17172" for seed in hosts)]
             arguments += ["--tenant-transitions-max", str(QUOTA), "--repository", folder / "web"]
@@ -110,7 +110,7 @@ class Cluster:
         for index, node in enumerate(self.nodes):
             self.post(node, f"of-{index}")
             request(node, "GET", "/projections/spec/cursor")
-            node.run("directive", "put", f"login-{next(self.numbers)}", "-", input="People log in with a passkey.")
+            node.run("directives", "put", f"login-{next(self.numbers)}", "-", input="People log in with a passkey.")
 
     def deploy(self):
         for commit in self.commits:

@@ -71,7 +71,7 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     assert len(set(re.findall(r":plimsoll_local_([0-9a-f]{64}):", machine.file(TOKEN_FILES[0]).read_text()))) == 3
 
     assert [line.split()[3] for line in machine.run("ss -Hltn").splitlines()] == ["127.0.0.1:7171"]
-    machine.run(f". /etc/plimsoll/acme.env; echo '{TRANSITION}' | plimsoll post -")
+    machine.run(f". /etc/plimsoll/acme.env; echo '{TRANSITION}' | plimsoll artifacts post -")
     machine.run("systemctl start plimsoll-backup")
     assert set(machine.run("find /var/backups/plimsoll -type f -printf '%u %m\n'").splitlines()) == {"plimsoll 600"}
 
@@ -85,8 +85,8 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     assert machine.run("ls /srv/other") != ""
 
     # The operator's token reaches the packages of the tenant, and a reload revokes the token of its clients.
-    machine.run(". /etc/plimsoll/acme.env; plimsoll push /etc/skel --producer ci --subject leak > /tmp/pushed")
-    machine.run(". /etc/plimsoll/admin.env; plimsoll package $(cut -d ' ' -f 1 /tmp/pushed) --delete")
+    machine.run(". /etc/plimsoll/acme.env; plimsoll packages push /etc/skel --producer ci --subject leak > /tmp/pushed")
+    machine.run(". /etc/plimsoll/admin.env; plimsoll packages delete $(cut -d ' ' -f 1 /tmp/pushed)")
     machine.run("sed -i 's/=acme:[^,]*,/=/' /etc/plimsoll/tokens.env")
     machine.run("systemctl reload plimsoll")
     until("the token is refused", lambda: machine.attempt(". /etc/plimsoll/acme.env; plimsoll get spec-1")[0] == 2)
@@ -117,7 +117,7 @@ def test_invalid_settings_fail_a_reload_and_a_restart(machine, packages):
 
 def test_an_upgrade_keeps_tokens_and_settings_and_a_purge_keeps_data(machine, packages):
     install(machine, packages[0])
-    machine.run(f". /etc/plimsoll/acme.env; echo '{TRANSITION}' | plimsoll post -")
+    machine.run(f". /etc/plimsoll/acme.env; echo '{TRANSITION}' | plimsoll artifacts post -")
     machine.run("echo 'cache_mib = 32' >> /etc/plimsoll/plimsoll.toml")
     settings, tokens = machine.run("cat /etc/plimsoll/*"), machine.run("cat /etc/plimsoll/tokens.env")
     jobs(machine)

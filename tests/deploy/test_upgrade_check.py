@@ -23,7 +23,7 @@ PROGRAMS = {"plimsoll": PLIMSOLL, "sleep": "echo $(($(cat clock) + $1)) >clock"}
 
 
 def answer(ordinal, state="ready", voters=IDS[:3], absent=(), disconnected=()):
-    """A command that prints what `plimsoll members` does. With the state `None`, the node has no ledger."""
+    """A command that prints what `plimsoll cluster members` does. With the state `None`, the node has no ledger."""
     ledger = {"state": state, "voters": voters} | ({"absent_voters": absent} if absent else {})
     members = [{"node_id": id, "connected": id not in disconnected} for id in IDS if id != IDS[ordinal]]
     cluster = {"node_id": IDS[ordinal], "state": "ready", **({"ledger": ledger} if state else {}), "members": members}

@@ -239,7 +239,7 @@ impl DistantNodes {
     /// If that does not come about.
     #[track_caller]
     pub fn form_ledger(&self) {
-        until("the ledger is formed", || cli::run(&self.url(1), &["ledger", "init"]).code == 0);
+        until("the ledger is formed", || cli::run(&self.url(1), &["cluster", "ledger", "init"]).code == 0);
         let reads = |number| self.client(number).get("/packages").is_ok_and(|answer| answer.status == 200);
         until("all read the ledger", || self.running().all(reads));
     }

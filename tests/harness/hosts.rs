@@ -378,7 +378,7 @@ impl Default for Authority {
 
 fn tls(arguments: &[&str]) {
     let mut command = std::process::Command::new(binary());
-    command.arg("tls").args(arguments);
+    command.args(["cluster", "tls"]).args(arguments);
     let run = cli::finish(command, "");
     assert_eq!(run.code, 0, "{run:?}");
 }

@@ -35,7 +35,7 @@ fn data_is_for_the_user_of_the_node_alone() {
     assert_eq!(running.post(&transition("a", "t", "open", &[])).status, 201);
     assert!(running.stop().success());
     let mut export = Command::new(binary());
-    export.args(["export", "--data-dir", text(&data), text(&exported)]);
+    export.args(["artifacts", "export", "--data-dir", text(&data), text(&exported)]);
     assert_eq!(finish(export, "").code, 0);
     for path in [data.clone(), exported.clone()].into_iter().chain(below(&data)).chain(below(&exported)) {
         let expected = if path.is_dir() { 0o700 } else { 0o600 };
@@ -74,7 +74,7 @@ fn a_reload_revokes_a_token_with_its_streams_and_can_close_the_metrics() {
     let status = |path: &str, secret: &str| {
         node.send("GET", path, &[("authorization", &format!("Bearer {secret}"))], b"").status
     };
-    let mut watch = Background::start(command(&node.url, &["--token", "leaked", "watch"]));
+    let mut watch = Background::start(command(&node.url, &["--token", "leaked", "artifacts", "watch"]));
     until("the client watches", || node.get("/metrics").text.contains("\nplimsoll_event_streams 1\n"));
 
     fs::write(&file, "acme:not a secret").unwrap();

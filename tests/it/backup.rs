@@ -62,7 +62,7 @@ fn push(node: &Node, folder: &Path, name: &str, files: &[(&str, &[u8])]) -> Stri
     fs::create_dir_all(&package).unwrap();
     files.iter().for_each(|(file, content)| fs::write(package.join(file), content).unwrap());
     let arguments =
-        ["push", text(&package), "--producer", "ci", "--subject", "acme/web", "--retention-class", "permanent-record"];
+        ["packages", "push", text(&package), "--producer", "ci", "--subject", "acme/web", "--retention-class", "permanent-record"];
     run(&node.url, &arguments).json()["id"].as_str().unwrap().to_owned()
 }
 
@@ -82,7 +82,7 @@ fn contents(node: &Node) -> Value {
     for package in answers[3]["items"].as_array().unwrap() {
         succeeds(&run(
             &node.url,
-            &["pull", package["id"].as_str().unwrap(), text(tempfile::tempdir().unwrap().path())],
+            &["packages", "pull", package["id"].as_str().unwrap(), text(tempfile::tempdir().unwrap().path())],
         ));
     }
     let theirs = node.send("GET", "/projections", &[("authorization", &format!("Bearer {OTHER_TOKEN}"))], &[]).json();
@@ -344,7 +344,7 @@ fn a_cluster_of_three_is_destroyed_and_restored_from_a_bucket_under_a_watching_c
     let before = contents(trunk.node());
     with_bucket(&urls[2], &["backup", "s3://artifacts/backups"]);
 
-    let mut watch = Background::start(command(&urls.join(","), &["watch"]));
+    let mut watch = Background::start(command(&urls.join(","), &["artifacts", "watch"]));
     let streams = |node: &Node| node.get("/metrics").text.contains("\nplimsoll_event_streams 1\n");
     until("the client watches", || trunk.running().any(streams));
     trunk.node().post(&transition("lost", "lost", "draft", &[]));
@@ -370,7 +370,7 @@ fn a_cluster_of_three_is_destroyed_and_restored_from_a_bucket_under_a_watching_c
     }
     drop(watch);
     until("its stream has ended", || !trunk.running().any(streams));
-    let mut watch = Background::start(command(&urls.join(","), &["watch"]));
+    let mut watch = Background::start(command(&urls.join(","), &["artifacts", "watch"]));
     until("the client watches again", || trunk.running().any(streams));
     until("a node takes a post", || trunk.node().post(&transition("after", "after", "draft", &[])).status < 300);
     while !watch.line().unwrap().contains("after") {}

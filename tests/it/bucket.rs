@@ -101,7 +101,7 @@ fn a_member_reads_the_files_of_a_dead_peer_from_the_bucket() {
     let first = start_member(&folder.path().join("first"), &bucket, (&here, &there));
     let second = start_member(&folder.path().join("second"), &bucket, (&there, &here));
     until("they have a ledger", || {
-        let formed = plimsoll_tests::cli::run(&first.url, &["ledger", "init"]);
+        let formed = plimsoll_tests::cli::run(&first.url, &["cluster", "ledger", "init"]);
         formed.code == 0 && second.get("/packages").status == 200
     });
     let added = upload(&first, &create(&first), "a", b"one");

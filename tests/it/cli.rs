@@ -13,7 +13,6 @@ mod operator_slips;
 mod order;
 mod prefixes;
 mod repeats;
-mod spellings;
 mod staleness;
 mod titles;
 mod tokens_and_regions;
@@ -44,7 +43,7 @@ fn node() -> (Node, tempfile::TempDir) {
 }
 
 fn post(node: &Node, transition: &Value) -> Value {
-    run_with(&node.url, &["post", "-"], &transition.to_string()).json()
+    run_with(&node.url, &["artifacts", "post", "-"], &transition.to_string()).json()
 }
 
 #[test]
@@ -55,10 +54,10 @@ fn get_cursor_and_history_return_the_posted_transitions() {
     assert!(last["committed_version"].as_str() > first["committed_version"].as_str());
     let whole = run(&node.url, &["get", "spec/1"]).json();
     assert_eq!((&whole["status"], &whole["produced_refs"][0]["number"]), (&json!("merged"), &json!(7)));
-    let cursor = run(&node.url, &["cursor", "spec/1"]).json();
+    let cursor = run(&node.url, &["artifacts", "cursor", "spec/1"]).json();
     assert_eq!(cursor["committed_version"], last["committed_version"]);
     let token = last["committed_version"].as_str().unwrap();
-    let unchanged = run(&node.url, &["cursor", "spec/1", "--if-none-match", token]).json();
+    let unchanged = run(&node.url, &["artifacts", "cursor", "spec/1", "--if-none-match", token]).json();
     assert_eq!(unchanged["unchanged"], true);
     let history = run(&node.url, &["history", "spec/1", "--all"]).lines();
     let ids: Vec<_> = history.iter().map(|entry| entry["transition_id"].as_str().unwrap()).collect();
@@ -71,7 +70,7 @@ fn get_cursor_and_history_return_the_posted_transitions() {
 fn clients_are_served_over_tls_by_a_certificate_that_is_renewed() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
-    let issue = |arguments: &[&str]| assert_eq!(run("", &[&["tls"], arguments].concat()).code, 0);
+    let issue = |arguments: &[&str]| assert_eq!(run("", &[&["cluster", "tls"], arguments].concat()).code, 0);
     issue(&["ca", "--out", text(&path("ca"))]);
     issue(&["node", "--ca", text(&path("ca")), "--out", text(&path("first")), "--host", "localhost"]);
     let (certificate, key) = (path("first/node.pem"), path("first/node.key"));
@@ -113,7 +112,7 @@ fn a_list_is_read_to_its_end() {
 #[test]
 fn a_cursor_waits_for_a_transition_that_is_posted_elsewhere() {
     let (node, _data) = node();
-    let wait = ["cursor", "spec", "--contains", "t-1", "--wait", "30"];
+    let wait = ["artifacts", "cursor", "spec", "--contains", "t-1", "--wait", "30"];
     let waiting = thread::spawn({
         let command = command(&node.url, &wait);
         move || finish(command, "")
@@ -122,14 +121,14 @@ fn a_cursor_waits_for_a_transition_that_is_posted_elsewhere() {
     thread::sleep(Duration::from_millis(200));
     let posted = post(&node, &transition("spec", "t-1", "s", &[]));
     assert_eq!(waiting.join().unwrap().json()["committed_version"], posted["committed_version"]);
-    let missing = run(&node.url, &["cursor", "spec", "--contains", "t-2", "--wait", "1"]);
+    let missing = run(&node.url, &["artifacts", "cursor", "spec", "--contains", "t-2", "--wait", "1"]);
     assert_eq!((missing.code, &missing.problem()["status"]), (3, &json!(504)));
 }
 
 #[test]
 fn a_watch_sees_what_a_post_changes() {
     let (node, _data) = node();
-    let mut watch = Background::start(command(&node.url, &["watch"]));
+    let mut watch = Background::start(command(&node.url, &["artifacts", "watch"]));
     let (sender, seen) = mpsc::channel();
     let reader = thread::spawn(move || {
         let line = watch.line().expect("a watch goes on");
@@ -147,12 +146,12 @@ fn a_watch_sees_what_a_post_changes() {
     assert_eq!(change["committed_version"].as_str().unwrap().len(), 69);
     let from = change["position"].as_str().unwrap();
     post(&node, &transition("another", "t-another", "s", &[]));
-    let mut resumed = Background::start(command(&node.url, &["watch", "--from", from]));
+    let mut resumed = Background::start(command(&node.url, &["artifacts", "watch", "--from", from]));
     let lines = std::iter::from_fn(|| resumed.line());
     assert!(lines.take(100).any(|line| line.contains("another")), "it goes on where the other stopped");
 
-    assert_eq!(run(&node.url, &["delete", "another"]).code, 0);
-    let mut as_text = Background::start(command(&node.url, &["watch", "--from", from, "--output", "text"]));
+    assert_eq!(run(&node.url, &["artifacts", "delete", "another"]).code, 0);
+    let mut as_text = Background::start(command(&node.url, &["artifacts", "watch", "--from", from, "--output", "text"]));
     let mut lines = std::iter::from_fn(|| as_text.line());
     let deletion = lines.find(|line| line.contains("another")).expect("it sees the deletion");
     assert_eq!(deletion.split_whitespace().last(), Some("retired"));
@@ -163,9 +162,9 @@ fn a_delete_under_a_token_retires_that_state_only() {
     let (node, _data) = node();
     let stale = post(&node, &transition("spec", "t-1", "s", &[]))["committed_version"].as_str().unwrap().to_owned();
     let token = post(&node, &transition("spec", "t-2", "s", &[]))["committed_version"].as_str().unwrap().to_owned();
-    let refused = run(&node.url, &["delete", "spec", "--if-match", &stale]);
+    let refused = run(&node.url, &["artifacts", "delete", "spec", "--if-match", &stale]);
     assert_eq!((refused.code, &refused.problem()["status"]), (4, &json!(412)));
-    assert_eq!(run(&node.url, &["delete", "spec", "--if-match", &token]).json()["retired"], true);
+    assert_eq!(run(&node.url, &["artifacts", "delete", "spec", "--if-match", &token]).json()["retired"], true);
     assert_eq!(run(&node.url, &["get", "spec"]).code, 5);
 }
 
@@ -173,10 +172,10 @@ fn a_delete_under_a_token_retires_that_state_only() {
 fn a_post_under_a_precondition_may_be_repeated() {
     let (node, _data) = node();
     let transition = transition("spec", "t-1", "s", &[]).to_string();
-    let posts = [0, 1].map(|_| run_with(&node.url, &["post", "-", "--if-not-projected"], &transition).json());
+    let posts = [0, 1].map(|_| run_with(&node.url, &["artifacts", "post", "-", "--if-not-projected"], &transition).json());
     assert_eq!(posts[0], posts[1]);
     let other = transition.replace("t-1", "t-2");
-    assert_eq!(run_with(&node.url, &["post", "-", "--if-not-projected"], &other).code, 4);
+    assert_eq!(run_with(&node.url, &["artifacts", "post", "-", "--if-not-projected"], &other).code, 4);
 }
 
 #[test]
@@ -194,17 +193,17 @@ fn each_failure_has_its_exit_code() {
     }
     let unknown = as_whom("nobody", &["list"]);
     assert_eq!((unknown.code, &unknown.problem()["status"]), (2, &json!(401)));
-    assert_eq!(as_whom(READ_TOKEN, &["delete", "spec"]).code, 2);
+    assert_eq!(as_whom(READ_TOKEN, &["artifacts", "delete", "spec"]).code, 2);
     assert_eq!(as_whom("two words", &["list"]).code, 2);
     let nobody = run(NOWHERE, &["list"]);
     assert_eq!((nobody.code, &nobody.problem()["type"]), (3, &json!("urn:plimsoll:client:unreachable")));
     let taken = transition("spec", "t-1", "another", &[]).to_string();
-    let conflict = run_with(&node.url, &["post", "-"], &taken);
+    let conflict = run_with(&node.url, &["artifacts", "post", "-"], &taken);
     let expected = json!("urn:plimsoll:problem:transition-conflict");
     assert_eq!((conflict.code, &conflict.problem()["type"]), (4, &expected));
     let missing = run(&node.url, &["get", "nobody"]);
     assert_eq!((missing.code, &missing.problem()["status"]), (5, &json!(404)));
-    assert_eq!(run_with(&node.url, &["post", "-"], "{").code, 5);
+    assert_eq!(run_with(&node.url, &["artifacts", "post", "-"], "{").code, 5);
 }
 
 #[test]
@@ -212,7 +211,7 @@ fn an_ack_above_the_cluster_size_fails_without_retries() {
     let (node, _data) = node();
     let transition = transition("spec", "t-1", "s", &[]).to_string();
     let began = Instant::now();
-    let short = run_with(&node.url, &["post", "-", "--ack", "2"], &transition);
+    let short = run_with(&node.url, &["artifacts", "post", "-", "--ack", "2"], &transition);
     assert_eq!((short.code, &short.problem()["status"]), (3, &json!(504)));
     assert!(began.elapsed() < Duration::from_secs(3), "it is told at once");
     assert_eq!(node.post(&serde_json::from_str(&transition).unwrap()).status, 200, "the transition stands");
@@ -247,9 +246,9 @@ fn a_current_data_directory_needs_no_migration() {
 
 #[test]
 fn bench_fails_without_a_server_and_bench_floor_prints_its_url() {
-    let nobody = run(NOWHERE, &["bench", "cursor", "--max"]);
+    let nobody = run(NOWHERE, &["cluster", "bench", "cursor", "--max"]);
     assert_eq!((nobody.code, &nobody.problem()["type"]), (3, &json!("urn:plimsoll:client:unreachable")));
-    let mut floor = Background::start(command(NOWHERE, &["bench", "floor", "--parse-only", "--listen", "127.0.0.1:0"]));
+    let mut floor = Background::start(command(NOWHERE, &["cluster", "bench", "floor", "--parse-only", "--listen", "127.0.0.1:0"]));
     let said: Value = serde_json::from_str(&floor.line().unwrap()).unwrap();
     let posted = Node::post_to(said["url"].as_str().unwrap(), &transition("spec", "t-1", "s", &[])).unwrap();
     assert_eq!(posted.status, 201);

@@ -57,7 +57,7 @@ fn damaged_bytes_are_repaired_from_a_peer_and_never_served() {
     let first = start_member(&folder.path().join("first"), (&here, &there));
     let second = start_member(&data, (&there, &here));
     until("they have a ledger", || {
-        cli::run(&first.url, &["ledger", "init"]).code == 0 && second.get("/packages").status == 200
+        cli::run(&first.url, &["cluster", "ledger", "init"]).code == 0 && second.get("/packages").status == 200
     });
     // Three pieces.
     let bytes: String = (0..80_000).map(|number| format!("{number:07}\n")).collect();
@@ -97,10 +97,10 @@ fn files_that_are_damaged_or_missing_everywhere_are_pushed_again() {
     fs::write(site.join("short"), "0123456789").unwrap();
     fs::write(site.join("long"), vec![7; 700 << 10]).unwrap();
     let node = node(folder.path());
-    let push = || cli::run(&node.url, &["push", text(&site), "--producer", "ci", "--subject", "commit-1"]).json();
+    let push = || cli::run(&node.url, &["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1"]).json();
     let pull = |package: &serde_json::Value, copy: &str| {
         let copy = folder.path().join(copy);
-        let pulled = cli::run(&node.url, &["pull", package["id"].as_str().unwrap(), text(&copy)]);
+        let pulled = cli::run(&node.url, &["packages", "pull", package["id"].as_str().unwrap(), text(&copy)]);
         pulled.code == 0 && fs::read(copy.join("long")).unwrap() == vec![7; 700 << 10]
     };
     let first = push();

@@ -17,7 +17,7 @@ fn a_deleted_package_takes_its_bytes_with_it_at_once() {
     fs::write(site.join(".env"), "TOKEN=secret").unwrap();
     fs::write(site.join("index.html"), "<h1>Hello</h1>").unwrap();
     let node = node(folder.path());
-    let push = ["push", text(&site), "--producer", "ci", "--subject", "commit-1", "--include-private", ".env"];
+    let push = ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1", "--include-private", ".env"];
     let pushed = cli::run(&node.url, &push).json();
     let (id, digest) = (pushed["id"].as_str().unwrap(), pushed["manifest_digest"].as_str().unwrap());
     let other = create(&node);
@@ -30,14 +30,14 @@ fn a_deleted_package_takes_its_bytes_with_it_at_once() {
     assert_eq!(node.send("PUT", &hold, &[JSON], reason.as_bytes()).status, 200);
     assert_eq!(node.send("DELETE", &path, &[], b"").problem(), "package-held");
     assert_eq!(node.send("DELETE", &hold, &[], b"").status, 200);
-    assert_eq!(cli::run(&node.url, &["package", digest, "--delete"]).json(), json!({"id": id, "deleted": true}));
+    assert_eq!(cli::run(&node.url, &["packages", "delete", digest]).json(), json!({"id": id, "deleted": true}));
     assert_eq!(node.send("DELETE", &path, &[], b"").status, 204, "twice is once");
 
     let blobs = folder.path().join("data/blobs");
     until("the secret is gone", || on_disk(&blobs, b"TOKEN=secret") == 0);
     assert_eq!(on_disk(&blobs, b"<h1>Hello</h1>"), 1, "another package has it");
     for name in [id, digest] {
-        let refused = cli::run(&node.url, &["pull", name, text(&folder.path().join("copy"))]);
+        let refused = cli::run(&node.url, &["packages", "pull", name, text(&folder.path().join("copy"))]);
         assert!(refused.code != 0 && refused.remarks.contains("was deleted"), "{refused:?}");
     }
     // Push the folder again without the secret.

@@ -244,7 +244,7 @@ fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     let config = with_validation(region, folder);
     let key = folder.join("cluster.key");
     let tls = folder.join(region).join("tls");
-    succeed(&["tls", "node", "--ca", text(&folder.join("ca")), "--out", text(&tls), "--host", &host.to_string()]);
+    succeed(&["cluster", "tls", "node", "--ca", text(&folder.join("ca")), "--out", text(&tls), "--host", &host.to_string()]);
     let peer = format!("{host}:{}", port(host));
     let seed = if seed.is_empty() { &peer } else { seed };
     let arguments = ["--config", text(&config), "--cluster-key-file", text(&key), "--tls", text(&tls)];
@@ -271,7 +271,7 @@ fn nodes_of_the_examples_are_ready_and_expose_what_the_alerts_ask_for() {
     let folder = tempfile::tempdir().unwrap();
     let key = folder.path().join("cluster.key");
     succeed(&["cluster", "key", "--out", text(&key)]);
-    succeed(&["tls", "ca", "--out", text(&folder.path().join("ca"))]);
+    succeed(&["cluster", "tls", "ca", "--out", text(&folder.path().join("ca"))]);
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let mut seed = String::new();
     let mut nodes = Vec::new();

@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 use crate::packages::{JSON, create, field, node, upload, upload_with};
 
 fn push(node: &Node, folder: &Path, more: &[&str]) -> Run {
-    let push = ["push", text(folder), "--producer", "ci", "--subject", "commit-1"];
+    let push = ["packages", "push", text(folder), "--producer", "ci", "--subject", "commit-1"];
     cli::run(&node.url, &[&push, more].concat())
 }
 
 /// The same for people, who get remarks.
 fn push_by_hand(node: &Node, folder: &Path) -> Run {
     let mut push = std::process::Command::new(binary());
-    push.args(["push", text(folder), "--producer", "ci", "--subject", "commit-1"]);
+    push.args(["packages", "push", text(folder), "--producer", "ci", "--subject", "commit-1"]);
     push.env("PLIMSOLL_URL", &node.url).env("PLIMSOLL_TOKEN", TOKEN);
     cli::finish(push, "")
 }
@@ -48,14 +48,14 @@ fn links_within_the_folder_are_pushed_and_pulled() {
     assert!(refused.code == 5 && refused.remarks.contains(": by-out, out, up."), "{refused:?}");
     let pushed = push(&node, &site, &["--exclude", "*out", "--exclude", "up"]).json();
     assert_eq!(pushed["file_count"], json!(5), "{pushed}");
-    let pull = || cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&copy)]).json();
+    let pull = || cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&copy)]).json();
     assert_eq!(pull()["fetched"], json!(5));
     for (link, target) in links {
         assert_eq!(fs::read_link(copy.join(link)).unwrap(), Path::new(target));
     }
     assert_eq!(fs::read_to_string(copy.join("current/docs/index.html")).unwrap(), "two");
     assert_eq!(pull()["fetched"], json!(0));
-    let verify = || cli::run(&node.url, &["manifest", pushed["id"].as_str().unwrap(), "--verify", text(&copy)]);
+    let verify = || cli::run(&node.url, &["packages", "manifest", pushed["id"].as_str().unwrap(), "--verify", text(&copy)]);
     assert_eq!(verify().code, 0);
     fs::remove_file(copy.join("current")).unwrap();
     symlink("v1", copy.join("current")).unwrap();
@@ -79,8 +79,8 @@ fn the_executable_bit_survives_push_and_pull() {
     let node = node(folder.path());
     let pushed = push(&node, &site, &[]).json();
     let digest = pushed["manifest_digest"].as_str().unwrap();
-    let pull = || cli::run(&node.url, &["pull", digest, text(&copy)]).json();
-    let verify = || cli::run(&node.url, &["manifest", digest, "--verify", text(&copy)]);
+    let pull = || cli::run(&node.url, &["packages", "pull", digest, text(&copy)]).json();
+    let verify = || cli::run(&node.url, &["packages", "manifest", digest, "--verify", text(&copy)]);
     pull();
     assert!(mode(&copy.join("run.sh")) & 0o100 != 0 && mode(&copy.join("data")) & 0o111 == 0);
     assert_eq!(verify().code, 0);
@@ -115,7 +115,7 @@ fn a_link_that_leads_out_is_not_pulled() {
         fs::create_dir(&copy).unwrap();
         // One that is there already may be on the way.
         symlink("/etc", copy.join("mine")).unwrap();
-        let refused = cli::run(&node.url, &["pull", &package, text(&copy), "--keep-extra"]);
+        let refused = cli::run(&node.url, &["packages", "pull", &package, text(&copy), "--keep-extra"]);
         assert!(refused.code == 5 && refused.remarks.contains("out of the folder"), "{refused:?}");
         assert!(fs::symlink_metadata(copy.join("link")).is_err());
     }
@@ -136,10 +136,10 @@ fn a_name_has_one_file_whatever_form_of_unicode_it_has() {
     assert_eq!(pushed["file_count"], json!(2), "{pushed}");
     let before = names(&site);
     fs::write(site.join("U\u{308}bersicht.html"), "changed").unwrap();
-    let pulled = cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&site), "--keep-extra"]).json();
+    let pulled = cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&site), "--keep-extra"]).json();
     assert_eq!((&pulled["replaced"], names(&site)), (&json!(1), before));
     assert_eq!(fs::read_to_string(site.join("U\u{308}bersicht.html")).unwrap(), "one");
-    let pulled = cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&site), "--delete-extra"]).json();
+    let pulled = cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&site), "--delete-extra"]).json();
     assert_eq!((&pulled["deleted"], &pulled["fetched"]), (&json!(1), &json!(0)));
     fs::write(site.join("Übersicht.html"), "twin").unwrap();
     let refused = push(&node, &site, &[]);
@@ -165,7 +165,7 @@ fn push_warns_of_names_invalid_on_windows_and_refuses_non_utf8_names() {
     assert_eq!(push(&node, &site, &["--exclude", "caf*"]).json()["file_count"], json!(50));
     let other = folder.path().join(latin_1);
     fs::create_dir(&other).unwrap();
-    let mut push = cli::command(&node.url, &["push", "--producer", "ci", "--subject", "s", "--allow-empty"]);
+    let mut push = cli::command(&node.url, &["packages", "push", "--producer", "ci", "--subject", "s", "--allow-empty"]);
     push.arg(&other);
     let refused = cli::finish(push, "");
     assert!(refused.code == 2 && refused.remarks.contains("--name"), "{refused:?}");
@@ -236,7 +236,7 @@ fn a_pull_refuses_keeps_or_deletes_the_files_that_are_not_in_the_package() {
     write_files(&site, &["index.html", "docs/new.html"]);
     let pushed = push(&node, &site, &[]).json();
     let pull =
-        |more: &[&str]| cli::run(&node.url, &[&["pull", pushed["id"].as_str().unwrap(), text(&copy)], more].concat());
+        |more: &[&str]| cli::run(&node.url, &[&["packages", "pull", pushed["id"].as_str().unwrap(), text(&copy)], more].concat());
     write_files(&outside, &["kept"]);
     write_files(&copy, &["docs/old.html", "old/deep/a", ".git/HEAD"]);
     symlink(&outside, copy.join("link")).unwrap();

@@ -200,7 +200,7 @@ fn make_folder(folder: &Path) {
 
 fn push(url: &str, folder: &Path) -> Value {
     let who = ["--producer", "ci", "--subject", "commit-1", "--exclude", "*.log"];
-    cli::run(url, &[&["push", text(folder)], &who[..]].concat()).json()
+    cli::run(url, &[&["packages", "push", text(folder)], &who[..]].concat()).json()
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_folder_is_pushed_and_pulled_and_only_changed_files_are_fetched_again() {
     let pushed = push(&node.url, &site);
     assert_eq!((&pushed["file_count"], &pushed["name"]), (&json!(5), &json!("site")), "{pushed}");
     let digest = pushed["manifest_digest"].as_str().unwrap();
-    let pulled = cli::run(&node.url, &["pull", digest, text(&copy)]).json();
+    let pulled = cli::run(&node.url, &["packages", "pull", digest, text(&copy)]).json();
     assert_eq!((&pulled["files"], &pulled["fetched"]), (&json!(5), &json!(5)));
     assert_eq!(fs::read(copy.join("docs/é/a b.txt")).unwrap(), b"text");
     assert_eq!(fs::read(copy.join("large")).unwrap(), vec![7; 3 << 20]);
@@ -223,17 +223,17 @@ fn a_folder_is_pushed_and_pulled_and_only_changed_files_are_fetched_again() {
     assert_ne!(again["id"], pushed["id"]);
     // A file that was changed is fetched anew, and nothing else.
     fs::write(copy.join("README.md"), "changed").unwrap();
-    let verify = ["manifest", digest, "--verify", text(&copy)];
+    let verify = ["packages", "manifest", digest, "--verify", text(&copy)];
     let differs = cli::run(&node.url, &verify);
     assert_eq!((differs.code, differs.lines()[0]["relative_path"].clone()), (4, json!("README.md")), "{differs:?}");
-    assert_eq!(cli::run(&node.url, &["pull", digest, text(&copy)]).json()["fetched"], json!(1));
+    assert_eq!(cli::run(&node.url, &["packages", "pull", digest, text(&copy)]).json()["fetched"], json!(1));
     assert_eq!(cli::run(&node.url, &verify).code, 0);
     // A link in the folder is not followed.
     let trap = folder.path().join("trap");
     fs::create_dir(&trap).unwrap();
     std::os::unix::fs::symlink(folder.path(), trap.join("docs")).unwrap();
-    assert_eq!(cli::run(&node.url, &["pull", digest, text(&trap), "--keep-extra"]).code, 2);
-    assert!(cli::run(&node.url, &["pull", "", text(&trap)]).remarks.contains("no package is named"));
+    assert_eq!(cli::run(&node.url, &["packages", "pull", digest, text(&trap), "--keep-extra"]).code, 2);
+    assert!(cli::run(&node.url, &["packages", "pull", "", text(&trap)]).remarks.contains("no package is named"));
     assert!(!folder.path().join("copy.txt").exists());
     assert!(node.stop().success());
 }
@@ -248,7 +248,7 @@ fn a_push_goes_on_where_it_stopped() {
     let limited = Start::on(&folder.path().join("data")).arguments(&["--tenant-files-max-mib", "1"]).start().unwrap();
     until("it has a ledger", || limited.get("/packages").status == 200);
     let push = |node: &Node, folder: &Path| {
-        cli::run(&node.url, &["push", text(folder), "--producer", "ci", "--subject", "commit-1"])
+        cli::run(&node.url, &["packages", "push", text(folder), "--producer", "ci", "--subject", "commit-1"])
     };
     let refused = push(&limited, &site);
     assert!(refused.code == 5 && refused.remarks.contains("quota"), "{refused:?}");
@@ -338,7 +338,7 @@ fn push_refuses_an_invalid_folder() {
     make_folder(&site);
     let node = node(folder.path());
     let push = |more: &[&str]| {
-        let push = ["push", text(&site), "--producer", "ci", "--subject", "commit-1"];
+        let push = ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1"];
         cli::run(&node.url, &[&push, more].concat())
     };
     fs::write(site.join("Readme.MD"), "other").unwrap();
@@ -365,7 +365,7 @@ fn a_folder_is_pushed_again_after_its_package_has_expired() {
     let brief = ["--retention-classes", "brief:1s"];
     let node = Start::on(&folder.path().join("data")).arguments(&brief).start().unwrap();
     until("it has a ledger", || node.get("/packages").status == 200);
-    let push = ["push", text(&site), "--producer", "ci", "--subject", "commit-1", "--retention-class", "brief"];
+    let push = ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1", "--retention-class", "brief"];
     let first = cli::run(&node.url, &push).json();
     until("it expires", || node.get("/packages").json()["items"] == json!([]));
     let second = cli::run(&node.url, &push).json();

@@ -69,14 +69,14 @@ fn small_files_travel_in_batches_and_survive_the_node_that_took_them() {
     let files: Vec<(String, Vec<u8>)> = sizes.map(|size| (format!("{size}.bin"), noise(7, size))).collect();
     files.iter().for_each(|(name, bytes)| fs::write(site.join(name), bytes).unwrap());
     let [leader, follower, _] = nodes.leader_first();
-    let package = cli::run(&nodes.url(follower), &["push", text(&site), "--producer", "ci", "--subject", "s"]).json();
+    let package = cli::run(&nodes.url(follower), &["packages", "push", text(&site), "--producer", "ci", "--subject", "s"]).json();
     let metrics = nodes.client(follower).get("/metrics").unwrap().text;
     nodes.kill(follower);
     let batches = metrics
         .lines()
         .find(|line| line.starts_with("plimsoll_http_requests_total") && line.contains(r#"/small",status="2xx""#));
     assert!(batches.is_some_and(|line| line.ends_with(" 2")), "{batches:?}");
-    let pull = cli::run(&nodes.url(leader), &["pull", package["id"].as_str().unwrap(), text(&pulled)]);
+    let pull = cli::run(&nodes.url(leader), &["packages", "pull", package["id"].as_str().unwrap(), text(&pulled)]);
     assert_eq!(pull.code, 0, "{pull:?}");
     assert!(files.iter().all(|(name, bytes)| fs::read(pulled.join(name)).unwrap() == *bytes));
 }

@@ -122,7 +122,7 @@ fn a_push_goes_on_within_a_large_file() {
         let parts = parts.filter(|event| event["event_type"] == "v1.upload.continued");
         parts.map(|event| event["payload"]["size"].as_u64().unwrap()).collect()
     };
-    let arguments = ["push", text(&images), "--producer", "ci", "--subject", "commit-1"];
+    let arguments = ["packages", "push", text(&images), "--producer", "ci", "--subject", "commit-1"];
     for wanted in 1..=2 {
         let mut push = cli::Background::start(cli::command(&node.url, &arguments));
         until("some of the file has come", || parts().len() >= wanted);
@@ -132,7 +132,7 @@ fn a_push_goes_on_within_a_large_file() {
     let pushed = cli::run(&node.url, &arguments).json();
     assert_eq!(parts().iter().sum::<u64>(), bytes.len() as u64);
     let copy = folder.path().join("copy");
-    assert_eq!(cli::run(&node.url, &["pull", pushed["id"].as_str().unwrap(), text(&copy)]).code, 0);
+    assert_eq!(cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&copy)]).code, 0);
     assert!(fs::read(copy.join("disk.img")).unwrap() == bytes);
     assert!(node.stop().success());
 }

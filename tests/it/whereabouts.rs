@@ -35,7 +35,7 @@ fn a_change_is_followed_from_its_directive_to_production_and_each_name_finds_it(
     }
     team.put("/directives/login-flow", &json!({"title": "Log in", "goal": "No password."}));
     assert_eq!(team.find("login-flow")["waiting_for"]["kind"], "pull_request");
-    team.succeeds(&["directive", "put", "login-flow", "--pr-url", SEVEN]);
+    team.succeeds(&["directives", "put", "login-flow", "--pr-url", SEVEN]);
     team.track("spec-login", 7, SEVEN);
     assert_eq!(team.find(SEVEN)["waiting_for"]["message"], "its merge: the pull request is open");
 
@@ -120,7 +120,7 @@ fn merge_commits_rebases_reverts_and_backports_are_found() {
 
     let (gitlab, rebased) = ("https://gitlab.example/acme/web/-/merge_requests/8", team.push("Log out"));
     assert_eq!(team.run(&["where", gitlab]).problem()["status"], 404);
-    team.succeeds(&["directive", "report", gitlab, "merged", "--merge-commit", &rebased]);
+    team.succeeds(&["directives", "report", gitlab, "merged", "--merge-commit", &rebased]);
     for name in [gitlab, "acme/web!8", &rebased] {
         let answer = team.find(name);
         assert_eq!((&answer["pr_url"], &answer["steps"][0]["commit"]), (&json!(gitlab), &json!(rebased)), "{name}");
@@ -175,9 +175,9 @@ fn the_same_number_at_another_forge_or_in_another_repository_is_another_change()
     assert_eq!(team.run(&["where", "acme/web!7"]).problem()["status"], 404, "that is an issue");
     let gitlab = "https://gitlab.example/acme/web/-/merge_requests/7";
     team.track("spec-login", 7, SEVEN);
-    team.succeeds(&["directive", "report", gitlab, "open"]);
+    team.succeeds(&["directives", "report", gitlab, "open"]);
     assert_eq!(steps(&team.find(gitlab)), ["merged open -"]);
-    team.succeeds(&["directive", "report", SEVEN, "merged", "--merge-commit", &merge]);
+    team.succeeds(&["directives", "report", SEVEN, "merged", "--merge-commit", &merge]);
     assert_eq!(team.find("acme/web#7")["matches"].as_array().unwrap().len(), 2);
     assert_eq!(team.run(&["where", &format!("acme/api@{merge}")]).problem()["status"], 404);
 }

@@ -155,6 +155,6 @@ fn filters(table: &mut Table) -> Result<(), String> {
 fn filled(data: &Path, attributes: Attributes) -> Result<Node, String> {
     let node = Start::on(data).start()?;
     let lines = Vec::from_iter((0..SCANNED_ARTIFACTS).map(|number| attributes.transition(number, number)));
-    let run = cli::run_with(&node.url, &["import", "-"], &lines.join("\n"));
+    let run = cli::run_with(&node.url, &["artifacts", "import", "-"], &lines.join("\n"));
     if run.code == 0 { Ok(node) } else { Err(run.remarks) }
 }

@@ -34,7 +34,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     };
     fill(&package, 1, GIB as usize, 0);
     command("sync", &["--file-system", text(&package)])?;
-    seconds(&["push", text(&package), "--name", "large", "--producer", "ci", "--subject", "size"])?;
+    seconds(&["packages", "push", text(&package), "--name", "large", "--producer", "ci", "--subject", "size"])?;
     let backup = ["backup", text(&backups), "--token", BACKUP_TOKEN];
     table.row("the first backup, s", seconds(&backup)?);
     table.row("its size, GiB", digits(disk_bytes(&backups)? / f64::from(GIB)));

@@ -11,11 +11,11 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let node = Start::on(&folder.path().join("node")).start()?;
     let address = format!("127.0.0.1:{}", free_ports(1)[0]);
-    let serve = ["bench", "floor", "--listen", &address, "--data-dir", text(folder.path())];
+    let serve = ["cluster", "bench", "floor", "--listen", &address, "--data-dir", text(folder.path())];
     let mut floor = Background::start(cli::command(&node.url, &serve));
     floor.line().ok_or("the floor has not started")?;
 
-    let compare = format!("bench compare --floor http://{address} --rounds 3 --seconds 3 --warmup 0.5");
+    let compare = format!("cluster bench compare --floor http://{address} --rounds 3 --seconds 3 --warmup 0.5");
     let run = cli::run(&node.url, &Vec::from_iter(compare.split(' ')));
     if run.answers.is_empty() {
         return Err(run.remarks);

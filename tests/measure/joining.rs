@@ -48,7 +48,7 @@ fn lose(cluster: &Cluster) -> Result<(), String> {
     let node = cluster.status(3)["node_id"].as_str().expect("a node has an id").to_owned();
     cluster.kill(3);
     fs::remove_dir_all(cluster.data(3)).map_err(|error| error.to_string())?;
-    let forget = || cluster.network.as_client(|| cli::run(&cluster.url(1), &["forget", &node]));
+    let forget = || cluster.network.as_client(|| cli::run(&cluster.url(1), &["cluster", "forget", &node]));
     until("the others know that it is down, and forget it", || forget().code == 0);
     Ok(())
 }

@@ -115,7 +115,7 @@ pub(crate) fn events(table: &mut Table) -> Result<(), String> {
     sleep(Duration::from_secs(10));
 
     let begun = Instant::now();
-    let run = cli::run(&nodes.get(1).url, &["--timeout", "600", "ledger", "verify"]);
+    let run = cli::run(&nodes.get(1).url, &["--timeout", "600", "cluster", "ledger", "verify"]);
     assert_eq!(run.code, 0, "{run:?}");
     table.cost("they are verified", begun.elapsed().as_secs_f64(), "s");
 

@@ -31,7 +31,7 @@ impl Found {
 
 /// Fills a node with the artifacts that `plimsoll cluster bench` uses.
 pub(crate) fn prepare(node: &Node, artifacts: u32, transitions_each: u32) {
-    let bench = format!("bench post --prepare-only --artifacts {artifacts} --transitions {transitions_each}");
+    let bench = format!("cluster bench post --prepare-only --artifacts {artifacts} --transitions {transitions_each}");
     let prepared = cli::run(&node.url, &Vec::from_iter(bench.split(' ')));
     assert_eq!(prepared.code, 0, "{prepared:?}");
 }
@@ -49,7 +49,7 @@ pub(crate) fn cursors(cluster: &Cluster, number: u8, rate: u32, time: Duration) 
 fn bench(cluster: &Cluster, number: u8, operation: &str, rate: Option<u32>, time: Duration) -> Found {
     let rate = rate.map_or_else(|| vec!["--max".to_owned()], |rate| vec!["--rate".to_owned(), rate.to_string()]);
     let seconds = time.as_secs_f64().to_string();
-    let mut arguments = vec!["bench", operation, "--seconds", &seconds, "--warmup", "0", "--artifacts", "20000"];
+    let mut arguments = vec!["cluster", "bench", operation, "--seconds", &seconds, "--warmup", "0", "--artifacts", "20000"];
     arguments.extend(rate.iter().map(String::as_str));
     let run = cluster.network.as_client(|| cli::run(&cluster.url(number), &arguments));
     Found::in_report(&run.json(), operation)
@@ -67,7 +67,7 @@ pub(crate) fn import(cluster: &Cluster, number: u8, name: &str, count: u32) -> D
         .expect("a text takes all");
     }
     let begun = Instant::now();
-    let run = cluster.network.as_client(|| cli::run_with(&cluster.url(number), &["import", "-"], &lines));
+    let run = cluster.network.as_client(|| cli::run_with(&cluster.url(number), &["artifacts", "import", "-"], &lines));
     assert_eq!(run.code, 0, "{}", run.remarks);
     begun.elapsed()
 }

@@ -72,7 +72,7 @@ fn alone(folder: &Path) -> Node {
 /// Pushes a folder. Returns the seconds that it took, and the package.
 fn push(url: &str, folder: &Path) -> (f64, Value) {
     let begun = Instant::now();
-    let pushed = cli::run(url, &["push", text(folder), "--producer", "measure", "--subject", text(folder)]);
+    let pushed = cli::run(url, &["packages", "push", text(folder), "--producer", "measure", "--subject", text(folder)]);
     (begun.elapsed().as_secs_f64(), pushed.json())
 }
 

@@ -196,7 +196,7 @@ fn posts_beside_feeds(table: &mut Table, data: &Path) -> Result<(), String> {
     let node = Start::on(data).start()?;
     prepare(&node, 1_000, 1);
     // One heartbeat interval.
-    let bench = Vec::from_iter("bench post --max --seconds 4 --warmup 0.2 --artifacts 1000".split(' '));
+    let bench = Vec::from_iter("cluster bench post --max --seconds 4 --warmup 0.2 --artifacts 1000".split(' '));
     let rate = || Found::in_report(&cli::run(&node.url, &bench).json(), "post").per_second;
     let rate_beside = |prefix, count| {
         let readers = Readers::of_feed(&node, prefix, count);

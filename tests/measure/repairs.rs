@@ -69,7 +69,7 @@ fn post(node: &Node, number: u32) -> String {
 
 fn import(node: &Node, numbers: Range<u32>) -> f64 {
     let lines = Vec::from_iter(numbers.map(transition)).join("\n");
-    timed(node, &["import", "-"], &lines).0
+    timed(node, &["artifacts", "import", "-"], &lines).0
 }
 
 /// Runs a command. Returns its seconds, and its output.

@@ -93,7 +93,7 @@ fn prepared_node(folder: &Path, engine: &str) -> Result<Node, String> {
 fn posts(node: &Node, connections: u32) -> Found {
     let seconds = TIME.as_secs();
     let bench =
-        format!("bench post --max --connections {connections} --seconds {seconds} --warmup 0 --artifacts {ARTIFACTS}");
+        format!("cluster bench post --max --connections {connections} --seconds {seconds} --warmup 0 --artifacts {ARTIFACTS}");
     Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "post")
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let node = Start::on(&folder.path().join("node")).arguments(&["--config", text(&config)]).start()?;
     prepare(&node, 1_000, 1);
     let rate = |token: &str| {
-        let bench = format!("--token {token} bench cursor --max --seconds 1 --warmup 0.2 --artifacts 1000");
+        let bench = format!("--token {token} cluster bench cursor --max --seconds 1 --warmup 0.2 --artifacts 1000");
         Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "cursor").per_second
     };
     let rounds: Vec<_> = (0..ROUNDS).map(|_| (rate(TOKEN), rate(&jwt))).collect();

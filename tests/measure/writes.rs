@@ -98,7 +98,7 @@ fn bench(program: &Path, operation: &str, options: &str) -> Result<Load, String>
     let writer_time = || process::processor_of_thread(node.process_id(), "plimsoll-writer");
     let node_time = || process::processor(node.process_id());
     let (writer_before, node_before) = (writer_time(), node_time());
-    let command = format!("bench {operation} {options} --max --seconds 2 --warmup 0 --artifacts {ARTIFACTS}");
+    let command = format!("cluster bench {operation} {options} --max --seconds 2 --warmup 0 --artifacts {ARTIFACTS}");
     let found = Found::in_report(&cli::run(&node.url, &Vec::from_iter(command.split(' '))).json(), operation);
     let for_each_write = |now: Duration, before| 1e6 * now.saturating_sub(before).as_secs_f64() / found.items;
     Ok(Load {

@@ -228,13 +228,13 @@ mod tests {
     #[test]
     fn invalid_arguments_are_refused_with_exit_code_2() {
         for line in [
-            &["plimsoll", "cursor", "a", "--wait", "61"][..],
+            &["plimsoll", "artifacts", "cursor", "a", "--wait", "61"][..],
             &["plimsoll", "list", "--timeout", "0"],
             &["plimsoll", "list", "--limit", "0"],
-            &["plimsoll", "post", "f", "--if-match", "t", "--if-not-projected"],
-            &["plimsoll", "tls"],
-            &["plimsoll", "tls", "ca", "--out", "d", "--days", "0"],
-            &["plimsoll", "tls", "node", "--ca", "d", "--out", "d"],
+            &["plimsoll", "artifacts", "post", "f", "--if-match", "t", "--if-not-projected"],
+            &["plimsoll", "cluster", "tls"],
+            &["plimsoll", "cluster", "tls", "ca", "--out", "d", "--days", "0"],
+            &["plimsoll", "cluster", "tls", "node", "--ca", "d", "--out", "d"],
             &["plimsoll", "launch"],
         ] {
             assert_eq!(parse(line).unwrap_err().exit_code(), 2, "{line:?}");

@@ -118,7 +118,7 @@ Examples:
     },
 }
 
-/// What `directive put` takes.
+/// What `directives put` takes.
 #[derive(Debug, Args)]
 pub(crate) struct PutArguments {
     /// The directive.

@@ -33,12 +33,12 @@ spec:
             - |
               {{- if include "plimsoll.sets" (list . "only") }}
               # These nodes have no ledger. The bootstrap lasts until pod 0 is ready.
-              until plimsoll --output json members | grep -q '"state":"ready"'; do
+              until plimsoll --output json cluster members | grep -q '"state":"ready"'; do
                   sleep 2
               done
               {{- else }}
               while true; do
-                  plimsoll ledger init
+                  plimsoll cluster ledger init
                   case $? in
                       0 | 4) exit 0 ;;  # formed, now or earlier
                       2) exit 2 ;;      # a wrong API token

@@ -57,7 +57,7 @@ spec:
                       seen= states= silent= absent= removed= down=${STOPPED_PODS:+ $STOPPED_PODS}
                       for host in {{ join " " $pods }}; do
                           pod=${host%%.*}
-                          cluster=$(timeout 15 plimsoll --url "https://$host:7171" --output json members) || case $? in
+                          cluster=$(timeout 15 plimsoll --url "https://$host:7171" --output json cluster members) || case $? in
                               2) refuse "The check cannot ask $pod with its admin token and its CA" ;;
                               *) silent="$silent $pod" ;;
                           esac
@@ -94,7 +94,6 @@ spec:
                           { trouble="The voter $voter is not connected"; return; }
                       case $removed in *$voter*) refuse "The voter $voter has not left, and the lower number of replicas removes its pod" ;; esac
                   done
-                  # Nodes of 0.1.5 do not report these.
                   set -- $absent
                   [ $# = 0 ] || trouble="The voter $1 takes no part in the ledger"
               }

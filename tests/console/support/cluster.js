@@ -129,7 +129,7 @@ class Node {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
       writeFileSync(join(folder, path), content);
     }
-    const given = ["--output", "json", "push", folder, "--name", name, "--subject", subject, ...options];
+    const given = ["--output", "json", "packages", "push", folder, "--name", name, "--subject", subject, ...options];
     if (!options.includes("--producer")) given.push("--producer", "ci/build");
     const env = { PLIMSOLL_URL: this.url, PLIMSOLL_TOKEN: ADMIN };
     const pushed = JSON.parse(execFileSync(BINARY, given, { env, stdio: "pipe" }));

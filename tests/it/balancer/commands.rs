@@ -44,14 +44,14 @@ fn nodes_serving(balancer: &Balancer, beginning: &str) -> BTreeSet<String> {
 fn commands_about_one_node_refuse_a_load_balancer() {
     let Some((nodes, balancer)) = balanced("commands about one node behind a load balancer", &[]) else { return };
     nodes.form_ledger();
-    for command in [&["leave"][..], &["ledger", "recover"], &["ledger", "verify"]] {
+    for command in [&["cluster", "leave"][..], &["cluster", "ledger", "recover"], &["cluster", "ledger", "verify"]] {
         refuses_the_balancer(&run(&balancer.url, command));
     }
     assert_eq!(nodes_serving(&balancer, "POST"), BTreeSet::new());
-    assert_eq!(run(&balancer.url, &["members"]).json()["members"].as_array().unwrap().len(), 2);
+    assert_eq!(run(&balancer.url, &["cluster", "members"]).json()["members"].as_array().unwrap().len(), 2);
 
     let of_one_node = Balancer::start(&[nodes.url(2)]).unwrap();
-    assert_eq!(run(&of_one_node.url, &["ledger", "verify"]).json()["is_sound"], true);
+    assert_eq!(run(&of_one_node.url, &["cluster", "ledger", "verify"]).json()["is_sound"], true);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn a_backup_through_a_load_balancer_is_that_of_one_node() {
         let id = format!("at-{number}");
         assert_eq!(nodes.client(number).post(&transition(&id, &id, "open")).unwrap().status, 201);
     }
-    succeeds(run_with(&nodes.url(1), &["directive", "put", "plan", "-"], "text"));
+    succeeds(run_with(&nodes.url(1), &["directives", "put", "plan", "-"], "text"));
     nodes.converged();
     let backups = nodes.folder().join("backups");
     assert_eq!(run_as_backup(&balancer.url, &["backup", text(&backups)]).json()["facts"], 3);
@@ -81,15 +81,15 @@ fn a_package_is_pushed_and_pulled_although_a_node_is_cut_off() {
         for name in names {
             fs::write(source.join(name), name.repeat(100_000)).unwrap();
         }
-        run(&balancer.url, &["push", text(&source), "--producer", "ci", "--subject", "build"])
+        run(&balancer.url, &["packages", "push", text(&source), "--producer", "ci", "--subject", "build"])
     };
     succeeds(push(["a", "b", "c"]));
     let leader = nodes.status(1)["ledger"]["leader"].clone();
     nodes.cut_off(nodes.numbers().find(|number| nodes.status(*number)["node_id"] != leader).unwrap());
     let package = push(["d", "e", "f"]).json();
     let id = package["id"].as_str().unwrap();
-    assert_eq!(run(&balancer.url, &["pull", id, text(&target)]).json()["fetched"], 6);
-    assert_eq!(run(&balancer.url, &["manifest", id, "--verify", text(&target)]).json()["equal"], true);
+    assert_eq!(run(&balancer.url, &["packages", "pull", id, text(&target)]).json()["fetched"], 6);
+    assert_eq!(run(&balancer.url, &["packages", "manifest", id, "--verify", text(&target)]).json()["equal"], true);
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn an_import_keeps_its_order_at_one_node_and_resumes_at_any() {
             writeln!(lines, "{}", transition(&artifact, &format!("t-{number}"), &format!("s{number}"))).unwrap();
         }
         fs::write(&file, lines).unwrap();
-        run(&balancer.url, &["import", text(&file), "--resume", text(&progress)]).json()["accepted"].clone()
+        run(&balancer.url, &["artifacts", "import", text(&file), "--resume", text(&progress)]).json()["accepted"].clone()
     };
     assert_eq!(import(12_000), 12_000);
     until("nginx has logged the last batch", || balancer.requests().last().unwrap().contains("/batch 200"));
@@ -122,12 +122,12 @@ fn a_command_does_not_mix_the_answers_of_nodes_that_differ() {
     }
     // The first request of a command has the first turn.
     let from_the_third = || Balancer::start(&[3, 1, 2].map(|number| nodes.url(number))).unwrap();
-    assert_eq!(run(&from_the_third().url, &["explain", "spec"]).json()["explanation"]["status"], "third");
+    assert_eq!(run(&from_the_third().url, &["artifacts", "explain", "spec"]).json()["explanation"]["status"], "third");
     assert_eq!(succeeds(run(&from_the_third().url, &["history", "spec", "--limit", "1", "--all"])).lines().len(), 3);
 
-    let version = run(&nodes.url(3), &["cursor", "spec"]).json()["committed_version"].clone();
-    succeeds(run(&from_the_third().url, &["delete", "spec", "--if-match", version.as_str().unwrap()]));
-    assert_eq!(run(&from_the_third().url, &["undelete", "spec"]).json()["outcome"], "restored");
+    let version = run(&nodes.url(3), &["artifacts", "cursor", "spec"]).json()["committed_version"].clone();
+    succeeds(run(&from_the_third().url, &["artifacts", "delete", "spec", "--if-match", version.as_str().unwrap()]));
+    assert_eq!(run(&from_the_third().url, &["artifacts", "undelete", "spec"]).json()["outcome"], "restored");
 
     nodes.heal();
     nodes.converged();

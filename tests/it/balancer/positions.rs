@@ -83,7 +83,7 @@ fn the_mirror_keeps_what_a_node_has_not_received_until_it_is_lost_and_refuses_an
     post(&nodes, 1, "ahead", None);
     post(&nodes, 1, "changed", None);
     let file = nodes.folder().join("mirror.db");
-    let once = |url: String| run(&url, &["mirror", "--once", "--sqlite", text(&file)]);
+    let once = |url: String| run(&url, &["artifacts", "mirror", "--once", "--sqlite", text(&file)]);
     // The nodes may be stale by now, which changes only the exit code.
     let changed = |number| serde_json::from_str::<Value>(&once(nodes.url(number)).answers).unwrap()["changed"].clone();
     assert_eq!([1, 2].map(changed), [2, 0]);

@@ -65,7 +65,7 @@ fn mirrored(file: &Path) -> Versions {
 
 /// Collects the lines of `watch`.
 fn watch(url: &str, from: &str) -> (Background, Arc<Mutex<Vec<Value>>>) {
-    let (mut watch, lines) = (Background::start(command(url, &["watch", "--from", from])), Arc::default());
+    let (mut watch, lines) = (Background::start(command(url, &["artifacts", "watch", "--from", from])), Arc::default());
     let (output, collected): (_, Arc<Mutex<Vec<Value>>>) = (watch.take_lines(), Arc::clone(&lines));
     thread::spawn(move || output.for_each(|line| collected.lock().unwrap().push(serde_json::from_str(&line).unwrap())));
     (watch, lines)
@@ -150,7 +150,7 @@ fn readers_end_equal_to_the_list_after_kills_partitions_and_a_rolling_restart_wi
     let from = super::positions::closed_position(&nodes, 1);
     nodes.numbers().for_each(|number| drop(super::positions::closed_position(&nodes, number)));
     let file = nodes.folder().join("mirror.db");
-    let mut mirror = Background::start(command(&balancer.url, &["mirror", "--sqlite", text(&file)]));
+    let mut mirror = Background::start(command(&balancer.url, &["artifacts", "mirror", "--sqlite", text(&file)]));
     assert_eq!(serde_json::from_str::<Value>(&mirror.line().unwrap()).unwrap(), json!({"changed": RESTING}));
     let (mut watch, lines) = watch(&balancer.url, &from);
     let (has_begun, read, written) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()), AtomicU64::new(0));

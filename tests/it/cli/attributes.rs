@@ -33,7 +33,7 @@ fn set_changes_only_the_named_attributes_and_each_reader_shows_them() {
         assert_eq!(after["posted"], posted);
     }
     assert!(shown(&node, "get spec").ends_with("attribute   labels=[b, a]\nattribute   note=\\u{1b}[2J\\n\n"));
-    assert!(shown(&node, "explain spec").contains("attribute owner removed\n          from set-"));
+    assert!(shown(&node, "artifacts explain spec").contains("attribute owner removed\n          from set-"));
     assert_eq!(set(&node, "spec --remove-attribute owner --ack 1")["posted"], 1);
     assert_eq!(
         changes(&node, &["spec"]),
@@ -93,7 +93,7 @@ fn the_feed_carries_an_artifact_that_is_far_beyond_its_limits() {
         post(&node, &transition);
         attributes.extend(added);
     }
-    let mut watch = Background::start(command(&node.url, &["watch"]));
+    let mut watch = Background::start(command(&node.url, &["artifacts", "watch"]));
     let reader = thread::spawn(move || watch.line());
     let mut turn = 0;
     until("the watch has seen a change", || {

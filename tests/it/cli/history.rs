@@ -61,7 +61,7 @@ fn an_undelete_is_marked() {
     let (node, _data) = node();
     set(&node, &["Final", "--title", "Log in", "--at", "2023-01-01"]);
     for command in ["delete", "undelete"] {
-        assert_eq!(run(&node.url, &[command, "spec"]).code, 0);
+        assert_eq!(run(&node.url, &["artifacts", command, "spec"]).code, 0);
     }
     assert_eq!(changes(&node, &["spec"]), ["now Final since 2023-01-01T00:00:00Z (restored)"]);
 }

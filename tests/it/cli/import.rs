@@ -42,12 +42,12 @@ fn export_and_import_preserve_projections() {
         [whole("spec/1"), whole("spec/2")]
     };
     let (was, exported) = (seen(&before), data.path().join("exported"));
-    let export = || run("", &["export", "--data-dir", text(data.path()), text(&exported)]);
+    let export = || run("", &["artifacts", "export", "--data-dir", text(data.path()), text(&exported)]);
     assert_eq!(export().code, 2, "the node still runs");
     assert!(before.stop().success());
     assert_eq!(export().json()["transitions"], 4);
     let (after, _data) = node();
-    assert_eq!(run(&after.url, &["import", text(&exported.join("acme.ndjson"))]).json()["accepted"], 4);
+    assert_eq!(run(&after.url, &["artifacts", "import", text(&exported.join("acme.ndjson"))]).json()["accepted"], 4);
     assert_eq!(seen(&after), was);
 }
 
@@ -80,7 +80,7 @@ impl Files {
 
     fn command(&self, url: &str) -> Command {
         let (input, state, refused) = (self.input(), self.state(), self.refused());
-        command(url, &["import", text(&input), "--resume", text(&state), "--refused", text(&refused)])
+        command(url, &["artifacts", "import", text(&input), "--resume", text(&state), "--refused", text(&refused)])
     }
 
     fn import(&self, node: &Node) -> Run {
@@ -126,9 +126,9 @@ fn the_real_trace_is_imported_and_importing_it_again_changes_nothing() {
         let sum = run.json();
         ["accepted", "repeated", "refused"].map(|name| sum[name].as_u64().unwrap())
     };
-    assert_eq!(counts(&run(&node.url, &["import", text(&trace)])), [848, 0, 0]);
+    assert_eq!(counts(&run(&node.url, &["artifacts", "import", text(&trace)])), [848, 0, 0]);
     let before = run(&node.url, &["list", "--all"]).answers;
-    assert_eq!(counts(&run(&node.url, &["import", text(&trace)])), [0, 848, 0]);
+    assert_eq!(counts(&run(&node.url, &["artifacts", "import", text(&trace)])), [0, 848, 0]);
     assert_eq!(run(&node.url, &["list", "--all"]).answers, before);
 }
 

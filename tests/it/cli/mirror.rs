@@ -43,7 +43,7 @@ fn status(database: &Connection, artifact: &str) -> Option<String> {
 /// A mirror that follows, once its file is current.
 fn follow(urls: &str, file: &Path) -> Background {
     let mut command = Command::new(binary());
-    command.args(["--url", urls, "--token", TOKEN, "mirror", "--sqlite", text(file)]);
+    command.args(["--url", urls, "--token", TOKEN, "artifacts", "mirror", "--sqlite", text(file)]);
     Background::start(command)
 }
 
@@ -56,7 +56,7 @@ fn position(node: &Node) -> String {
 }
 
 fn retire(node: &Node, artifact: &str) {
-    assert_eq!(run(&node.url, &["delete", artifact]).code, 0);
+    assert_eq!(run(&node.url, &["artifacts", "delete", artifact]).code, 0);
 }
 
 #[test]
@@ -70,9 +70,9 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
     let database = Connection::open(&file).unwrap();
     // As a tool copies rows that is never told which ones are gone.
     let copy = Connection::open(data.path().join("copy.db")).unwrap();
-    copy.execute_batch(&run(&node.url, &["mirror", "--migration"]).answers).unwrap();
+    copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--migration"]).answers).unwrap();
     let copied = || {
-        copy.execute_batch(&run(&node.url, &["mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
+        copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
         rows(&copy) == rows(&database)
     };
     assert!(copied());
@@ -109,9 +109,9 @@ fn a_row_has_the_time_of_the_transition_that_gives_the_status() {
     let (node, data) = node();
     let file = data.path().join("mirror.db");
     let database = Connection::open(&file).unwrap();
-    database.execute_batch(&run(&node.url, &["mirror", "--migration"]).answers).unwrap();
+    database.execute_batch(&run(&node.url, &["artifacts", "mirror", "--migration"]).answers).unwrap();
     let times = || {
-        assert_eq!(run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 2);
+        assert_eq!(run(&node.url, &["artifacts", "mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 2);
         ["a", "b"].map(|artifact| occurred_at(&database, artifact))
     };
     post(&node, &at("2026-01-01T01:00:00+01:00", transition("a", "t-1", "draft", &[])));
@@ -139,7 +139,7 @@ fn a_file_of_an_earlier_release_gets_the_times_of_the_rows_that_it_has() {
     database.execute_batch(earlier).unwrap();
     assert!(follow(&node.url, &file).line().is_some());
     assert_eq!(occurred_at(&database, "a").as_deref(), Some(JANUARY));
-    assert_eq!(run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 0);
+    assert_eq!(run(&node.url, &["artifacts", "mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 0);
 }
 
 #[test]
@@ -169,7 +169,7 @@ fn a_mirror_stays_with_the_node_that_knows_its_position_and_refuses_an_unrelated
     post(&first, &transition("both", "t-2", "draft", &[]));
     post(&second, &transition("both", "t-3", "merged", &[]));
     for changed in [2, 0] {
-        let told = run(&first.url, &["mirror", "--once", "--sqlite", text(&file)]).json();
+        let told = run(&first.url, &["artifacts", "mirror", "--once", "--sqlite", text(&file)]).json();
         assert_eq!(told["changed"], changed);
     }
     assert!(follow(&first.url, &file).line().is_some());
@@ -299,7 +299,7 @@ fn a_mirror_ends_once_its_file_is_gone() {
         post(&node, &transition("a", "t-2", "2", &[]));
         until("it has ended", || mirror.has_ended());
         assert_eq!(mirror.wait().code(), Some(2), "{mode}");
-        assert_eq!(run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 1);
+        assert_eq!(run(&node.url, &["artifacts", "mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 1);
     }
 }
 
@@ -308,7 +308,7 @@ fn a_file_that_is_no_database_is_left_alone() {
     let (node, data) = node();
     let file = data.path().join("notes.txt");
     fs::write(&file, "This is no database, but a text that somebody needs.").unwrap();
-    let refused = run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]);
+    let refused = run(&node.url, &["artifacts", "mirror", "--once", "--sqlite", text(&file)]);
     assert_eq!(
         (refused.code, refused.problem()["detail"].as_str().is_some_and(|why| why.contains("notes.txt"))),
         (2, true)

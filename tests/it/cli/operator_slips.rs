@@ -24,7 +24,7 @@ impl TlsNode {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
-        let issue = |arguments: &[&str]| assert_eq!(run("", &[&["tls"], arguments].concat()).code, 0);
+        let issue = |arguments: &[&str]| assert_eq!(run("", &[&["cluster", "tls"], arguments].concat()).code, 0);
         issue(&["ca", "--out", text(&path("ca"))]);
         issue(&["ca", "--out", text(&path("other"))]);
         issue(&["node", "--ca", text(&path("ca")), "--out", text(&path("tls")), "--host", "localhost"]);
@@ -88,7 +88,7 @@ fn plain_http_is_sent_to_a_tls_port_only_once() {
 fn bench_measures_over_https_and_checks_the_certificate() {
     let secure = TlsNode::start();
     let arguments =
-        Vec::from_iter("bench cursor --max --connections 2 --artifacts 500 --seconds 1 --warmup 0".split(' '));
+        Vec::from_iter("cluster bench cursor --max --connections 2 --artifacts 500 --seconds 1 --warmup 0".split(' '));
     let measured = secure.run_trusting("ca", &secure.url(), &arguments);
     assert_eq!(measured.code, 0, "{}", measured.remarks);
     let refused = secure.run_trusting("other", &secure.url(), &arguments);

@@ -60,7 +60,7 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
         callback("spec", "t-3", &[resolved("k", 7)]),
     ]
     .map(|line| {
-        let posted = in_words(&node, &["post", "-"], &line.to_string());
+        let posted = in_words(&node, &["artifacts", "post", "-"], &line.to_string());
         assert!(posted.answers.starts_with("accepted "), "{posted:?}");
         posted.remarks.contains("superseded")
     });
@@ -75,7 +75,7 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
     assert_eq!(lines[1..], earlier);
     let got = in_words(&node, &["get", "spec"], "").answers;
     assert!(got.contains(&format!("t-2\nauthor      ci\nsince       {FEBRUARY}\n")), "{got}");
-    let explained = in_words(&node, &["explain", "spec"], "").answers;
+    let explained = in_words(&node, &["artifacts", "explain", "spec"], "").answers;
     assert!(
         explained.contains(&format!("t-2 at {FEBRUARY} (posted at ")) && explained.contains(") by ci"),
         "{explained}"
@@ -86,7 +86,7 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
 fn a_time_that_is_too_far_ahead_is_rejected_and_a_near_one_can_be_tried_again() {
     let (node, _data) = node();
     let far =
-        run_with(&node.url, &["post", "-"], &at(&ahead(&node, 3_600), transition("a", "t", "s", &[])).to_string());
+        run_with(&node.url, &["artifacts", "post", "-"], &at(&ahead(&node, 3_600), transition("a", "t", "s", &[])).to_string());
     assert_eq!((far.code, &far.problem()["field"]), (5, &json!("occurred_at")));
     post(&node, &at(&ahead(&node, 3), transition("a", "t", "s", &[])));
 }
@@ -108,7 +108,7 @@ fn an_import_carries_times_and_callbacks_in_each_form_of_file() {
         ("objects", lines("objects").map(|line| format!("{line:#}\n")).concat()),
         ("array", format!("{:#}", json!(lines("array")))),
     ] {
-        assert_eq!(run_with(&node.url, &["import", "-"], &file).json()["accepted"], 4, "{artifact}");
+        assert_eq!(run_with(&node.url, &["artifacts", "import", "-"], &file).json()["accepted"], 4, "{artifact}");
         let expected = json!({"status": "approved", "produced_refs": [resolved("a", 7), resolved("b", 8)]});
         assert_eq!(content(&node, artifact), expected, "{artifact}");
     }
@@ -123,7 +123,7 @@ fn an_import_waits_for_a_time_just_ahead_and_holds_a_callback_back_behind_a_reje
         at(&ahead(&node, 3_600), transition("far", "f-1", "in_review", &[pending("k")])),
         callback("far", "f-2", &[resolved("k", 7)]),
     ];
-    let imported = run_with(&node.url, &["import", "-"], &lines.map(|line| format!("{line}\n")).concat());
+    let imported = run_with(&node.url, &["artifacts", "import", "-"], &lines.map(|line| format!("{line}\n")).concat());
     let sum = &imported.lines()[0];
     assert_eq!(json!([imported.code, sum["accepted"], sum["refused"], sum["held_back"]]), json!([5, 2, 2, 1]));
     assert_eq!(content(&node, "near")["produced_refs"], json!([resolved("k", 7)]));
@@ -155,7 +155,7 @@ fn an_export_and_an_import_keep_statuses_refs_and_callbacks() {
         transition("back", "b-1", "draft", &[pending("a")]),
     ]);
     for artifact in ["gone", "back"] {
-        assert_eq!(run(&before.url, &["delete", artifact]).code, 0);
+        assert_eq!(run(&before.url, &["artifacts", "delete", artifact]).code, 0);
     }
     accept(&[
         at(JANUARY, transition("gone", "g-2", "hidden", &[])),
@@ -176,10 +176,10 @@ fn an_export_and_an_import_keep_statuses_refs_and_callbacks() {
     let statuses: Vec<&Value> = was.iter().map(|artifact| &artifact[2]["status"]).collect();
     assert_eq!(statuses, ["reopened", "merged", "approved", "in_review", "approved"]);
     assert!(before.stop().success());
-    assert_eq!(run("", &["export", "--data-dir", text(data.path()), text(&exported)]).code, 0);
+    assert_eq!(run("", &["artifacts", "export", "--data-dir", text(data.path()), text(&exported)]).code, 0);
     let (after, _data) = node();
     for _ in 0..2 {
-        assert_eq!(run(&after.url, &["import", text(&exported.join("acme.ndjson"))]).json()["refused"], 0);
+        assert_eq!(run(&after.url, &["artifacts", "import", text(&exported.join("acme.ndjson"))]).json()["refused"], 0);
         assert_eq!(seen(&after), was);
     }
     assert_eq!(run(&after.url, &["get", "timed"]).json()["occurred_at"], MARCH);

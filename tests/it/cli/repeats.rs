@@ -61,7 +61,7 @@ fn a_repeat_while_a_member_is_down_keeps_the_age_and_has_no_line_in_the_history(
 fn a_pull_request_can_be_linked_to_a_status_whose_age_begins_before_a_retirement() {
     let (node, _data) = node();
     assert_eq!(run(&node.url, &["set", "spec", "draft"]).code, 0);
-    assert_eq!(run(&node.url, &["delete", "spec"]).code, 0);
+    assert_eq!(run(&node.url, &["artifacts", "delete", "spec"]).code, 0);
     let transition = json!({
         "artifact_id": "spec", "transition_id": "t", "status": "draft", "since": "2025-01-01T00:00:00Z", "produced_refs": [],
     });

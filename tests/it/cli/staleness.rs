@@ -24,8 +24,8 @@ impl Follower {
     /// Starts `watch` and `mirror`.
     fn both(url: &str, token: &str, folder: &Path) -> [Self; 2] {
         let file = folder.join("following.db");
-        [vec!["watch"], vec!["mirror", "--sqlite", text(&file)]].map(|arguments| {
-            let log = folder.join(arguments[0]);
+        [vec!["artifacts", "watch"], vec!["artifacts", "mirror", "--sqlite", text(&file)]].map(|arguments| {
+            let log = folder.join(arguments[1]);
             let mut command = command(url, &arguments);
             let output = File::create(&log).unwrap();
             command.env("PLIMSOLL_TOKEN", token).stdout(output.try_clone().unwrap()).stderr(output);
@@ -74,9 +74,9 @@ fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
         (vec!["get", "spec"], 0),
         (vec!["history", "spec"], 0),
         (vec!["get", "unknown"], 5),
-        (vec!["mirror", "--once", "--sqlite", text(&file)], 3),
-        (vec!["undelete", "spec"], 3),
-        (vec!["undelete", "--since", "1h"], 3),
+        (vec!["artifacts", "mirror", "--once", "--sqlite", text(&file)], 3),
+        (vec!["artifacts", "undelete", "spec"], 3),
+        (vec!["artifacts", "undelete", "--since", "1h"], 3),
         (vec!["set", "spec", "draft"], 0),
     ] {
         let result = dev.run(ap, &arguments);

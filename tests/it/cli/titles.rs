@@ -123,7 +123,7 @@ fn title_and_link_survive_an_undelete_an_export_a_backup_and_the_mirror() {
     let [mirror, backup, restored, exported] =
         ["mirror.db", "backup", "restored", "exported"].map(|name| folder.path().join(name));
     let mirrored = || {
-        assert_eq!(run(&node.url, &["mirror", "--once", "--sqlite", text(&mirror)]).code, 0);
+        assert_eq!(run(&node.url, &["artifacts", "mirror", "--once", "--sqlite", text(&mirror)]).code, 0);
         let row = "SELECT json_array(status, title, url) FROM artifact_projections";
         let row: String = Connection::open(&mirror).unwrap().query_row(row, [], |row| row.get(0)).unwrap();
         serde_json::from_str::<Value>(&row).unwrap()
@@ -132,11 +132,11 @@ fn title_and_link_survive_an_undelete_an_export_a_backup_and_the_mirror() {
     set(&node, &["spec", "--title", "New"]);
     let expected = json!(["Draft", "New", LINK]);
     assert_eq!(mirrored(), expected);
-    let explanation = &run(&node.url, &["explain", "spec"]).json()["explanation"];
+    let explanation = &run(&node.url, &["artifacts", "explain", "spec"]).json()["explanation"];
     assert!(explanation["url_by"] == explanation["status_by"] && explanation["title_by"] != explanation["status_by"]);
-    assert_eq!(run(&node.url, &["delete", "spec"]).code, 0);
+    assert_eq!(run(&node.url, &["artifacts", "delete", "spec"]).code, 0);
     assert_eq!(mirrored(), json!([null, null, null]));
-    assert_eq!(run(&node.url, &["undelete", "spec"]).code, 0);
+    assert_eq!(run(&node.url, &["artifacts", "undelete", "spec"]).code, 0);
     assert_eq!(shown(&node), expected);
 
     set(&node, &["spec", "--title", "Newest"]);
@@ -145,8 +145,8 @@ fn title_and_link_survive_an_undelete_an_export_a_backup_and_the_mirror() {
     assert_eq!(run("", &["restore", text(&backup), "--data-dir", text(&restored)]).code, 0);
     assert_eq!(shown(&plimsoll_tests::node::Start::on(&restored).start().unwrap()), expected);
     assert!(node.stop().success());
-    assert_eq!(run("", &["export", "--data-dir", text(data.path()), text(&exported)]).code, 0);
+    assert_eq!(run("", &["artifacts", "export", "--data-dir", text(data.path()), text(&exported)]).code, 0);
     let (other, _data) = super::node();
-    assert_eq!(run(&other.url, &["import", text(&exported.join("acme.ndjson"))]).json()["refused"], 0);
+    assert_eq!(run(&other.url, &["artifacts", "import", text(&exported.join("acme.ndjson"))]).json()["refused"], 0);
     assert_eq!(shown(&other), expected);
 }

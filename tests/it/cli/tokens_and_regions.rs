@@ -53,7 +53,7 @@ fn a_watch_goes_on_with_the_next_token_when_the_node_ends_its_stream() {
     let accept = |secret: &str| fs::write(&tokens, format!("acme:{TOKEN},acme:{secret}:projections:read")).unwrap();
     accept("first");
     let node = Start::on(&folder.path().join("data")).arguments(&["--tokens-file", text(&tokens)]).start().unwrap();
-    let mut watch = Background::start(with_token_file(&node, &rotate(folder.path(), "first"), &["watch"]));
+    let mut watch = Background::start(with_token_file(&node, &rotate(folder.path(), "first"), &["artifacts", "watch"]));
     until("the client watches", || node.get("/metrics").text.contains("\nplimsoll_event_streams 1\n"));
     post(&node, &transition("before", "t-1", "s", &[]));
     assert!(watch.line().is_some_and(|line| line.contains("before")));
@@ -73,9 +73,9 @@ fn a_mirror_does_not_mix_tenants_when_its_token_file_changes() {
     let file = folder.path().join("mirror.db");
     post(&node, &transition("of-acme", "t-1", "s", &[]));
     let of_other = transition("of-other", "t-1", "s", &[]).to_string();
-    assert_eq!(run_with(&node.url, &["post", "-", "--token", OTHER_TOKEN], &of_other).code, 0);
+    assert_eq!(run_with(&node.url, &["artifacts", "post", "-", "--token", OTHER_TOKEN], &of_other).code, 0);
     let token_file = rotate(folder.path(), TOKEN);
-    let mut mirror = Background::start(with_token_file(&node, &token_file, &["mirror", "--sqlite", text(&file)]));
+    let mut mirror = Background::start(with_token_file(&node, &token_file, &["artifacts", "mirror", "--sqlite", text(&file)]));
     assert!(mirror.line().is_some());
     let database = Connection::open(&file).unwrap();
     let query = "SELECT group_concat(artifact_id) FROM artifact_projections WHERE status IS NOT NULL";
@@ -90,13 +90,13 @@ fn a_mirror_does_not_mix_tenants_when_its_token_file_changes() {
 fn each_write_says_that_a_single_node_has_too_few_regions() {
     let (node, _data) = node();
     let input = transition("spec", "t-1", "s", &[]).to_string();
-    for line in [["post", "-"], ["import", "-"], ["delete", "spec"]] {
+    for line in [["artifacts", "post", "-"], ["artifacts", "import", "-"], ["artifacts", "delete", "spec"]] {
         let short = run_with(&node.url, &[&line[..], &["--ack", "regions=2"]].concat(), &input);
         assert_eq!((short.code, &short.problem()["status"]), (3, &json!(504)), "{short:?}");
         assert!(short.remarks.contains("1 of the 2 requested regions"), "{short:?}");
     }
     assert_eq!(run(&node.url, &["get", "spec"]).code, 5, "the retirement stands");
-    let invalid = run(&node.url, &["delete", "spec", "--ack", "regions=0"]);
+    let invalid = run(&node.url, &["artifacts", "delete", "spec", "--ack", "regions=0"]);
     assert_eq!(invalid.code, 2);
     assert!(invalid.remarks.contains("such as regions=2"), "{invalid:?}");
 }
@@ -107,7 +107,7 @@ fn a_post_and_a_retirement_are_acknowledged_by_two_regions() {
     let url = &dev.urls[0];
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, transition("in-two-regions", "t-in-two-regions", "s", &[]).to_string()).unwrap();
-    for line in [["post", text(file.path())], ["delete", "in-two-regions"]] {
+    for line in [["artifacts", "post", text(file.path())], ["artifacts", "delete", "in-two-regions"]] {
         let line = [&line[..], &["--ack", "regions=2"]].concat();
         assert_eq!(dev.run(url, &line).code, 0, "{line:?}");
     }

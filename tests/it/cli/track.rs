@@ -226,7 +226,7 @@ fn force_corrects_only_its_own_winners() {
     project.commit(&[("own.md", "final")]);
     project.track_all(&["*.md"]);
     assert_eq!(project.node.post(&transition("other", "by-hand", "blocked", &[])).status, 201);
-    assert_eq!(run(&project.node.url, &["delete", "retired"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "retired"]).code, 0);
     project.git(&["reset", "--hard", "HEAD~1"]);
     assert_eq!(remarks(&project.track(&["*.md"]), "different", "status"), ["blocked", "final", "null"]);
     assert_eq!(remarks(&project.track(&["*.md", "--force", "--dry-run"]), "new", "artifact_id"), ["own"]);
@@ -267,7 +267,7 @@ fn a_shallow_clone_updates_only_what_is_unknown_or_its_own() {
     let mut by_hand = transition("other", "by-hand", "blocked", &[]);
     by_hand["occurred_at"] = json!("2020-01-01T00:00:30Z");
     assert_eq!(project.node.post(&by_hand).status, 201);
-    assert_eq!(run(&project.node.url, &["delete", "retired"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "retired"]).code, 0);
     project.commit(&[("changed.md", "review")]);
     let old = project.clone_with("--depth=1");
     project.commit(&[("changed.md", "final"), ("unknown.md", "draft")]);

@@ -19,15 +19,15 @@ use super::order::{at, callback, content, in_words, named_node};
 use super::{node, post};
 
 fn retire(node: &Node, artifact: &str) {
-    assert_eq!(run(&node.url, &["delete", artifact]).code, 0);
+    assert_eq!(run(&node.url, &["artifacts", "delete", artifact]).code, 0);
 }
 
 fn retired_at(node: &Node, artifact: &str) -> String {
-    run(&node.url, &["explain", artifact]).json()["retirement"]["retired_at"].as_str().unwrap().to_owned()
+    run(&node.url, &["artifacts", "explain", artifact]).json()["retirement"]["retired_at"].as_str().unwrap().to_owned()
 }
 
 fn undelete(url: &str, arguments: &[&str]) -> Run {
-    run(url, &[&["undelete"], arguments].concat())
+    run(url, &[&["artifacts", "undelete"], arguments].concat())
 }
 
 /// The exit code, and each artifact with its outcome.
@@ -119,9 +119,9 @@ fn an_artifact_comes_back_with_its_last_status_and_its_refs_and_only_once() {
         retire(&node, "spec");
         assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec restored".to_owned()));
         assert_eq!(content(&node, "spec"), was);
-        let version = run(&node.url, &["cursor", "spec"]).json();
+        let version = run(&node.url, &["artifacts", "cursor", "spec"]).json();
         assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec not_retired".to_owned()));
-        assert_eq!(run(&node.url, &["cursor", "spec"]).json(), version);
+        assert_eq!(run(&node.url, &["artifacts", "cursor", "spec"]).json(), version);
     }
 }
 
@@ -239,7 +239,7 @@ fn since_and_author_choose_among_the_artifacts_that_are_still_retired() {
     for artifact in ["earlier", "a", "b", "back", "by-ops"] {
         post(&node, &transition(artifact, artifact, "approved", &[]));
         let token = if artifact == "by-ops" { "secret-of-ops" } else { TOKEN };
-        assert_eq!(run(&node.url, &["--token", token, "delete", artifact]).code, 0);
+        assert_eq!(run(&node.url, &["--token", token, "artifacts", "delete", artifact]).code, 0);
     }
     post(&node, &transition("back", "again", "draft", &[]));
     let since = retired_at(&node, "a");
@@ -277,8 +277,8 @@ fn a_purged_artifact_is_still_explained_and_cannot_be_restored() {
     post(&node, &transition("spec", "t-1", "approved", &[]));
     retire(&node, "spec");
     post(&node, &at("2026-01-01T00:00:00Z", transition("spec", "late", "draft", &[])));
-    until("it is purged", || run(&node.url, &["explain", "spec"]).json()["last"].is_null());
-    assert!(in_words(&node, &["explain", "spec"], "").answers.contains("its transitions are purged"));
+    until("it is purged", || run(&node.url, &["artifacts", "explain", "spec"]).json()["last"].is_null());
+    assert!(in_words(&node, &["artifacts", "explain", "spec"], "").answers.contains("its transitions are purged"));
     assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (5, "spec purged".to_owned()));
 }
 
@@ -286,9 +286,9 @@ fn a_purged_artifact_is_still_explained_and_cannot_be_restored() {
 fn explain_get_and_history_say_who_retired_an_artifact() {
     let (node, _data) = named_node();
     post(&node, &transition("my spec", "t-1", "approved", &[pending("k")]));
-    assert_eq!(run(&node.url, &["--token", "secret-of-ops", "delete", "my spec"]).code, 0);
+    assert_eq!(run(&node.url, &["--token", "secret-of-ops", "artifacts", "delete", "my spec"]).code, 0);
     let retired = format!("at {:.19}Z by ops", retired_at(&node, "my spec"));
-    let explained = in_words(&node, &["explain", "my spec"], "").answers;
+    let explained = in_words(&node, &["artifacts", "explain", "my spec"], "").answers;
     for part in [&retired, "was approved, with 1 ref", "by ci", "plimsoll artifacts undelete 'my spec'"] {
         assert!(explained.contains(part), "no {part}: {explained}");
     }
@@ -301,7 +301,7 @@ fn explain_get_and_history_say_who_retired_an_artifact() {
         history.answers.ends_with("with acme/web (pending)  by ci  t-1\n") && history.remarks.contains(&retired),
         "{history:?}"
     );
-    assert_eq!(run(&node.url, &["explain", "nothing"]).code, 5);
+    assert_eq!(run(&node.url, &["artifacts", "explain", "nothing"]).code, 5);
 }
 
 #[test]
@@ -310,6 +310,6 @@ fn a_reader_without_a_token_is_told_only_that_a_retired_artifact_is_not_found() 
     let node = Start::on(data.path()).arguments(&["--anon-projections", "acme"]).start().unwrap();
     post(&node, &transition("spec", "t-1", "approved", &[]));
     retire(&node, "spec");
-    let explained = run(&node.url, &["--token", "", "explain", "spec"]);
+    let explained = run(&node.url, &["--token", "", "artifacts", "explain", "spec"]);
     assert_eq!((explained.code, &explained.problem()["status"]), (5, &json!(404)));
 }

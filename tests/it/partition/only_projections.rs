@@ -56,7 +56,7 @@ fn a_node_with_only_projections_keeps_its_seat_and_catches_up_when_it_runs_whole
     assert_eq!((refused.status, refused.problem().as_str()), (503, "product-unavailable"));
     let site = tempfile::tempdir().unwrap();
     fs::write(site.path().join("index.html"), "hello").unwrap();
-    let push = ["push", text(site.path()), "--producer", "ci", "--subject", "commit-1"];
+    let push = ["packages", "push", text(site.path()), "--producer", "ci", "--subject", "commit-1"];
     until("the other two take a package", || run(whole, &push).code == 0);
     let left = ask(&cluster, partial, ("POST", "/cluster/leave"), &[], &Value::Null);
     assert!(left.json()["detail"].as_str().unwrap().contains("without `--only projections`"), "{left:?}");

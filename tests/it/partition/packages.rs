@@ -23,11 +23,11 @@ fn a_package_outlives_the_node_that_took_it() {
     let run = |number: u8, arguments: &[&str]| -> Run {
         cluster.network.as_client(|| cli::run(&cluster.url(number), arguments))
     };
-    let pushed = run(1, &["push", text(&site), "--producer", "ci", "--subject", "commit-1"]).json();
+    let pushed = run(1, &["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1"]).json();
     let digest = pushed["manifest_digest"].as_str().unwrap();
     cluster.kill(1);
     let pulled_at = |number: u8| {
-        let pulled = run(number, &["pull", digest, text(&copy)]).json();
+        let pulled = run(number, &["packages", "pull", digest, text(&copy)]).json();
         assert_eq!(pulled["fetched"], 12, "at {number}");
         (0..12).for_each(|number| {
             assert_eq!(fs::read_to_string(copy.join(format!("{number}.txt"))).unwrap(), contents(number));
@@ -71,7 +71,7 @@ fn a_package_outlives_the_nodes_that_leave() {
     let Some(cluster) = cluster("a package whose nodes leave", &["eu", "us", "ap"], &[]) else { return };
     (1..=2).for_each(|number| cluster.start(number));
     until("a ledger is formed", || {
-        let formed = cluster.network.as_client(|| cli::run(&cluster.url(1), &["ledger", "init"]));
+        let formed = cluster.network.as_client(|| cli::run(&cluster.url(1), &["cluster", "ledger", "init"]));
         formed.code == 0 || formed.remarks.contains("ledger-formed")
     });
     let folder = tempfile::tempdir().unwrap();
@@ -79,17 +79,17 @@ fn a_package_outlives_the_nodes_that_leave() {
     fs::create_dir(&site).unwrap();
     (0..40).for_each(|number| fs::write(site.join(number.to_string()), format!("{number}")).unwrap());
     let run = |number, arguments: &[&str]| cluster.network.as_client(|| cli::run(&cluster.url(number), arguments));
-    let push = ["push", text(&site), "--producer", "ci", "--subject", "commit-1"];
+    let push = ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1"];
     until("it is pushed", || run(1, &push).code == 0);
     let digest = run(2, &push).json()["manifest_digest"].as_str().unwrap().to_owned();
     cluster.start(3);
     cluster.met();
     until("it follows the ledger", || cluster.status(3)["ledger"]["state"] == "ready");
     for leaving in [1, 2] {
-        until("a node leaves", || run(leaving, &["leave"]).code == 0);
+        until("a node leaves", || run(leaving, &["cluster", "leave"]).code == 0);
         cluster.kill(leaving);
     }
-    let pulled = run(3, &["pull", &digest, text(&copy)]).json();
+    let pulled = run(3, &["packages", "pull", &digest, text(&copy)]).json();
     assert_eq!(pulled["fetched"], 40);
 }
 

@@ -100,7 +100,7 @@ fn while_it_purges(cluster: &Cluster, load: &Load<'_>, disturb: Disturbance) {
 
 /// It leaves, and that is asked for again until it has.
 fn while_it_leaves(cluster: &Cluster, load: &Load<'_>, disturb: Disturbance) {
-    let leave = || cluster.network.as_client(|| cli::run(&cluster.url(VICTIM), &["leave"]));
+    let leave = || cluster.network.as_client(|| cli::run(&cluster.url(VICTIM), &["cluster", "leave"]));
     thread::scope(|scope| {
         scope.spawn(leave);
         thread::sleep(Duration::from_millis(100));

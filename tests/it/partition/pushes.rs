@@ -72,7 +72,7 @@ impl Pushes {
             files(number).iter().for_each(|(path, bytes)| fs::write(folder.join(path), bytes).unwrap());
             let is_brief = (number / nodes).is_multiple_of(2);
             let (class, subject) = (if is_brief { "brief" } else { "lasting" }, number.to_string());
-            let push = ["push", text(&folder), "--producer", "ci", "--subject", &subject, "--retention-class", class];
+            let push = ["packages", "push", text(&folder), "--producer", "ci", "--subject", &subject, "--retention-class", class];
             // A node that was struck may have begun it, and the same command goes on.
             let pushed = loop {
                 let pushed = cli::run(&urls, &push);
@@ -136,7 +136,7 @@ impl Pushes {
         assert!(!closed.is_empty(), "nothing could be pushed");
         let copy = cluster.folder().join("pulled");
         for (Closed { digest, number }, node) in closed.iter().zip(cluster.numbers().cycle()) {
-            let pull = || cli::run(&cluster.url(node), &["pull", digest, text(&copy)]);
+            let pull = || cli::run(&cluster.url(node), &["packages", "pull", digest, text(&copy)]);
             until("a package is pulled", || cluster.network.as_client(|| pull().code == 0));
             for (path, bytes) in files(*number) {
                 assert!(fs::read(copy.join(path)).unwrap() == bytes, "{path} of package {number} at {node}");

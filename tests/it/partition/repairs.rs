@@ -105,7 +105,7 @@ fn search(cluster: &Cluster, number: u8, position: &str) -> BTreeSet<String> {
     let folder = |name: &str| cluster.folder().join(format!("{name}-{number}"));
     let (mirror, backups, restored) = (folder("mirror"), folder("backups"), folder("restored"));
     fs::create_dir_all(&mirror).unwrap();
-    succeed(cluster, number, &["mirror", "--once", "--sqlite", text(&mirror.join("statuses.db"))]);
+    succeed(cluster, number, &["artifacts", "mirror", "--once", "--sqlite", text(&mirror.join("statuses.db"))]);
     succeed(cluster, number, &["--token", BACKUP_TOKEN, "backup", text(&backups), "--keep", "1"]);
     drop(fs::remove_dir_all(&restored));
     succeed(cluster, number, &["restore", text(&backups), "--data-dir", text(&restored)]);

@@ -71,11 +71,11 @@ fn packages_of_any_size_are_pulled_at_each_other_node() {
         let package = folder.join(name);
         let run =
             |number, arguments: &[&str]| cluster.network.as_client(|| cli::run(&cluster.url(number), arguments)).json();
-        let pushed = run(1, &["push", text(&package), "--producer", "ci", "--subject", "commit-1"]);
+        let pushed = run(1, &["packages", "push", text(&package), "--producer", "ci", "--subject", "commit-1"]);
         assert_eq!(pushed["file_count"], count, "{name}: {pushed}");
         for number in [2, 3] {
             fs::create_dir(&copy).unwrap();
-            run(number, &["pull", pushed["manifest_digest"].as_str().unwrap(), text(&copy)]);
+            run(number, &["packages", "pull", pushed["manifest_digest"].as_str().unwrap(), text(&copy)]);
             command("diff", &["-r", text(&package), text(&copy)]).unwrap();
             fs::remove_dir_all(&copy).unwrap();
         }

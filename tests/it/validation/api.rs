@@ -59,6 +59,6 @@ fn a_pause_survives_a_restart() {
     trunk.wait_for(&commit, "paused");
     send(trunk.node(), "PUT", QUEUE, &json!({"paused": false}));
     trunk.wait_for(&commit, "green");
-    let verified = plimsoll_tests::cli::run(&trunk.node().url, &["ledger", "verify"]);
+    let verified = plimsoll_tests::cli::run(&trunk.node().url, &["cluster", "ledger", "verify"]);
     assert_eq!(verified.code, 0, "{verified:?}");
 }

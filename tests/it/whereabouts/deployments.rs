@@ -36,7 +36,7 @@ fn the_newest_deployment_runs_and_a_late_one_goes_into_the_history() {
     team.succeeds(&["deployed", &b, "--to", "eu", "--or-later"]);
     assert_eq!(history(&team, "eu"), [&*b, &a, &b, &a, &b]);
 
-    team.succeeds(&["environment", "eu", "--delete"]);
+    team.succeeds(&["environments", "delete", "eu"]);
     assert_eq!(deploy(&a, "2021-01-01T00:00:00Z")["current"], false);
     assert_eq!(team.trunk.node().get("/environments/eu").status, 404);
     for (at, rule) in [("2020-01-01 10:00", "with its zone"), ("2400-01-01T00:00:00Z", "five minutes ahead")] {

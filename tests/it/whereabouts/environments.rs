@@ -29,11 +29,11 @@ fn an_environment_has_a_history_that_survives_a_restart_and_its_deletion() {
     let listed = team.succeeds(&["environments", "--latest", "--all", "--limit", "1"]).lines();
     assert_eq!(field_of(&listed, "name"), ["eu", preview]);
     assert_eq!(team.run(&["--token", OTHER_TOKEN, "environments"]).json()["items"], json!([]));
-    assert_eq!(team.run(&["--token", OTHER_TOKEN, "environment", preview, "--history"]).problem()["status"], 404);
-    assert_eq!(team.run(&["--token", READ_TOKEN, "environment", preview, "--delete"]).problem()["status"], 403);
-    team.succeeds(&["environment", preview, "--delete"]);
-    assert_eq!(team.run(&["environment", preview]).problem()["status"], 404);
-    let history = team.succeeds(&["environment", preview, "--history", "--all", "--limit", "2"]).lines();
+    assert_eq!(team.run(&["--token", OTHER_TOKEN, "environments", "history", preview]).problem()["status"], 404);
+    assert_eq!(team.run(&["--token", READ_TOKEN, "environments", "delete", preview]).problem()["status"], 403);
+    team.succeeds(&["environments", "delete", preview]);
+    assert_eq!(team.run(&["environments", "get", preview]).problem()["status"], 404);
+    let history = team.succeeds(&["environments", "history", preview, "--all", "--limit", "2"]).lines();
     assert_eq!(field_of(&history, "commit"), commits);
 }
 
@@ -68,7 +68,7 @@ fn a_report_does_not_displace_another_service_unless_it_says_so() {
         let refused = deploy(other, options);
         assert!(refused.code == 5 && refused.remarks.contains("--replace-repository"), "{refused:?}");
     }
-    assert_eq!(team.succeeds(&["environment", "eu"]).json()["commit"], commit);
+    assert_eq!(team.succeeds(&["environments", "get", "eu"]).json()["commit"], commit);
     assert_eq!(deploy("acme/api@ccccccc", &["--replace-repository"]).code, 0);
     assert_eq!([&package, &commit, "acme/api@ddddddd"].map(|what| deploy(what, &[]).code), [5, 5, 0]);
 }
@@ -130,8 +130,8 @@ fn the_package_that_runs_and_the_two_before_it_do_not_expire() {
     assert_eq!(statuses(), [false, true, true, true]);
 
     assert_eq!(send(team.trunk.node(), "DELETE", &packages[3], &Value::Null).status, 204, "a deletion goes first");
-    assert_eq!(team.succeeds(&["environment", "eu"]).json()["commit"], format!("acme/web@{}", "d".repeat(40)));
-    team.succeeds(&["environment", "eu", "--delete"]);
+    assert_eq!(team.succeeds(&["environments", "get", "eu"]).json()["commit"], format!("acme/web@{}", "d".repeat(40)));
+    team.succeeds(&["environments", "delete", "eu"]);
     until("the others have expired", || statuses() == [false; 4]);
 }
 
@@ -141,7 +141,7 @@ fn pasted_digests_and_subjects_are_normalised_or_refused() {
     team.trunk.write("site/index.html", "Hello");
     let site = team.trunk.path("site");
     let push = |subject: &str| {
-        team.succeeds(&["push", site.to_str().unwrap(), "--producer", "ci", "--subject", subject, "--output", "text"])
+        team.succeeds(&["packages", "push", site.to_str().unwrap(), "--producer", "ci", "--subject", subject, "--output", "text"])
     };
     let pushed = push(" github.com/Acme/Web@4f1c2e9 ").answers;
     let (id, digest) = pushed.trim().split_once(" blake3:").unwrap();

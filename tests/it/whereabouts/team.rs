@@ -79,7 +79,7 @@ impl Team {
     pub(super) fn package_with(&self, name: &str, commit: &str, options: &[&str]) -> Value {
         self.trunk.write("dist/index.html", commit);
         let (folder, subject) = (self.trunk.path("dist"), format!("acme/web@{commit}"));
-        let push = ["push", text(&folder), "--name", name, "--subject", &subject, "--producer", "ci"];
+        let push = ["packages", "push", text(&folder), "--name", name, "--subject", &subject, "--producer", "ci"];
         self.succeeds(&[&push, options].concat()).json()
     }
 }

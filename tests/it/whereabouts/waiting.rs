@@ -39,7 +39,7 @@ fn a_wait_tells_red_withdrawn_and_timeout_apart() {
     team.push("Revert \"Fix the build\" (#9)");
     assert_eq!(wait("acme/web#8", &[]), 4);
     let closed = "https://github.com/acme/web/pull/10";
-    team.succeeds(&["directive", "report", closed, "closed"]);
+    team.succeeds(&["directives", "report", closed, "closed"]);
     assert_eq!(wait(closed, &[]), 4);
     let with_goal = |goal| team.run(&["where", SEVEN, "--wait", goal, "--timeout", "0"]);
     assert_eq!(["running", "green:web/mian"].map(|goal| with_goal(goal).code), [2, 5]);

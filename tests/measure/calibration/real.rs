@@ -56,7 +56,7 @@ impl Regions {
         let router = Router::between(&cluster.network)?;
         cluster.start_all();
         cluster.ready();
-        let init = || cli::run(&cluster.url(1), &["ledger", "init"]);
+        let init = || cli::run(&cluster.url(1), &["cluster", "ledger", "init"]);
         until("the ledger is formed", || cluster.network.as_client(init).code == 0);
         until("three vote", || cluster.numbers().all(|number| cluster.status(number)["ledger"]["state"] == "ready"));
         Ok(Self { router, cluster })

@@ -65,7 +65,7 @@ fn settings() -> String {
 fn cursors(table: &mut Table, node: &Node) {
     prepare(node, 1_000, 1);
     let rate = |token: &str| {
-        let bench = format!("--token {token} bench cursor --max --seconds 1 --warmup 0.2 --artifacts 1000");
+        let bench = format!("--token {token} cluster bench cursor --max --seconds 1 --warmup 0.2 --artifacts 1000");
         Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "cursor").per_second
     };
     let rounds = Vec::from_iter((0..CURSOR_ROUNDS).map(|_| [TOKEN, LIMITED, TOKEN].map(rate)));

@@ -120,7 +120,7 @@ async fn forget(client: &Client, node_ids: &[String], printer: &mut Printer) -> 
     }
     printer.flush()?;
     if !matches!(timeout(VOTE_MOVE_TIME_MAX, until_votes_have_moved(client, node_ids)).await, Ok(Ok(()))) {
-        let detail = "a removed member may still have a vote in the ledger. Do not stop another voter until `plimsoll ledger status` no \
+        let detail = "a removed member may still have a vote in the ledger. Do not stop another voter until `plimsoll cluster ledger status` no \
                       longer lists it";
         return Err(Failure::Passing { detail: detail.to_owned() });
     }

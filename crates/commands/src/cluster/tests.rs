@@ -61,32 +61,32 @@ async fn status_watch_keeps_retrying_while_the_node_is_down() {
 #[tokio::test(start_paused = true)]
 async fn members_are_listed_with_their_addresses() {
     let node = FakeNode::new();
-    let run = node.run(&["members"]).await;
+    let run = node.run(&["cluster", "members"]).await;
     assert_eq!(run.exit, Exit::Done);
     assert!(run.answers.contains("00000000000000b0  us      b:7172  b:7171     alive"), "{}", run.answers);
-    let status: Value = serde_json::from_str(&node.run(&["members", "--output", "json"]).await.answers).unwrap();
+    let status: Value = serde_json::from_str(&node.run(&["cluster", "members", "--output", "json"]).await.answers).unwrap();
     assert_eq!(status["members"].as_array().unwrap().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_leaves_says_so_and_one_that_cannot_says_that_it_stays() {
     let node = FakeNode::new();
-    let run = node.run(&["leave"]).await;
+    let run = node.run(&["cluster", "leave"]).await;
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Transient, ""));
     assert!(run.remarks.contains("plimsoll status"), "{}", run.remarks);
     assert!(!run.remarks.contains("--ack") && !run.remarks.contains("stands"), "{}", run.remarks);
     node.is_busy.store(false, SeqCst);
-    let run = node.run(&["leave"]).await;
+    let run = node.run(&["cluster", "leave"]).await;
     assert_eq!(run.exit, Exit::Done);
     assert!(run.answers.starts_with("http://0 has left the cluster for good"), "{}", run.answers);
-    let run = node.run(&["leave", "--output", "json"]).await;
+    let run = node.run(&["cluster", "leave", "--output", "json"]).await;
     assert_eq!(run.answers, "{\"left\":true,\"url\":\"http://0\"}\n");
 }
 
 #[tokio::test(start_paused = true)]
 async fn leave_refuses_more_than_one_url() {
     let [near, far] = [FakeNode::at_distance("a", 1), FakeNode::at_distance("b", 50)];
-    let run = FakeNode::run_at(&[near.clone(), far.clone()], &["leave"]).await;
+    let run = FakeNode::run_at(&[near.clone(), far.clone()], &["cluster", "leave"]).await;
     assert_eq!(run.exit, Exit::Config);
     assert!(run.remarks.contains("--url"), "{}", run.remarks);
     for node in [near, far] {
@@ -97,26 +97,26 @@ async fn leave_refuses_more_than_one_url() {
 #[tokio::test(start_paused = true)]
 async fn forget_removes_a_member_unless_it_is_connected_or_unknown() {
     let node = FakeNode::new();
-    let run = node.run(&["forget", "00000000000000d0"]).await;
+    let run = node.run(&["cluster", "forget", "00000000000000d0"]).await;
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "removed 00000000000000d0\n"));
-    let run = node.run(&["forget", "00000000000000b0"]).await;
+    let run = node.run(&["cluster", "forget", "00000000000000b0"]).await;
     assert_eq!(run.exit, Exit::Conflict);
     assert!(run.remarks.contains("plimsoll cluster leave"), "{}", run.remarks);
-    let run = node.run(&["forget", "00000000000000aa"]).await;
+    let run = node.run(&["cluster", "forget", "00000000000000aa"]).await;
     assert_eq!(run.exit, Exit::Refused);
     assert!(run.remarks.contains("plimsoll cluster members"), "{}", run.remarks);
     let asked = node.requests.lock().unwrap().len();
-    assert_eq!(node.run(&["forget", "lima"]).await.exit, Exit::Refused);
+    assert_eq!(node.run(&["cluster", "forget", "lima"]).await.exit, Exit::Refused);
     assert_eq!(node.requests.lock().unwrap().len(), asked, "an invalid node id is not sent");
-    assert!(node.run(&["forget", "b"]).await.remarks.contains("no member has an id that begins with b"));
-    assert!(node.run(&["forget", "0000"]).await.remarks.contains("several members match"));
+    assert!(node.run(&["cluster", "forget", "b"]).await.remarks.contains("no member has an id that begins with b"));
+    assert!(node.run(&["cluster", "forget", "0000"]).await.remarks.contains("several members match"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_forbidden_request_names_the_missing_scope() {
     let node = FakeNode::new();
     node.is_forbidden.store(true, SeqCst);
-    for line in [&["status"][..], &["status", "--watch"], &["members"], &["leave"], &["forget", "00000000000000d0"]] {
+    for line in [&["status"][..], &["status", "--watch"], &["cluster", "members"], &["cluster", "leave"], &["cluster", "forget", "00000000000000d0"]] {
         let run = node.run(line).await;
         assert_eq!((run.exit, run.answers.as_str()), (Exit::Config, ""), "{line:?}");
         assert!(run.remarks.contains("the scope `admin`") && run.remarks.contains("PLIMSOLL_TOKEN"), "{}", run.remarks);

@@ -19,9 +19,9 @@ async fn a_post_tells_whether_it_was_new() {
     fs::write(&file, TRANSITION).unwrap();
     let file = file.to_str().unwrap();
     let node = FakeNode::new();
-    assert_eq!(node.run(&["post", file]).await.answers, "accepted v\n");
-    assert_eq!(node.run(&["post", file]).await.answers, "repeated v\n");
-    let run = node.run(&["post", file, "--output", "json"]).await;
+    assert_eq!(node.run(&["artifacts", "post", file]).await.answers, "accepted v\n");
+    assert_eq!(node.run(&["artifacts", "post", file]).await.answers, "repeated v\n");
+    let run = node.run(&["artifacts", "post", file, "--output", "json"]).await;
     assert_eq!(serde_json::from_str::<Value>(&run.answers).unwrap()["transition_id"], "t-1");
 }
 
@@ -30,7 +30,7 @@ async fn a_conflict_has_its_exit_code_and_says_what_to_do() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transition.json");
     fs::write(&file, TRANSITION.replace("\"s\"", "\"taken\"")).unwrap();
-    let run = FakeNode::new().run(&["post", file.to_str().unwrap()]).await;
+    let run = FakeNode::new().run(&["artifacts", "post", file.to_str().unwrap()]).await;
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Conflict, ""));
     assert!(run.remarks.starts_with("plimsoll: cannot post \"t-1\": refused\n"));
     assert!(run.remarks.contains("\n  node: http://0\n"));
@@ -39,7 +39,7 @@ async fn a_conflict_has_its_exit_code_and_says_what_to_do() {
 
 #[tokio::test(start_paused = true)]
 async fn a_missing_input_file_is_a_configuration_error() {
-    let run = FakeNode::new().run(&["post", "no-such-file"]).await;
+    let run = FakeNode::new().run(&["artifacts", "post", "no-such-file"]).await;
     assert_eq!(run.exit, Exit::Config);
     assert!(run.remarks.contains("no-such-file"));
 }
@@ -101,35 +101,35 @@ async fn a_status_cannot_make_a_row_nor_steer_the_terminal() {
 async fn a_retrying_command_prints_the_reason_once() {
     let wait = Duration::from_secs(10);
     let patience = RetryPolicy { base: wait, cap: wait, ..RetryPolicy::default() };
-    let run = FakeNode::run_with(&[FakeNode::new()], &["directive", "list"], patience).await;
+    let run = FakeNode::run_with(&[FakeNode::new()], &["directives", "list"], patience).await;
     assert_eq!(run.remarks.matches("plimsoll: http://0: no majority; trying again\n").count(), 1, "{}", run.remarks);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_closed_package_is_read_without_a_majority() {
     let node = FakeNode::new();
-    assert_eq!(node.run(&["package", "closed"]).await.exit, Exit::Transient);
-    let run = node.run(&["manifest", "closed", "--cbor"]).await;
+    assert_eq!(node.run(&["packages", "get", "closed"]).await.exit, Exit::Transient);
+    let run = node.run(&["packages", "manifest", "closed", "--cbor"]).await;
     assert_eq!((run.exit, &*run.answers), (Exit::Done, "manifest"), "{}", run.remarks);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_change_of_a_directive_that_is_missing_says_how_to_write_one() {
-    let run = FakeNode::new().run(&["directive", "put", "x", "--title", "X"]).await;
+    let run = FakeNode::new().run(&["directives", "put", "x", "--title", "X"]).await;
     assert_eq!(run.exit, Exit::Refused);
     assert!(run.remarks.contains("plimsoll directives put x FILE"), "{}", run.remarks);
 }
 
 #[tokio::test(start_paused = true)]
 async fn delete_prints_the_retired_artifact() {
-    let run = FakeNode::new().run(&["delete", "a"]).await;
+    let run = FakeNode::new().run(&["artifacts", "delete", "a"]).await;
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "deleted a\n"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn wait_without_a_condition_is_refused_before_any_request() {
     let node = FakeNode::new();
-    assert_eq!(node.run(&["cursor", "a", "--wait", "5"]).await.exit, Exit::Config);
+    assert_eq!(node.run(&["artifacts", "cursor", "a", "--wait", "5"]).await.exit, Exit::Config);
     assert_eq!(node.requests.lock().unwrap().len(), 0);
 }
 
@@ -159,7 +159,7 @@ async fn a_post_goes_on_at_another_node_and_says_so() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transition.json");
     fs::write(&file, TRANSITION.replace("\"s\"", "\"overloaded\"")).unwrap();
-    let line = ["post", file.to_str().unwrap()];
+    let line = ["artifacts", "post", file.to_str().unwrap()];
     for output in ["text", "json"] {
         let [near, far] = [FakeNode::at_distance("a", 1), FakeNode::at_distance("b", 50)];
         far.is_busy.store(false, SeqCst);
@@ -177,7 +177,7 @@ async fn a_watch_that_follows_another_node_prints_that_among_the_changes() {
         for node in [&near, &far] {
             *node.requests_left.lock().unwrap() = Some(1);
         }
-        let run = FakeNode::run_at(&[near, far], &["watch", "--output", output]).await;
+        let run = FakeNode::run_at(&[near, far], &["artifacts", "watch", "--output", output]).await;
         assert_eq!(run.exit, Exit::Config, "then the token is refused");
         let lines: Vec<&str> = run.answers.lines().collect();
         if output == "text" {

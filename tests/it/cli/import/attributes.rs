@@ -75,7 +75,7 @@ pub(crate) fn unstamped(node: &Node) -> Value {
 fn export(node: Node, data: &Path, options: &[&str]) -> String {
     assert!(node.stop().success());
     let folder = data.join("exported");
-    assert_eq!(run("", &[&["export", "--data-dir", text(data), text(&folder)], options].concat()).code, 0);
+    assert_eq!(run("", &[&["artifacts", "export", "--data-dir", text(data), text(&folder)], options].concat()).code, 0);
     fs::read_to_string(folder.join("acme.ndjson")).unwrap()
 }
 
@@ -93,7 +93,7 @@ fn an_import_reproduces_a_state_beyond_the_limits_and_only_the_lines_beyond_them
     let expected = "values opening opening change late long-0 long-1 long-2 long-3 marks-0 marks-1 marks-2 plain";
     assert_eq!(ids.join(" "), expected);
     let (copy, _data) = node();
-    let import = || run_with(&copy.url, &["import", "-"], &lines).json();
+    let import = || run_with(&copy.url, &["artifacts", "import", "-"], &lines).json();
     assert_eq!(import()["refused"], 0);
     assert!(unstamped(&copy) == was);
     assert_eq!(import()["accepted"], 0);
@@ -118,7 +118,7 @@ fn an_import_refuses_a_repeated_name_and_an_integer_that_would_lose_digits_in_ev
     ] {
         let line = format!(r#"{{"artifact_id":"a","transition_id":"t","produced_refs":[],"attributes":{attributes}}}"#);
         for file in [format!("[{line}]"), line.replace(':', ":\n "), line] {
-            let refused = run_with(&node.url, &["import", "-"], &file);
+            let refused = run_with(&node.url, &["artifacts", "import", "-"], &file);
             assert_eq!(refused.code, 5, "{refused:?}");
             assert!(refused.remarks.contains("attributes.id") && refused.remarks.contains(rule), "{refused:?}");
         }

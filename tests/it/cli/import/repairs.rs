@@ -71,7 +71,7 @@ fn a_refused_line_keeps_its_author_in_the_file_of_refused_lines() {
     let refused = data.path().join("refused.ndjson");
     let line =
         "{\"artifact_id\":\"a\",\"transition_id\":\"t\",\"status\":\"\",\"produced_refs\":[],\"author\":\"ann\"}\n";
-    let imported = run_with(&node.url, &["import", "-", "--refused", text(&refused)], line);
+    let imported = run_with(&node.url, &["artifacts", "import", "-", "--refused", text(&refused)], line);
     assert_eq!(imported.problem()["field"], "status");
     assert_eq!(fs::read_to_string(refused).unwrap(), line);
 }
@@ -115,7 +115,7 @@ fn an_export_leaves_out_what_was_undone_or_erased_and_its_import_gives_the_same_
     assert!(!fs::read_to_string(&file).unwrap().contains("undone"));
     let (copy, _data) = node();
     for _ in 0..2 {
-        assert_eq!(run(&copy.url, &["import", text(&file)]).json()["refused"], 0);
+        assert_eq!(run(&copy.url, &["artifacts", "import", text(&file)]).json()["refused"], 0);
         assert_eq!(state(&copy), was);
     }
 }
@@ -127,7 +127,7 @@ fn both_artifacts_of_a_reused_id_are_imported() {
     let was = state(&original);
     let file = export(original, &folder.path().join("data")).join("acme.ndjson");
     let (copy, _data) = node();
-    assert_eq!(run(&copy.url, &["import", text(&file)]).json()["accepted"], 2);
+    assert_eq!(run(&copy.url, &["artifacts", "import", text(&file)]).json()["accepted"], 2);
     assert_eq!(state(&copy), was);
 }
 
@@ -142,7 +142,7 @@ fn an_import_reports_repeats_of_undone_transitions_and_names_redo() {
     let again = in_words(&node, &["artifacts", "import", "-"], &lines);
     assert_eq!(again.code, 0);
     assert!(again.remarks.contains("line 2, bad") && again.remarks.contains("plimsoll artifacts redo"), "{again:?}");
-    let summary = run_with(&node.url, &["import", "-"], &lines).json();
+    let summary = run_with(&node.url, &["artifacts", "import", "-"], &lines).json();
     assert_eq!([&summary["repeated"], &summary["undone"]], [2, 1]);
     assert_eq!(node.get("/projections/a").json()["status"], "draft");
 }

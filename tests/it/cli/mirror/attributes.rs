@@ -14,7 +14,7 @@ use crate::cli::import::attributes::{fill_with_each_kind, with_attributes};
 use crate::cli::{node, post};
 
 pub(super) fn once(node: &Node, file: &Path) -> Run {
-    run(&node.url, &["mirror", "--once", "--sqlite", text(file)])
+    run(&node.url, &["artifacts", "mirror", "--once", "--sqlite", text(file)])
 }
 
 /// The kind and the value.

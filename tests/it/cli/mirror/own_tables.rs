@@ -41,8 +41,8 @@ fn neither_a_copy_nor_a_reload_touches_what_the_user_has_added() {
     assert_eq!(once(&node, &file).code, 0);
     let (database, copy) = (Connection::open(&file).unwrap(), Connection::open_in_memory().unwrap());
     let copy_rows =
-        || copy.execute_batch(&run(&node.url, &["mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
-    copy.execute_batch(&run(&node.url, &["mirror", "--migration"]).answers).unwrap();
+        || copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
+    copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--migration"]).answers).unwrap();
     copy_rows();
     copy.execute_batch(OWN).unwrap();
 
@@ -57,7 +57,7 @@ fn neither_a_copy_nor_a_reload_touches_what_the_user_has_added() {
 
     database.execute_batch(OWN).unwrap();
     post(&node, &transition("a", "t-3", "shipped", &[]));
-    assert_eq!(run(&node.url, &["mirror", "--once", "--replace-rows", "--sqlite", text(&file)]).code, 0);
+    assert_eq!(run(&node.url, &["artifacts", "mirror", "--once", "--replace-rows", "--sqlite", text(&file)]).code, 0);
     assert_eq!(status(&database, "a").as_deref(), Some("shipped"));
     assert_intact(&database);
 }

@@ -66,13 +66,13 @@ impl Site {
     fn once(&self, source: &Self, token: &str, flags: &[&str]) -> Run {
         run(
             &source.node.url,
-            &[&["mirror", "--once", "--sqlite", text(&self.file()), "--token", token], flags].concat(),
+            &[&["artifacts", "mirror", "--once", "--sqlite", text(&self.file()), "--token", token], flags].concat(),
         )
     }
 
     fn follow(&self, flags: &[&str]) -> Background {
         let file = self.file();
-        let arguments = [&["mirror", "--sqlite", text(&file), "--token", READER], flags].concat();
+        let arguments = [&["artifacts", "mirror", "--sqlite", text(&file), "--token", READER], flags].concat();
         let mut mirror = Background::start(command(&self.node.url, &arguments));
         assert!(mirror.line().is_some());
         mirror
@@ -202,7 +202,7 @@ fn a_position_resumes_a_feed_only_for_a_reader_of_the_same_artifacts() {
     assert_eq!(site.get(TOKEN, &format!("/projections?position={of_prefix}")).0, 200, "any read can wait for it");
 
     let watch =
-        |arguments: &[&str]| run(&site.node.url, &[&["watch", "--token", READER, "--from"], arguments].concat());
+        |arguments: &[&str]| run(&site.node.url, &[&["artifacts", "watch", "--token", READER, "--from"], arguments].concat());
     let refused = watch(&[&of_prefix, "--prefix", "web/b"]);
     assert!(refused.code == 5 && refused.remarks.contains("another prefix"), "{refused:?}");
     site.grant("acme", &["api/"]);

@@ -92,7 +92,7 @@ fn a_revert_wins_over_a_late_job_even_after_an_undelete() {
     commit(&project, "owner: bob");
     commit(&project, "owner: ann");
     for command in ["delete", "undelete"] {
-        assert_eq!(run(&project.node.url, &[command, "a"]).code, 0);
+        assert_eq!(run(&project.node.url, &["artifacts", command, "a"]).code, 0);
     }
     project.track_all(&TRACK);
     assert_eq!(track(&project, &["--branch", "HEAD~1"]), 0);
@@ -126,7 +126,7 @@ fn a_removal_that_a_deletion_hides_is_posted_again_only_once() {
     let project = tracked_project("owner: ann");
     commit(&project, "");
     assert_eq!(track(&project, &[]), 1);
-    assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "a"]).code, 0);
     assert_eq!(run(&project.node.url, &["set", "a", "draft"]).code, 0);
     assert_eq!(track(&project, &[]), 1);
     assert_eq!(track(&project, &[]), 0);
@@ -164,8 +164,8 @@ fn a_moved_file_has_its_attributes_and_a_deleted_one_keeps_them() {
 fn attributes_are_brought_up_to_date_when_a_retired_artifact_comes_back() {
     let project = tracked_project("owner: ann");
     commit(&project, "owner: bob");
-    for revival in [&["undelete", "a"][..], &["set", "a", "draft"]] {
-        assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+    for revival in [&["artifacts", "undelete", "a"][..], &["set", "a", "draft"]] {
+        assert_eq!(run(&project.node.url, &["artifacts", "delete", "a"]).code, 0);
         assert_eq!(track(&project, &[]), 0);
         assert_eq!(run(&project.node.url, revival).code, 0);
         assert_eq!(track(&project, &[]), 1);

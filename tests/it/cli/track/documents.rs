@@ -50,7 +50,7 @@ fn templates_and_former_names_in_the_store_are_named_with_the_command_that_retir
     project.commit(&[]);
     let command = remarks(&project.track(&["*.md"]), "leftovers", "command");
     assert_eq!(command, [r#"plimsoll artifacts delete 0000-template "it's old""#]);
-    assert_eq!(run(&project.node.url, &["delete", "0000-template", "it's old"]).lines().len(), 2);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "0000-template", "it's old"]).lines().len(), 2);
     assert_eq!(project.track(&["*.md"]).remarks, "");
     assert_eq!(project.statuses(), ["new=Accepted"]);
 }
@@ -92,7 +92,7 @@ fn a_commit_that_is_pushed_after_an_undelete_gives_the_status_and_the_title() {
     project.write("a.md", &adr("Jobs", "Accepted"));
     project.commit(&[]);
     for command in ["delete", "undelete"] {
-        assert_eq!(run(&project.node.url, &[command, "a"]).code, 0);
+        assert_eq!(run(&project.node.url, &["artifacts", command, "a"]).code, 0);
     }
     for branch in ["HEAD", "HEAD~1", "HEAD"] {
         project.track_all(&["a.md", "--branch", branch]);
@@ -106,7 +106,7 @@ fn an_artifact_that_another_writer_brings_back_gets_its_title_again() {
     project.write("a.md", &adr("Queues", "Proposed"));
     project.commit(&[]);
     project.track_all(&["a.md"]);
-    assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "a"]).code, 0);
     assert_eq!(project.node.post(&transition("a", "by-hand", "Proposed", &[])).status, 201);
     assert_eq!([1, 0].map(|_| project.track(&["a.md"]).json()["titles"].clone()), [1, 0]);
     assert_eq!(get(&project, "a")["title"], "Queues");

@@ -60,7 +60,7 @@ fn a_shallow_clone_of_a_second_repository_is_refused_with_or_without_its_remote(
 fn a_document_that_was_undeleted_still_belongs_to_its_repository() {
     let (first, second) = two(&[]);
     for command in ["delete", "undelete"] {
-        assert_eq!(run(&first.node.url, &[command, "a"]).code, 0);
+        assert_eq!(run(&first.node.url, &["artifacts", command, "a"]).code, 0);
     }
     assert_refused(&first.track_in(&second.root(), &["*.md"]));
     first.track_all(&["*.md"]);

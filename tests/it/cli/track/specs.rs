@@ -59,7 +59,7 @@ fn refs_follow_a_file_through_its_moves_and_leave_since_alone() {
 fn refs_follow_in_a_shallow_clone_that_has_the_move_and_from_a_retired_name() {
     let project = linked_project();
     rename(&project, "a.md", "b.md");
-    assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "a"]).code, 0);
     assert_eq!(project.track_in(&project.clone_with("--depth=2"), &["*.md"]).code, 0);
     assert_eq!(numbers(&project, "b"), json!([7]));
 }
@@ -108,7 +108,7 @@ fn a_ref_that_a_retirement_of_the_new_name_has_dropped_stays_away() {
     let project = linked_project();
     rename(&project, "a.md", "b.md");
     project.track_all(&["*.md"]);
-    assert_eq!(run(&project.node.url, &["delete", "b"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "b"]).code, 0);
     assert_eq!(run(&project.node.url, &["set", "b", "Accepted"]).code, 0);
     project.track_all(&["*.md"]);
     assert_eq!(numbers(&project, "b"), json!([]));
@@ -173,6 +173,6 @@ fn statuses_that_only_an_earlier_run_has_read_are_named_with_the_command_that_re
         remarks(&project.track(&["*.md"]), "stale_statuses", "command"),
         ["plimsoll artifacts delete kept gone"]
     );
-    assert_eq!(run(&project.node.url, &["delete", "kept", "gone"]).code, 0);
+    assert_eq!(run(&project.node.url, &["artifacts", "delete", "kept", "gone"]).code, 0);
     assert_eq!(remarks(&project.track(&["*.md"]), "stale_statuses", "command"), [""; 0]);
 }

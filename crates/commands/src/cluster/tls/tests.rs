@@ -32,7 +32,7 @@ impl Workspace {
     async fn run(&self, line: &str) -> Run {
         let root = format!("{}/", self.0.path().display());
         let words: Vec<String> = line.split(' ').map(|word| word.replace('@', &root)).collect();
-        let words: Vec<&str> = ["tls"].into_iter().chain(words.iter().map(String::as_str)).collect();
+        let words: Vec<&str> = ["cluster", "tls"].into_iter().chain(words.iter().map(String::as_str)).collect();
         FakeNode::new().run(&words).await
     }
 

@@ -39,7 +39,7 @@ impl Files {
 
     async fn import_at(&self, nodes: &[Arc<FakeNode>], output: &str) -> Run {
         let [input, state, refused] = [&self.input, &self.state, &self.refused].map(|file| file.to_str().unwrap());
-        let line = ["--output", output, "import", input, "--resume", state, "--refused", refused];
+        let line = ["--output", output, "artifacts", "import", input, "--resume", state, "--refused", refused];
         FakeNode::run_at(nodes, &line).await
     }
 }
@@ -141,7 +141,7 @@ async fn a_file_as_windows_tools_save_it_is_read() {
 async fn the_refused_file_cannot_be_the_input_file() {
     let files = Files::new(&lines(0..3));
     let input = files.input.to_str().unwrap();
-    let run = FakeNode::new().run(&["import", input, "--refused", input]).await;
+    let run = FakeNode::new().run(&["artifacts", "import", input, "--refused", input]).await;
     assert_eq!((run.exit, fs::read_to_string(input).unwrap()), (Exit::Config, lines(0..3)));
 }
 
@@ -202,7 +202,7 @@ async fn a_resume_file_that_is_invalid_or_for_another_node_or_token_is_refused()
     assert_eq!((run.exit, other.batches()), (Exit::Config, 0));
     assert!(run.remarks.contains("began at the node 00c0ffee00c0ffee, this is 00000000000000aa: another node"));
     let [input, state] = [&files.input, &files.state].map(|file| file.to_str().unwrap());
-    let run = node.run(&["import", input, "--resume", state, "--token", "sesame"]).await;
+    let run = node.run(&["artifacts", "import", input, "--resume", state, "--token", "sesame"]).await;
     assert_eq!(run.exit, Exit::Config);
     assert!(run.remarks.contains("another token"));
     fs::write(&files.state, "{}").unwrap();
@@ -256,7 +256,7 @@ async fn a_node_that_does_not_answer_at_the_beginning_is_left_out() {
 async fn the_resume_file_does_not_contain_the_token() {
     let files = Files::new(&lines(0..1));
     let [input, state] = [&files.input, &files.state].map(|file| file.to_str().unwrap());
-    FakeNode::new().run(&["import", input, "--resume", state, "--token", "sesame"]).await;
+    FakeNode::new().run(&["artifacts", "import", input, "--resume", state, "--token", "sesame"]).await;
     assert!(!fs::read_to_string(&files.state).unwrap().contains("sesame"));
 }
 
@@ -329,7 +329,7 @@ async fn importing_again_from_the_start_changes_nothing() {
 #[tokio::test(start_paused = true)]
 async fn the_summary_in_text_is_one_line() {
     let files = Files::new(&lines(0..3));
-    let run = FakeNode::new().run(&["import", files.input.to_str().unwrap()]).await;
+    let run = FakeNode::new().run(&["artifacts", "import", files.input.to_str().unwrap()]).await;
     assert!(run.answers.starts_with("imported 3 lines in ") && run.answers.lines().count() == 1);
     assert!(run.answers.ends_with("3 accepted, 0 repeated, 0 refused\n"));
 }
