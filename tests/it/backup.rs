@@ -61,8 +61,17 @@ fn push(node: &Node, folder: &Path, name: &str, files: &[(&str, &[u8])]) -> Stri
     let package = folder.join(name);
     fs::create_dir_all(&package).unwrap();
     files.iter().for_each(|(file, content)| fs::write(package.join(file), content).unwrap());
-    let arguments =
-        ["packages", "push", text(&package), "--producer", "ci", "--subject", "acme/web", "--retention-class", "permanent-record"];
+    let arguments = [
+        "packages",
+        "push",
+        text(&package),
+        "--producer",
+        "ci",
+        "--subject",
+        "acme/web",
+        "--retention-class",
+        "permanent-record",
+    ];
     run(&node.url, &arguments).json()["id"].as_str().unwrap().to_owned()
 }
 
@@ -414,25 +423,6 @@ fn a_backup_is_restored_although_the_clock_of_its_node_was_ahead() {
     succeeds(&operate(&node.url, &["backup", text(&backups)]));
     let copy = restored(&backups, &folder.path().join("copy"), &[]);
     assert_eq!(copy.get("/projections/spec").json(), node.get("/projections/spec").json());
-}
-
-#[test]
-fn a_backup_has_format_2_as_soon_as_it_has_a_record_that_the_first_release_with_backups_cannot_read() {
-    let folder = tempfile::tempdir().unwrap();
-    let format_of = |node: &Node, name: &str| {
-        let backups = folder.path().join(name);
-        succeeds(&operate(&node.url, &["backup", text(&backups)]));
-        let manifest = fs::read_dir(backups.join("backups")).unwrap().next().unwrap().unwrap().path();
-        serde_json::from_slice::<Value>(&fs::read(manifest).unwrap()).unwrap()["format"].clone()
-    };
-    let [posted, deployed] = ["posted", "deployed"].map(|name| Start::on(&folder.path().join(name)).start().unwrap());
-    assert_eq!(send(&posted, "PUT", "/directives/login", &json!({"goal": "Log in."})).status, 201);
-    assert_eq!(format_of(&posted, "of-a-directive"), 1);
-    assert_eq!(posted.post(&transition("spec", "1", "draft", &[])).status, 201);
-    assert_eq!(format_of(&posted, "of-an-author"), 2);
-    let report = json!({"commit": "acme/web@4f1c2e9", "deployed_at": "2026-01-01T00:00:00Z"});
-    assert_eq!(send(&deployed, "PUT", "/environments/production", &report).status, 200);
-    assert_eq!(format_of(&deployed, "of-a-deployment"), 2);
 }
 
 #[test]

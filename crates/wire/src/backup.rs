@@ -13,61 +13,13 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
-use crate::record::ledger::{Entry, decode_entry};
-use crate::record::{is_v1, schema_of, token, v5, v6};
+use crate::record::{schema_of, v6};
 
-/// The newest format. It has the layout of the third, and says that the backup has facts with amendments, with an id that another
-/// artifact may have too, or tokens with prefixes.
+/// The format that is written. Earlier formats have the same layout, with fewer kinds of records, and are read in the same way.
 pub const FORMAT: u32 = 5;
 
-/// It has the layout of the third format, and says that the backup has facts with attributes, which 0.1.7 does not know.
-pub const FOURTH_FORMAT: u32 = 4;
-
-/// It has managed API tokens.
-pub const THIRD_FORMAT: u32 = 3;
-
-/// It has the layout of the first format, and says that the backup has records that 0.1.3 does not know.
-pub const SECOND_FORMAT: u32 = 2;
-
-/// The format of a backup that each release from 0.1.3 on can restore.
-pub const FIRST_FORMAT: u32 = 1;
-
-/// The types of events that the first format knows.
-const FIRST_EVENTS: [&str; 33] = [
-    "v1.command.found_done",
-    "v1.directive.retired",
-    "v1.directive.written",
-    "v1.environment.deleted",
-    "v1.environment.deployed",
-    "v1.file.ingested",
-    "v1.files.dropped",
-    "v1.package.created",
-    "v1.package.deleted",
-    "v1.package.expired",
-    "v1.package.finalized",
-    "v1.package.restored",
-    "v1.parts.dropped",
-    "v1.pull_request.merge_reported",
-    "v1.pull_request.reported",
-    "v1.pull_request.seen",
-    "v1.queue.attempt_finished",
-    "v1.queue.attempt_progressed",
-    "v1.queue.attempt_taken",
-    "v1.queue.configured",
-    "v1.queue.ingested",
-    "v1.queue.line_updated",
-    "v1.queue.promotion_reported",
-    "v1.queue.source_reported",
-    "v1.queue.webhook_advanced",
-    "v1.retention.extended",
-    "v1.retention.held",
-    "v1.retention.released",
-    "v1.upload.begun",
-    "v1.upload.continued",
-    "v1.upload.ended",
-    "v2.file.ingested",
-    "v2.pull_request.reported",
-];
+/// The first format that can have facts with amendments.
+pub const FORMAT_WITH_AMENDMENTS: u32 = 5;
 
 /// The size of each piece of a file but the last.
 pub const PIECE_BYTES: u64 = 4 << 20;
@@ -75,7 +27,7 @@ pub const PIECE_BYTES: u64 = 4 << 20;
 /// The table of contents of one backup, as JSON. Objects are named as `blake3:` and 64 hex digits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// The lowest format that has all its records.
+    /// [`FORMAT`], or that of the release that wrote it.
     pub format: u32,
     /// The state of the node that was saved.
     pub point: BackupPoint,
@@ -86,7 +38,7 @@ pub struct Manifest {
     /// The objects with the hashes and revocations of managed API tokens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tokens: Vec<String>,
-    /// How many backups its destination was to keep. Earlier releases neither write nor read it.
+    /// How many backups its destination was to keep. Older backups lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<Retention>,
 }
@@ -125,32 +77,9 @@ pub struct SavedFile {
 #[error("a record is cut short")]
 pub struct Truncated;
 
-/// The lowest format that can have a fact.
-pub fn format_of_fact(record: &[u8]) -> u32 {
-    match schema_of(record) {
-        _ if is_v1(record) => FIRST_FORMAT,
-        Some(v5::SCHEMA) => FOURTH_FORMAT,
-        Some(v6::SCHEMA) => FORMAT,
-        _ => SECOND_FORMAT,
-    }
-}
-
-/// The lowest format that can have a managed API token.
-pub fn format_of_token(record: &[u8]) -> u32 {
-    if token::is_of_limited_token(record) { FORMAT } else { THIRD_FORMAT }
-}
-
-/// The lowest format that can have an entry of the ledger's log.
-pub fn format_of_entry(record: &[u8]) -> u32 {
-    match decode_entry(record) {
-        Ok(Entry::Text(_)) => FIRST_FORMAT,
-        Ok(Entry::Events(events))
-            if events.iter().all(|(_, event)| FIRST_EVENTS.contains(&&*event.kind.event_type)) =>
-        {
-            FIRST_FORMAT
-        }
-        Ok(Entry::Events(_)) | Err(_) => SECOND_FORMAT,
-    }
+/// Whether a fact may have amendments. This is much faster than decoding it.
+pub fn may_have_amendments(record: &[u8]) -> bool {
+    schema_of(record) >= Some(v6::SCHEMA)
 }
 
 /// Writes each record after its length, which has four bytes, big-endian.

@@ -46,20 +46,12 @@ pub(super) fn format_of(backups: &Path) -> Value {
 }
 
 #[test]
-fn a_backup_has_format_4_only_once_it_has_one_of_its_fields() {
-    let mut plain = with("0", "title", "Search".into());
-    plain["attributes"] = json!({});
-    plain["exceed_limits"] = true.into();
-    for post in posts() {
-        let folder = tempfile::tempdir().unwrap();
-        let node = Start::on(&folder.path().join("data")).start().unwrap();
-        let backups = folder.path().join("backups");
-        for (post, format) in [(&plain, 2), (&post, 4)] {
-            assert_eq!(node.post(post).status, 201);
-            succeeds(&operate(&node.url, &["backup", text(&backups), "--keep", "1"]));
-            assert_eq!(format_of(&backups), format, "{post}");
-        }
-    }
+fn a_backup_has_format_5_whatever_it_holds() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Start::on(&folder.path().join("data")).start().unwrap();
+    let backups = folder.path().join("backups");
+    succeeds(&operate(&node.url, &["backup", text(&backups)]));
+    assert_eq!(format_of(&backups), 5);
 }
 
 /// `PLIMSOLL_GOLDEN=write` writes the backup, and what its node answered, only if it is missing.

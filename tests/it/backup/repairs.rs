@@ -155,15 +155,6 @@ fn golden_backup_of_format_5_is_restored() {
 }
 
 #[test]
-fn a_reused_id_alone_gives_format_5() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = node_with_reused_id(folder.path());
-    let backups = folder.path().join("backups");
-    succeeds(&operate(&node.url, &["backup", text(&backups)]));
-    assert_eq!(format_of(&backups), 5);
-}
-
-#[test]
 fn an_incremental_backup_shares_no_object_with_an_erased_value() {
     let folder = tempfile::tempdir().unwrap();
     let node = Start::on(&folder.path().join("data")).start().unwrap();
@@ -173,14 +164,12 @@ fn an_incremental_backup_shares_no_object_with_an_erased_value() {
     assert!(!node.post_batch(&lines).text.contains("problem"));
     post_mistakes(&node);
     succeeds(&operate(&node.url, &["backup", text(&backups)]));
-    assert_eq!(format_of(&backups), 4);
     assert!(has_secret(&backups));
 
     repair_mistakes(&node);
     let saved = operate(&node.url, &["backup", text(&backups), "--keep", "1"]).json();
     let stored_bytes: u64 = objects(&backups).iter().map(|object| fs::metadata(object).unwrap().len()).sum();
     assert!(saved["written_bytes"].as_u64().unwrap() < stored_bytes, "it is incremental");
-    assert_eq!(format_of(&backups), 5);
     assert!(!has_secret(&backups));
     let copy = restored(&backups, &folder.path().join("copy"), &[]);
     assert_repaired(&copy);

@@ -6,10 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use plimsoll_client::wire::backup::{
-    FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant, THIRD_FORMAT, decode_records, format_of_entry,
-    format_of_fact, format_of_token,
-};
+use plimsoll_client::wire::backup::{FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant};
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Digest, Error};
@@ -62,8 +59,6 @@ pub(super) struct Saver<'a> {
     pub(super) written_bytes: Cell<u64>,
     /// Whether values were erased during the copy.
     pub(super) may_have_erased_values: Cell<bool>,
-    /// The lowest format that has all records so far.
-    format: Cell<u32>,
 }
 
 impl<'a> Saver<'a> {
@@ -83,7 +78,6 @@ impl<'a> Saver<'a> {
             rescued: RefCell::default(),
             written_bytes: Cell::new(0),
             may_have_erased_values: Cell::new(false),
-            format: Cell::new(FIRST_FORMAT),
         }
     }
 
@@ -96,7 +90,6 @@ impl<'a> Saver<'a> {
         self.save_facts(first, &mut facts).await?;
         loop {
             let point = self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))?;
-            // A node of an earlier release also serves requests that are for another one.
             if point.node_id != first.node_id {
                 let detail =
                     "another node has answered during the backup: give the URL of one node, not of a load balancer";
@@ -113,9 +106,8 @@ impl<'a> Saver<'a> {
                 tenants => {
                     let tenants = tenants?;
                     let tokens = self.save_tokens(&point).await?;
-                    let format = self.format.get();
                     return Ok(Some(Manifest {
-                        format,
+                        format: FORMAT,
                         point,
                         facts: facts.objects,
                         tenants,
@@ -141,7 +133,6 @@ impl<'a> Saver<'a> {
                 facts.has_late_erasure |= is_late;
             }
             if !page.records.is_empty() {
-                self.raise_format(&page.records, format_of_fact)?;
                 facts.objects.push(self.put(page.records).await?);
             }
             facts.cursor = page.cursor;
@@ -153,25 +144,13 @@ impl<'a> Saver<'a> {
 
     async fn save_tokens(&self, point: &BackupPoint) -> Result<Vec<String>, Failure> {
         let mut objects = Vec::new();
-        // A node of an earlier release lacks the route.
         if point.tokens == 0 {
             return Ok(objects);
         }
-        self.format.set(self.format.get().max(THIRD_FORMAT));
         for page in tokens::pages_of_node(self.client).await.map_err(Failure::request("read the API tokens"))? {
-            self.raise_format(&page, format_of_token)?;
             objects.push(self.put(page).await?);
         }
         Ok(objects)
-    }
-
-    /// So an older release refuses the backup at once, also with `restore --check`, if it could not restore it.
-    fn raise_format(&self, records: &[u8], format_of: fn(&[u8]) -> u32) -> Result<(), Failure> {
-        if self.format.get() < FORMAT {
-            let records = decode_records(records).context("the node has sent a damaged page")?;
-            self.format.set(records.into_iter().map(format_of).fold(self.format.get(), u32::max));
-        }
-        Ok(())
     }
 
     async fn save_ledger(&self, point: &BackupPoint) -> Result<Vec<SavedTenant>, Failure> {
@@ -203,7 +182,6 @@ impl<'a> Saver<'a> {
             if page.cursor <= cursor {
                 return Err(anyhow!("the node lacks event {} of the tenant {}", cursor + 1, tenant.name).into());
             }
-            self.raise_format(&page.records, format_of_entry)?;
             objects.push(self.put(page.records).await?);
             cursor = page.cursor;
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use plimsoll_client::Client;
-use plimsoll_client::wire::backup::{FOURTH_FORMAT, decode_records, format_of_fact};
+use plimsoll_client::wire::backup::{decode_records, may_have_amendments};
 use plimsoll_client::wire::http::v1::BackupPoint;
 use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
 use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
@@ -143,7 +143,7 @@ pub(super) fn has_erasure(page: &[u8]) -> anyhow::Result<bool> {
 pub(super) fn amended_facts(page: &[u8]) -> anyhow::Result<Vec<StoredFact>> {
     let mut amended = Vec::new();
     for record in decode_records(page).context("a page of transitions is damaged")? {
-        if format_of_fact(record) > FOURTH_FORMAT {
+        if may_have_amendments(record) {
             amended.push(decode_fact(record).context("cannot read a transition")?);
         }
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::UnixNanos;
-use plimsoll_client::wire::backup::{FOURTH_FORMAT, Manifest, SavedFile};
+use plimsoll_client::wire::backup::{FORMAT_WITH_AMENDMENTS, Manifest, SavedFile};
 use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
 use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_domain::tokens::TokenSet;
@@ -309,7 +309,7 @@ impl Backup {
             ));
         }
         printer.remark(if self.manifest.tokens.is_empty() {
-            "the backup has no managed API tokens. `plimsoll backup` leaves them out up to 0.1.6: if the cluster had some, create new ones"
+            "the backup has no managed API tokens. If the cluster had some, create new ones"
         } else if valid.is_empty() {
             "all managed API tokens of the backup are revoked or have expired"
         } else {
@@ -368,7 +368,7 @@ async fn read_withdrawals(
             tokens::of_backup(repository, &manifest.tokens).await.map(|tokens| withdrawals.add_revocations(&tokens));
     }
     // Earlier formats have no erasures.
-    let may_erase = !revived.values && manifest.format > FOURTH_FORMAT;
+    let may_erase = !revived.values && manifest.format >= FORMAT_WITH_AMENDMENTS;
     let unseen = Vec::from_iter(manifest.facts.iter().filter(|object| may_erase && !seen.contains(*object)));
     let read = async |object: &str| amended_facts(&repository.object(&digest(object)?).await?);
     let mut objects = stream::iter(unseen).map(async |object| (object, read(object).await)).buffered(OBJECTS_AT_ONCE);

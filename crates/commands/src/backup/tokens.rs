@@ -78,7 +78,7 @@ pub(super) async fn of_node(client: &Client, point: &BackupPoint) -> Result<Toke
     Ok(tokens)
 }
 
-/// Reads all pages of a node's tokens. Earlier releases have no route for them, so call it only if the node's point has some.
+/// Reads all pages of a node's tokens.
 pub(super) async fn pages_of_node(client: &Client) -> Result<Vec<bytes::Bytes>, plimsoll_client::Error> {
     let mut pages = Vec::new();
     let mut cursor = 0;

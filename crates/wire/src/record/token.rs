@@ -113,13 +113,9 @@ pub fn encode_token_entry(entry: &TokenEntry) -> Vec<u8> {
 }
 
 pub fn decode_token_entry(record: &[u8]) -> Result<TokenEntry, RecordError> {
-    if is_of_limited_token(record) {
+    if schema_of(record) == Some(LIMITED_SCHEMA) {
         decode::<LimitedEntry>(LIMITED_SCHEMA, record).map(TokenEntry::from)
     } else {
         decode::<StoredEntry>(SCHEMA, record).map(TokenEntry::from)
     }
-}
-
-pub(crate) fn is_of_limited_token(record: &[u8]) -> bool {
-    schema_of(record) == Some(LIMITED_SCHEMA)
 }
