@@ -77,28 +77,38 @@ fn a_file_of_an_earlier_release_gets_the_attributes_of_rows_whose_versions_are_c
     assert_eq!(removed_refs(&database).as_deref(), Some("reverted"));
 }
 
-#[test]
-fn an_earlier_release_can_write_to_a_file_only_until_it_has_attributes_and_what_it_skipped_is_read_again() {
-    let (node, data) = node();
-    let file = data.path().join("mirror.db");
-    post(&node, &transition("spec", "first", "draft", &[]));
-    assert_eq!(once(&node, &file).code, 0);
-    let database = Connection::open(&file).unwrap();
-    let accepted = post(&node, &with_attributes("second", json!({"owner": "ann"})));
-    let version = [accepted["committed_version"].as_str().unwrap()];
-    let update = "UPDATE artifact_projections SET committed_version = ?1";
-    database.execute(update, version).unwrap();
-    assert_eq!(once(&node, &file).json()["changed"], 1);
-    assert_eq!(attribute(&database, "owner").1, Text("ann".into()));
-
-    let insert = "INSERT INTO artifact_projections (artifact_id, committed_version) VALUES ('other', ?1)";
-    for statement in [update, insert] {
-        let refusal = database.execute(statement, version).unwrap_err().to_string();
-        assert!(refusal.contains("0.1.8 or later"), "{refusal}");
+/// Adds the triggers that 0.1.8 and 0.1.9 have put into each file.
+fn add_triggers(database: &Connection) {
+    for (name, event) in [("insert", "INSERT"), ("update", "UPDATE OF committed_version")] {
+        let trigger = format!(
+            "CREATE TRIGGER plimsoll_mirror_{name} BEFORE {event} ON artifact_projections
+             WHEN (SELECT value FROM plimsoll_mirror WHERE name = 'writer_knows_attributes') IS NULL
+             BEGIN
+               SELECT RAISE(ABORT, 'the file has attributes') FROM plimsoll_mirror WHERE name = 'has_attributes';
+               UPDATE plimsoll_mirror SET value = '3' WHERE name = 'migrations';
+             END"
+        );
+        database.execute_batch(&trigger).unwrap();
     }
-    let of_user = "ALTER TABLE artifact_projections ADD COLUMN mine TEXT; UPDATE artifact_projections SET mine = 'x'";
-    database.execute_batch(of_user).unwrap();
-    assert_eq!(once(&node, &file).json()["changed"], 0);
+}
+
+#[test]
+fn a_file_with_the_triggers_of_an_earlier_release_takes_writes_and_is_not_read_again() {
+    for marks in ["", "INSERT INTO plimsoll_mirror VALUES ('has_attributes', 'yes')"] {
+        let (node, data) = node();
+        let file = data.path().join("mirror.db");
+        post(&node, &transition("spec", "first", "draft", &[]));
+        assert_eq!(once(&node, &file).code, 0);
+        let database = Connection::open(&file).unwrap();
+        add_triggers(&database);
+        database.execute_batch(marks).unwrap();
+
+        post(&node, &with_attributes("second", json!({"owner": "ann"})));
+        post(&node, &transition("other", "third", "draft", &[]));
+        assert_eq!(once(&node, &file).json()["changed"], 2);
+        assert_eq!(attribute(&database, "owner").1, Text("ann".into()));
+        assert_eq!(once(&node, &file).json()["changed"], 0);
+    }
 }
 
 #[test]

@@ -28,6 +28,10 @@ const SCRUB_BUSY_MAX: Duration = Duration::from_secs(3);
 const OWN_TABLES: &str = "CREATE TABLE IF NOT EXISTS plimsoll_mirror (name TEXT NOT NULL PRIMARY KEY, value TEXT);
     CREATE TABLE IF NOT EXISTS plimsoll_mirror_retired (artifact_id TEXT NOT NULL PRIMARY KEY, version TEXT NOT NULL)";
 
+/// Files of 0.1.8 and 0.1.9 have these triggers, which refuse the writes of other releases or make them read all rows again.
+const DROP_TRIGGERS: &str =
+    "DROP TRIGGER IF EXISTS plimsoll_mirror_insert; DROP TRIGGER IF EXISTS plimsoll_mirror_update";
+
 const MIGRATIONS: &str = "migrations";
 const POSITION: &str = "position";
 const TENANT: &str = "tenant";
@@ -45,14 +49,8 @@ const LAST_POSITION: &str = "last_position";
 /// Has a value from a migration until all rows have been read again: one with the current version may still lack the new column.
 const UNFILLED: &str = "unfilled";
 
-/// Has a value once the file has had an attribute or a removed ref.
-const HAS_ATTRIBUTES: &str = "has_attributes";
-
 /// Has a value from a scrub until a title, a URL or an attribute is replaced or removed.
 const SCRUBBED: &str = "scrubbed";
-
-/// Has a value only within a transaction of this program: see [`guard_against_earlier_releases`].
-const WRITER_KNOWS_ATTRIBUTES: &str = "writer_knows_attributes";
 
 /// An artifact, and what a node has said of it.
 pub(super) type Found = (String, State);
@@ -155,7 +153,7 @@ impl Database {
         feed: &Changes,
         versions: Versions,
     ) -> Result<(), Failure> {
-        self.change_rows(|transaction| {
+        self.change(|transaction| {
             if versions == Versions::Void {
                 transaction.execute_batch(
                     "UPDATE artifact_projections SET committed_version = '' WHERE committed_version IS NOT NULL;
@@ -198,12 +196,12 @@ impl Database {
 
     /// Puts artifacts in the place of what they were, all at once, unless the file has something newer. Returns how many were written.
     pub(super) fn write(&mut self, found: &[Found], feed: &Changes) -> Result<usize, Failure> {
-        self.change_rows(|transaction| apply_all(transaction, found, feed))
+        self.change(|transaction| apply_all(transaction, found, feed))
     }
 
     /// The same, and moves the file to the position of the feed.
     pub(super) fn write_and_advance(&mut self, found: &[Found], feed: &Changes) -> Result<(), Failure> {
-        self.change_rows(|transaction| {
+        self.change(|transaction| {
             apply_all(transaction, found, feed)?;
             note(transaction, POSITION, feed.position())?;
             note_feed(transaction, feed)
@@ -225,18 +223,6 @@ impl Database {
             .and_then(|()| empty_log(&self.connection));
         self.connection.busy_timeout(BUSY_MAX).and(scrubbed).map_err(cannot)?;
         self.change(|transaction| note(transaction, SCRUBBED, Some("yes")))
-    }
-
-    fn change_rows<Value>(
-        &mut self,
-        work: impl FnOnce(&Transaction<'_>) -> rusqlite::Result<Value>,
-    ) -> Result<Value, Failure> {
-        self.change(|transaction| {
-            note(transaction, WRITER_KNOWS_ATTRIBUTES, Some("yes"))?;
-            let value = work(transaction)?;
-            note(transaction, WRITER_KNOWS_ATTRIBUTES, None)?;
-            Ok(value)
-        })
     }
 
     fn change<Value>(
@@ -273,6 +259,7 @@ impl Database {
 
 fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     transaction.execute_batch(OWN_TABLES)?;
+    transaction.execute_batch(DROP_TRIGGERS)?;
     let known: usize = read(transaction, MIGRATIONS)?.and_then(|text| text.parse().ok()).unwrap_or_default();
     if known >= migrations::LATEST {
         return Ok(());
@@ -290,28 +277,9 @@ fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         }
     }
     transaction.execute_batch(&migrations::after(applied))?;
-    guard_against_earlier_releases(transaction)?;
     note(transaction, UNFILLED, Some("yes"))?;
     note(transaction, POSITION, None)?;
     note(transaction, MIGRATIONS, Some(&migrations::LATEST.to_string()))
-}
-
-/// Releases up to 0.1.7 accept a file with later migrations, and would update its versions without its attributes.
-///
-/// Triggers stop them if the file has attributes. If it has none, they set its number back, so that [`migrate`] has all rows read again.
-fn guard_against_earlier_releases(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
-    for (name, event) in [("insert", "INSERT"), ("update", "UPDATE OF committed_version")] {
-        transaction.execute_batch(&format!(
-            "CREATE TRIGGER IF NOT EXISTS plimsoll_mirror_{name} BEFORE {event} ON artifact_projections
-             WHEN (SELECT value FROM plimsoll_mirror WHERE name = '{WRITER_KNOWS_ATTRIBUTES}') IS NULL
-             BEGIN
-               SELECT RAISE(ABORT, 'the file has attributes or removed refs: update it with plimsoll 0.1.8 or later')
-               FROM plimsoll_mirror WHERE name = '{HAS_ATTRIBUTES}';
-               UPDATE plimsoll_mirror SET value = '3' WHERE name = '{MIGRATIONS}';
-             END"
-        ))?;
-    }
-    Ok(())
 }
 
 fn empty_log(connection: &Connection) -> rusqlite::Result<()> {
@@ -368,7 +336,7 @@ fn read(transaction: &Transaction<'_>, name: &str) -> rusqlite::Result<Option<St
     Ok(found.optional()?.flatten())
 }
 
-/// A node of release 0.1 names no cluster, and the file keeps the one that it knows.
+/// If the feed names no cluster, the file keeps the one that it knows.
 fn note_feed(transaction: &Transaction<'_>, feed: &Changes) -> rusqlite::Result<()> {
     if feed.cluster_id().is_some() {
         note(transaction, CLUSTER_ID, feed.cluster_id())?;
@@ -458,9 +426,6 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
         title,
         url
     ])?;
-    if !projection.attributes.is_empty() || !projection.removed_refs.is_empty() {
-        note(transaction, HAS_ATTRIBUTES, Some("yes"))?;
-    }
     put_refs(transaction, artifact_id, &projection.produced_refs, &projection.removed_refs)?;
     put_attributes(transaction, artifact_id, &projection.attributes)
 }
