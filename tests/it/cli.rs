@@ -151,7 +151,8 @@ fn a_watch_sees_what_a_post_changes() {
     assert!(lines.take(100).any(|line| line.contains("another")), "it goes on where the other stopped");
 
     assert_eq!(run(&node.url, &["artifacts", "delete", "another"]).code, 0);
-    let mut as_text = Background::start(command(&node.url, &["artifacts", "watch", "--from", from, "--output", "text"]));
+    let mut as_text =
+        Background::start(command(&node.url, &["artifacts", "watch", "--from", from, "--output", "text"]));
     let mut lines = std::iter::from_fn(|| as_text.line());
     let deletion = lines.find(|line| line.contains("another")).expect("it sees the deletion");
     assert_eq!(deletion.split_whitespace().last(), Some("retired"));
@@ -172,7 +173,8 @@ fn a_delete_under_a_token_retires_that_state_only() {
 fn a_post_under_a_precondition_may_be_repeated() {
     let (node, _data) = node();
     let transition = transition("spec", "t-1", "s", &[]).to_string();
-    let posts = [0, 1].map(|_| run_with(&node.url, &["artifacts", "post", "-", "--if-not-projected"], &transition).json());
+    let posts =
+        [0, 1].map(|_| run_with(&node.url, &["artifacts", "post", "-", "--if-not-projected"], &transition).json());
     assert_eq!(posts[0], posts[1]);
     let other = transition.replace("t-1", "t-2");
     assert_eq!(run_with(&node.url, &["artifacts", "post", "-", "--if-not-projected"], &other).code, 4);
@@ -234,21 +236,11 @@ fn a_variable_that_is_not_unicode_is_refused() {
 }
 
 #[test]
-fn a_current_data_directory_needs_no_migration() {
-    let (node, data) = node();
-    post(&node, &transition("spec", "t-1", "s", &[]));
-    let held = run(NOWHERE, &["migrate", "--data-dir", text(data.path())]);
-    assert_eq!(held.code, 2, "a node uses it: {held:?}");
-    assert!(node.stop().success());
-    let done = run(NOWHERE, &["migrate", "--data-dir", text(data.path())]).json();
-    assert_eq!((&done["from"], &done["rows"]), (&done["to"], &json!(0)));
-}
-
-#[test]
 fn bench_fails_without_a_server_and_bench_floor_prints_its_url() {
     let nobody = run(NOWHERE, &["cluster", "bench", "cursor", "--max"]);
     assert_eq!((nobody.code, &nobody.problem()["type"]), (3, &json!("urn:plimsoll:client:unreachable")));
-    let mut floor = Background::start(command(NOWHERE, &["cluster", "bench", "floor", "--parse-only", "--listen", "127.0.0.1:0"]));
+    let mut floor =
+        Background::start(command(NOWHERE, &["cluster", "bench", "floor", "--parse-only", "--listen", "127.0.0.1:0"]));
     let said: Value = serde_json::from_str(&floor.line().unwrap()).unwrap();
     let posted = Node::post_to(said["url"].as_str().unwrap(), &transition("spec", "t-1", "s", &[])).unwrap();
     assert_eq!(posted.status, 201);

@@ -97,7 +97,8 @@ fn files_that_are_damaged_or_missing_everywhere_are_pushed_again() {
     fs::write(site.join("short"), "0123456789").unwrap();
     fs::write(site.join("long"), vec![7; 700 << 10]).unwrap();
     let node = node(folder.path());
-    let push = || cli::run(&node.url, &["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1"]).json();
+    let push =
+        || cli::run(&node.url, &["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1"]).json();
     let pull = |package: &serde_json::Value, copy: &str| {
         let copy = folder.path().join(copy);
         let pulled = cli::run(&node.url, &["packages", "pull", package["id"].as_str().unwrap(), text(&copy)]);

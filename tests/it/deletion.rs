@@ -17,7 +17,8 @@ fn a_deleted_package_takes_its_bytes_with_it_at_once() {
     fs::write(site.join(".env"), "TOKEN=secret").unwrap();
     fs::write(site.join("index.html"), "<h1>Hello</h1>").unwrap();
     let node = node(folder.path());
-    let push = ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1", "--include-private", ".env"];
+    let push =
+        ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1", "--include-private", ".env"];
     let pushed = cli::run(&node.url, &push).json();
     let (id, digest) = (pushed["id"].as_str().unwrap(), pushed["manifest_digest"].as_str().unwrap());
     let other = create(&node);

@@ -244,7 +244,17 @@ fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     let config = with_validation(region, folder);
     let key = folder.join("cluster.key");
     let tls = folder.join(region).join("tls");
-    succeed(&["cluster", "tls", "node", "--ca", text(&folder.join("ca")), "--out", text(&tls), "--host", &host.to_string()]);
+    succeed(&[
+        "cluster",
+        "tls",
+        "node",
+        "--ca",
+        text(&folder.join("ca")),
+        "--out",
+        text(&tls),
+        "--host",
+        &host.to_string(),
+    ]);
     let peer = format!("{host}:{}", port(host));
     let seed = if seed.is_empty() { &peer } else { seed };
     let arguments = ["--config", text(&config), "--cluster-key-file", text(&key), "--tls", text(&tls)];

@@ -55,7 +55,8 @@ fn links_within_the_folder_are_pushed_and_pulled() {
     }
     assert_eq!(fs::read_to_string(copy.join("current/docs/index.html")).unwrap(), "two");
     assert_eq!(pull()["fetched"], json!(0));
-    let verify = || cli::run(&node.url, &["packages", "manifest", pushed["id"].as_str().unwrap(), "--verify", text(&copy)]);
+    let verify =
+        || cli::run(&node.url, &["packages", "manifest", pushed["id"].as_str().unwrap(), "--verify", text(&copy)]);
     assert_eq!(verify().code, 0);
     fs::remove_file(copy.join("current")).unwrap();
     symlink("v1", copy.join("current")).unwrap();
@@ -136,10 +137,13 @@ fn a_name_has_one_file_whatever_form_of_unicode_it_has() {
     assert_eq!(pushed["file_count"], json!(2), "{pushed}");
     let before = names(&site);
     fs::write(site.join("U\u{308}bersicht.html"), "changed").unwrap();
-    let pulled = cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&site), "--keep-extra"]).json();
+    let pulled =
+        cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&site), "--keep-extra"]).json();
     assert_eq!((&pulled["replaced"], names(&site)), (&json!(1), before));
     assert_eq!(fs::read_to_string(site.join("U\u{308}bersicht.html")).unwrap(), "one");
-    let pulled = cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&site), "--delete-extra"]).json();
+    let pulled =
+        cli::run(&node.url, &["packages", "pull", pushed["id"].as_str().unwrap(), text(&site), "--delete-extra"])
+            .json();
     assert_eq!((&pulled["deleted"], &pulled["fetched"]), (&json!(1), &json!(0)));
     fs::write(site.join("Übersicht.html"), "twin").unwrap();
     let refused = push(&node, &site, &[]);
@@ -165,7 +169,8 @@ fn push_warns_of_names_invalid_on_windows_and_refuses_non_utf8_names() {
     assert_eq!(push(&node, &site, &["--exclude", "caf*"]).json()["file_count"], json!(50));
     let other = folder.path().join(latin_1);
     fs::create_dir(&other).unwrap();
-    let mut push = cli::command(&node.url, &["packages", "push", "--producer", "ci", "--subject", "s", "--allow-empty"]);
+    let mut push =
+        cli::command(&node.url, &["packages", "push", "--producer", "ci", "--subject", "s", "--allow-empty"]);
     push.arg(&other);
     let refused = cli::finish(push, "");
     assert!(refused.code == 2 && refused.remarks.contains("--name"), "{refused:?}");
@@ -235,8 +240,9 @@ fn a_pull_refuses_keeps_or_deletes_the_files_that_are_not_in_the_package() {
         (["site", "copy", "outside"].map(|name| folder.path().join(name)), node(folder.path()));
     write_files(&site, &["index.html", "docs/new.html"]);
     let pushed = push(&node, &site, &[]).json();
-    let pull =
-        |more: &[&str]| cli::run(&node.url, &[&["packages", "pull", pushed["id"].as_str().unwrap(), text(&copy)], more].concat());
+    let pull = |more: &[&str]| {
+        cli::run(&node.url, &[&["packages", "pull", pushed["id"].as_str().unwrap(), text(&copy)], more].concat())
+    };
     write_files(&outside, &["kept"]);
     write_files(&copy, &["docs/old.html", "old/deep/a", ".git/HEAD"]);
     symlink(&outside, copy.join("link")).unwrap();

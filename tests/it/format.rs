@@ -10,10 +10,9 @@
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use plimsoll_tests::machine::command;
-use plimsoll_tests::node::{Node, Start, binary};
+use plimsoll_tests::node::{Node, Start};
 use plimsoll_tests::trunk::Trunk;
 use plimsoll_tests::{root, trace};
 use serde_json::Value;
@@ -36,13 +35,6 @@ fn lay_out(name: &str, data: &Path) {
         fs::copy(golden.join("files").join(name), &to).unwrap();
         OpenOptions::new().write(true).open(&to).unwrap().set_len(length.parse().unwrap()).unwrap();
     }
-}
-
-fn migrate(data: &Path, arguments: &[&str]) {
-    let mut command = Command::new(binary());
-    let output = command.args(["migrate", "--data-dir"]).arg(data).args(arguments).output().unwrap();
-    let said = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{said}");
 }
 
 fn readiness(node: &Node) -> (u16, String) {
@@ -97,8 +89,6 @@ fn format_4_is_whole_and_goes_on(engine: &str) {
         assert_eq!(node.post(&trace[99]).status, 200, "it is known");
         assert_eq!(node.post(&trace::transition("new", &format!("new-{start}"), "x", &[])).status, 201);
         assert!(node.stop().success());
-        migrate(data.path(), &["--dry-run"]);
-        migrate(data.path(), &[]);
     }
 }
 

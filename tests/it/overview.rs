@@ -79,7 +79,9 @@ fn packages_are_searched_page_by_page_and_a_producer_goes_with_its_last_one() {
     let push = |name: &str, producer: &str, subject: &str| {
         let folder = tempfile::tempdir_in(data.path()).unwrap();
         let options = ["--name", name, "--producer", producer, "--subject", subject, "--provenance", "run=7"];
-        let pushed = run(&node.url, &[&["packages", "push", text(folder.path()), "--allow-empty"], &options[..]].concat()).json();
+        let pushed =
+            run(&node.url, &[&["packages", "push", text(folder.path()), "--allow-empty"], &options[..]].concat())
+                .json();
         format!("/packages/{}", pushed["id"].as_str().unwrap())
     };
     let docs = push("ΟΔΟΣΗΜΑ", "ci/docs", "acme/api");

@@ -365,7 +365,8 @@ fn a_folder_is_pushed_again_after_its_package_has_expired() {
     let brief = ["--retention-classes", "brief:1s"];
     let node = Start::on(&folder.path().join("data")).arguments(&brief).start().unwrap();
     until("it has a ledger", || node.get("/packages").status == 200);
-    let push = ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1", "--retention-class", "brief"];
+    let push =
+        ["packages", "push", text(&site), "--producer", "ci", "--subject", "commit-1", "--retention-class", "brief"];
     let first = cli::run(&node.url, &push).json();
     until("it expires", || node.get("/packages").json()["items"] == json!([]));
     let second = cli::run(&node.url, &push).json();

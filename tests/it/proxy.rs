@@ -33,7 +33,10 @@ fn a_client_and_a_node_reach_names_that_only_the_proxy_knows() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| text(&folder.path().join(name)).to_owned();
     assert_eq!(run("", &["cluster", "tls", "ca", "--out", &path("ca")]).code, 0);
-    assert_eq!(run("", &["cluster", "tls", "node", "--ca", &path("ca"), "--out", &path("tls"), "--host", "eu.invalid"]).code, 0);
+    assert_eq!(
+        run("", &["cluster", "tls", "node", "--ca", &path("ca"), "--out", &path("tls"), "--host", "eu.invalid"]).code,
+        0
+    );
     let https = ["--https-cert", &path("tls/node.pem"), "--https-key", &path("tls/node.key")];
     let node = Start::on(&folder.path().join("data")).arguments(&https).start().unwrap();
     let (proxy, requests) = proxy_to(node.url.rsplit(':').next().unwrap().parse().unwrap());

@@ -69,7 +69,8 @@ fn small_files_travel_in_batches_and_survive_the_node_that_took_them() {
     let files: Vec<(String, Vec<u8>)> = sizes.map(|size| (format!("{size}.bin"), noise(7, size))).collect();
     files.iter().for_each(|(name, bytes)| fs::write(site.join(name), bytes).unwrap());
     let [leader, follower, _] = nodes.leader_first();
-    let package = cli::run(&nodes.url(follower), &["packages", "push", text(&site), "--producer", "ci", "--subject", "s"]).json();
+    let package =
+        cli::run(&nodes.url(follower), &["packages", "push", text(&site), "--producer", "ci", "--subject", "s"]).json();
     let metrics = nodes.client(follower).get("/metrics").unwrap().text;
     nodes.kill(follower);
     let batches = metrics

@@ -92,7 +92,10 @@ fn responses_that_are_not_read_are_counted_over_https_too() {
     let tls = folder.path().join("tls");
     let ca = folder.path().join("ca");
     assert_eq!(cli::run("", &["cluster", "tls", "ca", "--out", text(&ca)]).code, 0);
-    assert_eq!(cli::run("", &["cluster", "tls", "node", "--ca", text(&ca), "--out", text(&tls), "--host", "127.0.0.1"]).code, 0);
+    assert_eq!(
+        cli::run("", &["cluster", "tls", "node", "--ca", text(&ca), "--out", text(&tls), "--host", "127.0.0.1"]).code,
+        0
+    );
     let (certificate, key) = (tls.join("node.pem"), tls.join("node.key"));
     bounds_the_memory_of_responses(&tls, &["--https-cert", text(&certificate), "--https-key", text(&key)]);
 }

@@ -49,7 +49,8 @@ pub(crate) fn cursors(cluster: &Cluster, number: u8, rate: u32, time: Duration) 
 fn bench(cluster: &Cluster, number: u8, operation: &str, rate: Option<u32>, time: Duration) -> Found {
     let rate = rate.map_or_else(|| vec!["--max".to_owned()], |rate| vec!["--rate".to_owned(), rate.to_string()]);
     let seconds = time.as_secs_f64().to_string();
-    let mut arguments = vec!["cluster", "bench", operation, "--seconds", &seconds, "--warmup", "0", "--artifacts", "20000"];
+    let mut arguments =
+        vec!["cluster", "bench", operation, "--seconds", &seconds, "--warmup", "0", "--artifacts", "20000"];
     arguments.extend(rate.iter().map(String::as_str));
     let run = cluster.network.as_client(|| cli::run(&cluster.url(number), &arguments));
     Found::in_report(&run.json(), operation)

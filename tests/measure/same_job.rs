@@ -92,8 +92,9 @@ fn prepared_node(folder: &Path, engine: &str) -> Result<Node, String> {
 
 fn posts(node: &Node, connections: u32) -> Found {
     let seconds = TIME.as_secs();
-    let bench =
-        format!("cluster bench post --max --connections {connections} --seconds {seconds} --warmup 0 --artifacts {ARTIFACTS}");
+    let bench = format!(
+        "cluster bench post --max --connections {connections} --seconds {seconds} --warmup 0 --artifacts {ARTIFACTS}"
+    );
     Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "post")
 }
 

@@ -243,14 +243,7 @@ impl Cause {
             Self::UnexpectedAnswer { status, .. } => !matches!(status.as_u16(), 413 | 414 | 431),
             Self::Problem(problem) => matches!(
                 problem.known_kind(),
-                Some(
-                    Kind::NotReady
-                        | Kind::MigrationPending
-                        | Kind::Overloaded
-                        | Kind::StorageFailed
-                        | Kind::RateLimited
-                        | Kind::NoMajority
-                )
+                Some(Kind::NotReady | Kind::Overloaded | Kind::StorageFailed | Kind::RateLimited | Kind::NoMajority)
             ),
             Self::InvalidArgument { .. } | Self::AnswerTooLarge { .. } | Self::FeedMoved { .. } => false,
         }
@@ -281,7 +274,6 @@ fn problem_outcome(problem: &Problem) -> Outcome {
         Some(Kind::UnderReplicated) => Outcome::Applied,
         Some(
             Kind::NotReady
-            | Kind::MigrationPending
             | Kind::ClockFenced
             | Kind::AheadOfClock
             | Kind::UnverifiableRef

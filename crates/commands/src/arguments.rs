@@ -1,8 +1,12 @@
 //! The command line.
 
+mod artifacts;
+mod cluster;
 mod data;
 mod groups;
 mod guesses;
+#[cfg(test)]
+mod manual;
 mod nouns;
 #[cfg(test)]
 mod reference;
@@ -14,15 +18,13 @@ use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::backup::{BackupArguments, RestoreArguments};
-use crate::bench::BenchArguments;
-use crate::cluster::tls::TlsCommand;
 use crate::dev::DevArguments;
 use crate::exit;
-use crate::migrate::MigrateArguments;
 use crate::options::Global;
-use crate::projections::export::ExportArguments;
 use crate::serve::ServeArguments;
 
+pub(crate) use artifacts::{ArtifactsCommand, ArtifactsRequest};
+pub(crate) use cluster::{ClusterCommand, ClusterRequest};
 pub(crate) use data::DataCommand;
 pub(crate) use groups::{command, parse};
 pub(crate) use nouns::{EnvironmentsCommand, PackagesCommand, RepositoriesCommand};
@@ -70,7 +72,7 @@ fn long_help() -> String {
     format!("{EXAMPLES}\n\n{}", exit::TABLE)
 }
 
-/// A command, by its released name. [`groups`] puts some of them below nouns.
+/// A top-level command. [`groups`] gives each its place in the help.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Start a cluster on this machine, with a guided tour
@@ -99,20 +101,12 @@ Examples:
   $ plimsoll serve --config /etc/plimsoll/plimsoll.toml
   $ plimsoll serve --cluster-key-file cluster.key --region tokyo --advertise tokyo.example --seed paris.example,lima.example")]
     Serve(ServeArguments),
-    /// Create a cluster key to authenticate nodes and operators
-    ///
-    /// Give the same file to each node, in the setting cluster_key_file. Anyone with the key can join and administer the cluster.
-    #[command(after_help = "\
-Example:
-  $ plimsoll cluster key --out cluster.key")]
-    Key {
-        /// Write the key to this file, readable only by you, instead of printing it. An existing file is never overwritten.
-        #[arg(long, value_name = "FILE")]
-        out: Option<PathBuf>,
-    },
-    /// Create and inspect the certificates for TLS between nodes
+    /// Post, watch, explain, delete, repair, import, export or mirror artifacts
     #[command(subcommand)]
-    Tls(TlsCommand),
+    Artifacts(ArtifactsCommand),
+    /// Form a cluster, manage its members and ledger, or benchmark a node
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
     /// Back up a running node: statuses, ledger and files of all tenants
     ///
     /// Every node stores all of its cluster's data. Backups to a folder or bucket are incremental, and old ones are removed. All written
@@ -133,31 +127,9 @@ Examples:
   $ plimsoll restore /var/backups/plimsoll --list
   $ plimsoll restore plimsoll.tar --check --compare http://tokyo.example:7171")]
     Restore(RestoreArguments),
-    /// Upgrade a data directory to the storage format of this version
-    ///
-    /// Stop the node first. An interrupted migration changes nothing, and the command is safe to repeat.
-    #[command(after_help = "\
-Example:
-  $ plimsoll cluster migrate --data-dir /var/lib/plimsoll --dry-run
-  already has format 4: nothing to do")]
-    Migrate(MigrateArguments),
-    /// Export the statuses in a data directory as files for `plimsoll artifacts import`
-    ///
-    /// Use it to move to another cluster or storage engine. Each tenant gets its own file, which you import with that tenant's API token.
-    /// Each line has the author and the times of its transition. An import keeps ids, order and ages, but its token becomes the author.
-    /// Undone transitions and erased values are left out. Deleted artifacts are only listed, in TENANT.retired and TENANT.deletions.
-    #[command(after_help = "\
-Example:
-  $ plimsoll artifacts export --data-dir /var/lib/plimsoll exported
-  exported 120000 transitions
-    exported/acme.ndjson
-  $ plimsoll artifacts import exported/acme.ndjson")]
-    Export(ExportArguments),
     /// Commands that send requests to a node.
     #[command(flatten)]
     Data(DataCommand),
-    /// Measure the speed of a node
-    Bench(BenchArguments),
     /// Print completions for a shell
     #[command(after_help = "\
 Examples:

@@ -10,7 +10,8 @@ use plimsoll_client::{Client, RetryPolicy};
 use serde_json::json;
 
 use crate::arguments::{
-    Arguments, Command, DataCommand, EnvironmentsCommand, PackagesCommand, RepositoriesCommand, command,
+    Arguments, ArtifactsCommand, ArtifactsRequest, ClusterCommand, ClusterRequest, Command, DataCommand,
+    EnvironmentsCommand, PackagesCommand, RepositoriesCommand, command,
 };
 use crate::cluster::{compacting, forgetting, forming, ledger, members, tls};
 use crate::comparison::CompareArguments;
@@ -24,8 +25,8 @@ use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
 use crate::whereabouts::WhereArguments;
 use crate::{
-    backup, bench, comparison, dev, directives, environments, local_node, migrate, packages, repositories, serve,
-    tokens, whereabouts,
+    backup, bench, comparison, dev, directives, environments, local_node, packages, repositories, serve, tokens,
+    whereabouts,
 };
 
 /// A user waits for the prompt, or a script that reads exit code 3: an address where no server listens is given a few seconds, and any other
@@ -53,27 +54,32 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Dev(arguments) => dev::run(arguments, global, printer),
         Command::Backup(arguments) => backup::backup(arguments, &global.as_operator()?, printer),
         Command::Restore(arguments) => backup::restore(arguments, global, printer),
-        Command::Migrate(arguments) => migrate::migrate(arguments, printer),
-        Command::Export(arguments) => export::export(arguments, printer),
-        Command::Key { out } => forming::key(out.as_deref(), printer),
-        Command::Tls(command) => tls::tls(command, printer),
-        Command::Bench(bench) => bench::run(bench, global, printer),
+        Command::Artifacts(ArtifactsCommand::Export(arguments)) => export::export(arguments, printer),
+        Command::Artifacts(ArtifactsCommand::Request(request)) => block_on(async {
+            let client = client_for_artifacts(request, global, printer.notices())?;
+            ask_artifacts(&client, request, global, printer).await
+        }),
+        Command::Cluster(ClusterCommand::Key { out }) => forming::key(out.as_deref(), printer),
+        Command::Cluster(ClusterCommand::Tls(command)) => tls::tls(command, printer),
+        Command::Cluster(ClusterCommand::Bench(bench)) => bench::run(bench, global, printer),
+        Command::Cluster(ClusterCommand::Request(request)) => block_on(async {
+            let client = client_for_cluster(request, global, printer.notices())?;
+            ask_cluster(&client, request, printer).await
+        }),
         Command::Data(
             command @ (DataCommand::Where(WhereArguments { local: true, .. })
             | DataCommand::Compare(CompareArguments { local: true, .. })),
-        ) => block_on(local_node::with_client(async |client| ask(client, command, global, printer).await)),
+        ) => block_on(local_node::with_client(async |client| ask(client, command, printer).await)),
         Command::Data(command) => block_on(async {
             let client = client_for(command, global, printer.notices())?;
             let client = if works_across_nodes(command) { client } else { client.sticky() };
-            ask(&client, command, global, printer).await
+            ask(&client, command, printer).await
         }),
     }
 }
 
 fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, Failure> {
     match command {
-        DataCommand::Import(_) => global.client(import::RETRY, notices),
-        DataCommand::Undelete(_) => global.client(undelete::RETRY, notices),
         // These two outlast an outage with retries of their own.
         DataCommand::Validation(ValidationCommand::Worker(_)) => global.client(RetryPolicy::never(), notices),
         DataCommand::Validation(ValidationCommand::Wait(_)) => {
@@ -86,14 +92,9 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
             let timeout = arguments.timeout.clamp(Duration::from_millis(1), WAIT_CHECK_TIMEOUT);
             Global { timeout, ..global.clone() }.client(PATIENCE, notices)
         }
-        DataCommand::Init | DataCommand::Tokens(_) => global.as_operator()?.client(SHORT_PATIENCE, notices),
+        DataCommand::Tokens(_) => global.as_operator()?.client(SHORT_PATIENCE, notices),
         DataCommand::Status { wait: Some(_), .. } => global.as_operator()?.client(RetryPolicy::never(), notices),
-        DataCommand::Status { .. }
-        | DataCommand::Members
-        | DataCommand::Leave
-        | DataCommand::Forget(_)
-        | DataCommand::Compact
-        | DataCommand::Ledger(_) => global.as_operator()?.client(PATIENCE, notices),
+        DataCommand::Status { .. } => global.as_operator()?.client(PATIENCE, notices),
         _ => global.client(PATIENCE, notices),
     }
 }
@@ -103,21 +104,30 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
 const fn works_across_nodes(command: &DataCommand) -> bool {
     matches!(
         command,
-        DataCommand::Watch { .. }
-            | DataCommand::Mirror(_)
-            | DataCommand::Push(_)
-            | DataCommand::Events(_)
+        DataCommand::Packages { command: Some(PackagesCommand::Push(_)), .. }
             | DataCommand::Validation(ValidationCommand::Worker(_))
     )
 }
 
+/// As in [`works_across_nodes`], only the commands that follow changes may go from node to node.
+fn client_for_artifacts(request: &ArtifactsRequest, global: &Global, notices: Notices) -> Result<Client, Failure> {
+    Ok(match request {
+        ArtifactsRequest::Watch { .. } | ArtifactsRequest::Mirror(_) => global.client(PATIENCE, notices)?,
+        ArtifactsRequest::Import(_) => global.client(import::RETRY, notices)?.sticky(),
+        _ => global.client(PATIENCE, notices)?.sticky(),
+    })
+}
+
+fn client_for_cluster(request: &ClusterRequest, global: &Global, notices: Notices) -> Result<Client, Failure> {
+    Ok(match request {
+        ClusterRequest::Events(_) => global.client(PATIENCE, notices)?,
+        ClusterRequest::Init => global.as_operator()?.client(SHORT_PATIENCE, notices)?.sticky(),
+        _ => global.as_operator()?.client(PATIENCE, notices)?.sticky(),
+    })
+}
+
 /// Runs a command that asks a node.
-pub(crate) async fn ask(
-    client: &Client,
-    command: &DataCommand,
-    global: &Global,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
+pub(crate) async fn ask(client: &Client, command: &DataCommand, printer: &mut Printer) -> Result<(), Failure> {
     match command {
         DataCommand::Where(arguments) => whereabouts::run(client, arguments, printer).await,
         DataCommand::Compare(arguments) => comparison::run(client, arguments, printer).await,
@@ -128,36 +138,15 @@ pub(crate) async fn ask(
         DataCommand::Environments { command: None, pages, consistency } => {
             environments::list(client, pages, *consistency, printer).await
         }
-        DataCommand::Environment(arguments) => environments::run(client, arguments, printer).await,
-        DataCommand::Post(post) => post::post(client, post, printer).await,
-        DataCommand::Import(import) => import::import(client, import, &global.token(), printer).await,
         DataCommand::Track(arguments) => track::track(client, arguments, printer).await,
         DataCommand::Get { artifact_id, as_of } => read::get(client, artifact_id, *as_of, printer).await,
-        DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
         DataCommand::History(arguments) => history::history(client, arguments, printer).await,
-        DataCommand::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
         DataCommand::List(arguments) => list::list(client, arguments, printer).await,
         DataCommand::Set(arguments) => set::set(client, arguments, printer).await,
-        DataCommand::Watch { prefix, from } => {
-            watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
-        }
-        DataCommand::Mirror(arguments) => mirror::mirror(client, arguments, &global.token(), printer).await,
-        DataCommand::Delete { artifact_ids, if_match, replication } => {
-            post::delete(&client.with_ack(replication.ack), artifact_ids, if_match.as_deref(), printer).await
-        }
-        DataCommand::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
-        DataCommand::Writes(command) => writes::run(client, command, printer).await,
         DataCommand::Directives(command) => directives::run(client, command, printer).await,
         DataCommand::Validation(command) => validation::run(client, command, printer).await,
-        DataCommand::Push(arguments) => packages::push(client, arguments, printer).await,
-        DataCommand::Pull(arguments) => packages::pull(client, arguments, printer).await,
         DataCommand::Packages { command: Some(command), .. } => ask_packages(client, command, printer).await,
         DataCommand::Packages { command: None, list } => packages::list(client, list, printer).await,
-        DataCommand::Package { package, delete: true } => packages::delete(client, package, printer).await,
-        DataCommand::Package { package, delete: false } => packages::show(client, package, printer).await,
-        DataCommand::Manifest(arguments) => packages::manifest(client, arguments, printer).await,
-        DataCommand::Events(events) => ledger::events(client, events, printer).await,
-        DataCommand::Ledger(command) => ledger::run(client, command, printer).await,
         DataCommand::Status { watch, all, wait, members: size } => {
             let listing = if *all { members::Listing::All } else { members::Listing::Short };
             match wait.map(Duration::from_secs) {
@@ -167,12 +156,46 @@ pub(crate) async fn ask(
                 None => members::status(client, *watch, listing, printer).await,
             }
         }
-        DataCommand::Init => forming::init(client, printer).await,
         DataCommand::Tokens(command) => tokens::run(client, command, printer).await,
-        DataCommand::Members => members::members(client, printer).await,
-        DataCommand::Leave => members::leave(client, printer).await,
-        DataCommand::Forget(arguments) => forgetting::run(client, arguments, printer).await,
-        DataCommand::Compact => compacting::run(client, printer).await,
+    }
+}
+
+pub(crate) async fn ask_artifacts(
+    client: &Client,
+    request: &ArtifactsRequest,
+    global: &Global,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    match request {
+        ArtifactsRequest::Post(post) => post::post(client, post, printer).await,
+        ArtifactsRequest::Cursor(cursor) => read::cursor(client, cursor, printer).await,
+        ArtifactsRequest::Watch { prefix, from } => {
+            watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
+        }
+        ArtifactsRequest::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
+        ArtifactsRequest::Delete { artifact_ids, if_match, replication } => {
+            post::delete(&client.with_ack(replication.ack), artifact_ids, if_match.as_deref(), printer).await
+        }
+        ArtifactsRequest::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
+        ArtifactsRequest::Writes(command) => writes::run(client, command, printer).await,
+        ArtifactsRequest::Mirror(arguments) => mirror::mirror(client, arguments, &global.token(), printer).await,
+        ArtifactsRequest::Import(import) => import::import(client, import, &global.token(), printer).await,
+    }
+}
+
+pub(crate) async fn ask_cluster(
+    client: &Client,
+    request: &ClusterRequest,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    match request {
+        ClusterRequest::Init => forming::init(client, printer).await,
+        ClusterRequest::Members => members::members(client, printer).await,
+        ClusterRequest::Leave => members::leave(client, printer).await,
+        ClusterRequest::Forget(arguments) => forgetting::run(client, arguments, printer).await,
+        ClusterRequest::Ledger(command) => ledger::run(client, command, printer).await,
+        ClusterRequest::Events(events) => ledger::events(client, events, printer).await,
+        ClusterRequest::Compact => compacting::run(client, printer).await,
     }
 }
 
@@ -198,6 +221,9 @@ async fn ask_packages(client: &Client, command: &PackagesCommand, printer: &mut 
         PackagesCommand::List(arguments) => packages::list(client, arguments, printer).await,
         PackagesCommand::Get { package } => packages::show(client, package, printer).await,
         PackagesCommand::Delete { package } => packages::delete(client, package, printer).await,
+        PackagesCommand::Push(arguments) => packages::push(client, arguments, printer).await,
+        PackagesCommand::Pull(arguments) => packages::pull(client, arguments, printer).await,
+        PackagesCommand::Manifest(arguments) => packages::manifest(client, arguments, printer).await,
     }
 }
 

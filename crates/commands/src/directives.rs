@@ -91,7 +91,7 @@ Examples:
         consistency: ConsistencyArguments,
     },
     /// Delete a directive and keep its revisions
-    #[command(name = "delete", alias = "retire")]
+    #[command(name = "delete")]
     #[command(after_help = "\
 Example:
   $ plimsoll directives delete login")]

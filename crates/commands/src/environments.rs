@@ -1,4 +1,4 @@
-//! `plimsoll deployed`, `environments` and `environment`.
+//! `plimsoll deployed` and `environments`.
 
 use std::time::Duration;
 
@@ -14,7 +14,6 @@ use crate::options::{ConsistencyArguments, PageArguments};
 use crate::printer::pagination::{Layout, print_pages};
 use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Lines, Printer};
-use crate::whereabouts::subject;
 
 /// How long `deployed` waits for the history, which it needs only for a remark.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,23 +43,6 @@ pub(crate) struct DeployedArguments {
     /// Report even if the environment runs another repository or image, as when a service has moved.
     #[arg(long)]
     replace_repository: bool,
-}
-
-/// The arguments of `environment`.
-#[derive(Debug, Args)]
-pub(crate) struct EnvironmentArguments {
-    /// The environment.
-    name: String,
-    /// List what ran there, newest first.
-    #[arg(long)]
-    history: bool,
-    /// Delete an environment that no longer exists, such as a preview. Its packages can expire again, and its history stays.
-    #[arg(long, conflicts_with = "history")]
-    delete: bool,
-    #[command(flatten)]
-    pages: PageArguments,
-    #[command(flatten)]
-    consistency: ConsistencyArguments,
 }
 
 pub(crate) async fn deployed(
@@ -108,8 +90,6 @@ async fn remarks(client: &Client, what: &str, receipt: &DeploymentReceipt) -> Ve
     let Deployment { commit, package_id, pending, .. } = &environment.current;
     let commit = commit.as_deref().unwrap_or_default();
     let mut remarks = Vec::new();
-    let mut unlinked =
-        warning.as_ref().map(|cause| format!("`plimsoll where` cannot tell which changes this has: {cause}."));
     if *pending {
         remarks.push(
             "The node has no quorum, and keeps the report on its disk. Other nodes show it once that is over."
@@ -118,10 +98,9 @@ async fn remarks(client: &Client, what: &str, receipt: &DeploymentReceipt) -> Ve
     } else if *current {
         remarks.extend(doubt_about_commit(what, commit).filter(|_| package_id.is_none()).map(str::to_owned));
         remarks.extend(surprise(client, environment).await);
-        // Older nodes send no warning.
-        unlinked = subject::remark(client, commit).await.or(unlinked);
     }
-    remarks.extend(unlinked);
+    remarks
+        .extend(warning.as_ref().map(|cause| format!("`plimsoll where` cannot tell which changes this has: {cause}.")));
     remarks
 }
 
@@ -161,22 +140,6 @@ pub(crate) async fn list(
         [name, package, short_commit(&one.current), to_the_second(deployed_at), by]
     });
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
-}
-
-/// `plimsoll environment NAME`, with an option in place of a verb.
-pub(crate) async fn run(
-    client: &Client,
-    arguments: &EnvironmentArguments,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
-    let EnvironmentArguments { name, pages, consistency, .. } = arguments;
-    if arguments.delete {
-        delete(client, name, printer).await
-    } else if arguments.history {
-        history(client, name, pages, *consistency, printer).await
-    } else {
-        show(client, name, *consistency, printer).await
-    }
 }
 
 pub(crate) async fn show(

@@ -109,7 +109,6 @@ mod tests {
                 | Kind::UpgradeNeeded
                 | Kind::UploadJoining
                 | Kind::OutcomeUnknown
-                | Kind::MigrationPending
                 | Kind::ClockFenced
                 | Kind::AheadOfClock
                 | Kind::UnverifiableRef

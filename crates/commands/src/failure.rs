@@ -8,9 +8,6 @@ use crate::exit::Exit;
 use crate::options::TokenFileError;
 use crate::printer::one_line;
 
-pub(crate) const EARLIER_RELEASE: &str =
-    "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.";
-
 /// A command that failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
@@ -276,9 +273,6 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
         Some(Kind::Forbidden) => {
             "Give PLIMSOLL_TOKEN or --token-file a token with the required scope or prefix. A JWT gets both from the node's [[issuers]]. \
              To manage members, the ledger, tokens or backups, you can unset the token to use the cluster key."
-        }
-        Some(Kind::BadRequest) if error.problem()?.field.as_deref() == Some("plimsoll-ack") => {
-            "Nothing was written. Regions in --ack, and --ack for a deletion, need a node of release 0.1.5 or later."
         }
         Some(Kind::NotProjected) => "List the artifacts on this node: plimsoll list",
         Some(Kind::ProjectionMoved) => "Read the artifact again before you post: plimsoll get ID",

@@ -17,7 +17,7 @@ use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Connecting, Connection, RetryPolicy};
 use serde_json::{Value, json};
 
-use crate::arguments::{self, Command};
+use crate::arguments::{self, ArtifactsCommand, ClusterCommand, Command};
 use crate::commands;
 use crate::exit::Exit;
 use crate::printer::Printer;
@@ -103,7 +103,13 @@ impl FakeNode {
             .build()
             .unwrap();
         let result = match &arguments.command {
-            Command::Data(command) => commands::ask(&client, command, &arguments.global, &mut printer).await,
+            Command::Data(command) => commands::ask(&client, command, &mut printer).await,
+            Command::Artifacts(ArtifactsCommand::Request(request)) => {
+                commands::ask_artifacts(&client, request, &arguments.global, &mut printer).await
+            }
+            Command::Cluster(ClusterCommand::Request(request)) => {
+                commands::ask_cluster(&client, request, &mut printer).await
+            }
             _ => commands::run(&arguments, &mut printer),
         };
         let exit = match result {
@@ -188,7 +194,6 @@ impl FakeNode {
                 (200, json!({"items": items, "next": null}).to_string())
             }
             (Method::GET, "/projections?page=p2") => (200, json!({"items": [], "next": null}).to_string()),
-            (_, path) if let Some(problem) = refusal_of_history(path) => (problem.status, json!(problem).to_string()),
             _ => (404, json!(Problem::new(Kind::NotProjected, "nothing here\u{1b}[2J")).to_string()),
         };
         Ok(answer(status, text))
@@ -258,15 +263,6 @@ fn ledger(path: &str, is_latest: bool) -> (u16, String) {
         "/directives/x" => problem(Kind::NotFound, "no directive"),
         _ => problem(Kind::NoMajority, "no majority"),
     }
-}
-
-/// The node has a release without the log and the past.
-fn refusal_of_history(path: &str) -> Option<Problem> {
-    if path.starts_with("/writes") {
-        return Some(Problem::new(Kind::NoSuchRoute, "no route"));
-    }
-    let name = ["as_of", "undone"].into_iter().find(|name| path.contains(name))?;
-    Some(Problem { field: Some(name.to_owned()), ..Problem::new(Kind::BadRequest, "unknown parameter") })
 }
 
 fn answer(status: u16, text: String) -> Response<Full<Bytes>> {

@@ -21,7 +21,6 @@ mod fake_node;
 mod gate;
 mod input;
 mod local_node;
-mod migrate;
 mod options;
 mod own_files;
 mod packages;

@@ -2,7 +2,6 @@
 
 mod document;
 mod goal;
-mod older_node;
 mod spec;
 pub(crate) mod subject;
 
@@ -72,7 +71,7 @@ impl WhereArguments {
     fn failure(&self, of: &str, error: Error) -> Failure {
         let tried = format!("find {of:?}");
         if self.repository.is_some() && error.kind() == Some(Kind::BadRequest) {
-            let hint = "--repository needs an artifact, and a node that is newer than 0.1.6.";
+            let hint = "--repository needs an artifact.";
             return Failure::Request { tried, error: Box::new(error), hint: Some(hint.into()) };
         }
         if self.wait.is_some() { Failure::request(tried)(error) } else { or_local(tried)(error) }
@@ -139,11 +138,6 @@ async fn check(
         }
         Err(error) => return Err(arguments.failure(of, error)),
     };
-    if answer.refs.is_none()
-        && let Some(reason) = older_node::objection(client, of, &answer, goal).await?
-    {
-        return Ok(Gate::Closed(reason));
-    }
     if answer.artifact.is_none() && !answer.matches.is_empty() {
         let some: Vec<&str> = answer.matches.iter().take(3).map(|one| one.of.as_str()).collect();
         return Err(Failure::Ambiguous {

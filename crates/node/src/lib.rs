@@ -5,7 +5,6 @@
 //! - [`export`]: exports a data directory as files to import.
 //! - [`github`]: keeps the state of pull requests up to date.
 //! - [`https`]: TLS for clients.
-//! - [`migration`]: brings a data directory to the current format.
 //! - [`node`]: starts and stops a node.
 //! - [`platform`]: its clock, randomness, disks and network.
 //! - [`repositories`]: follows the history of git repositories.
@@ -32,7 +31,6 @@ mod forge_api;
 mod forges;
 mod ledger;
 mod metrics_page;
-pub mod migration;
 pub mod node;
 mod node_options;
 mod observer;
@@ -63,7 +61,6 @@ pub use plimsoll_node_kernel::http::secret_forms;
 pub use plimsoll_node_kernel::http::trial;
 pub use plimsoll_node_kernel::projections::{check_transition, export};
 pub use plimsoll_store::directory::EngineKind;
-pub use plimsoll_store::format::{Migration, Run};
 
 /// API tokens and their scopes.
 pub mod access {

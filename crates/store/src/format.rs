@@ -118,11 +118,6 @@ impl Format {
     pub const fn number(self) -> u64 {
         self.0
     }
-
-    /// Whether a migration is needed before anything is written: never, as this version opens no older format.
-    pub const fn is_old(self) -> bool {
-        self.0 < OLDEST
-    }
 }
 
 /// Reads the format and the identity of an engine; an empty one is labelled with `fresh` and [`OLDEST`].
@@ -162,28 +157,4 @@ fn is_empty(engine: &dyn Engine) -> Result<bool, EngineError> {
         }
     }
     Ok(true)
-}
-
-/// What a migration did, or would do.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Migration {
-    pub from: u64,
-    pub to: u64,
-    /// Facts that were looked at.
-    pub facts: u64,
-    /// Rows written, the format's number included.
-    pub rows: u64,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Run {
-    Dry,
-    Real,
-}
-
-/// Brings an engine's data to a format that this version opens. No released format needs a step, so this only checks the number.
-pub fn migrate(engine: &dyn Engine, _run: Run) -> Result<Migration, FormatError> {
-    let value = engine.get(Table::Meta, layout::FORMAT)?.ok_or(FormatError::Unlabelled)?;
-    let format = known(v1::decode_number(&value)?)?;
-    Ok(Migration { from: format, to: format, facts: 0, rows: 0 })
 }

@@ -5,7 +5,7 @@
 //! - [`blobs`]: the bytes of files, by their digest.
 //! - [`engine`]: the seam to a disk, and what is behind it.
 //! - [`directory`]: a data directory, locked, with its engine.
-//! - [`format`](mod@format): the format of what a directory holds, and migrations.
+//! - [`format`](mod@format): the format of what a directory holds.
 //!
 //! The store does not know about peers: it merges the facts that it is given, and offers a change feed.
 

@@ -225,8 +225,6 @@ kinds! {
     UploadJoining = "upload-joining", 503, "The parts of the upload are being joined";
     /// The node cannot read the repository of a queue or of a deployed tag, or is still fetching it; `detail` has the reason.
     SourceUnavailable = "source-unavailable", 503, "Source control cannot be reached";
-    /// The node is read-only until its data directory is migrated: see the page on upgrades.
-    MigrationPending = "migration-pending", 503, "The data directory needs a migration";
     /// The clock differs too much from those of other members, so the node accepts no writes.
     ClockFenced = "clock-fenced", 503, "The clock of the node is wrong";
     /// `occurred_at` or `committed_version` is up to a minute ahead of the node's clock, or of a wall clock that was just stepped. Nothing was stored: retry after `Retry-After`.

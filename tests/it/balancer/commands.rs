@@ -103,7 +103,8 @@ fn an_import_keeps_its_order_at_one_node_and_resumes_at_any() {
             writeln!(lines, "{}", transition(&artifact, &format!("t-{number}"), &format!("s{number}"))).unwrap();
         }
         fs::write(&file, lines).unwrap();
-        run(&balancer.url, &["artifacts", "import", text(&file), "--resume", text(&progress)]).json()["accepted"].clone()
+        run(&balancer.url, &["artifacts", "import", text(&file), "--resume", text(&progress)]).json()["accepted"]
+            .clone()
     };
     assert_eq!(import(12_000), 12_000);
     until("nginx has logged the last batch", || balancer.requests().last().unwrap().contains("/batch 200"));

@@ -72,7 +72,8 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
     let copy = Connection::open(data.path().join("copy.db")).unwrap();
     copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--migration"]).answers).unwrap();
     let copied = || {
-        copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
+        copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--sqlite", text(&file), "--sql"]).answers)
+            .unwrap();
         rows(&copy) == rows(&database)
     };
     assert!(copied());

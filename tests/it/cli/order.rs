@@ -85,8 +85,11 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
 #[test]
 fn a_time_that_is_too_far_ahead_is_rejected_and_a_near_one_can_be_tried_again() {
     let (node, _data) = node();
-    let far =
-        run_with(&node.url, &["artifacts", "post", "-"], &at(&ahead(&node, 3_600), transition("a", "t", "s", &[])).to_string());
+    let far = run_with(
+        &node.url,
+        &["artifacts", "post", "-"],
+        &at(&ahead(&node, 3_600), transition("a", "t", "s", &[])).to_string(),
+    );
     assert_eq!((far.code, &far.problem()["field"]), (5, &json!("occurred_at")));
     post(&node, &at(&ahead(&node, 3), transition("a", "t", "s", &[])));
 }

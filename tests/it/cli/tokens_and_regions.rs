@@ -75,7 +75,8 @@ fn a_mirror_does_not_mix_tenants_when_its_token_file_changes() {
     let of_other = transition("of-other", "t-1", "s", &[]).to_string();
     assert_eq!(run_with(&node.url, &["artifacts", "post", "-", "--token", OTHER_TOKEN], &of_other).code, 0);
     let token_file = rotate(folder.path(), TOKEN);
-    let mut mirror = Background::start(with_token_file(&node, &token_file, &["artifacts", "mirror", "--sqlite", text(&file)]));
+    let mut mirror =
+        Background::start(with_token_file(&node, &token_file, &["artifacts", "mirror", "--sqlite", text(&file)]));
     assert!(mirror.line().is_some());
     let database = Connection::open(&file).unwrap();
     let query = "SELECT group_concat(artifact_id) FROM artifact_projections WHERE status IS NOT NULL";

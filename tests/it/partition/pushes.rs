@@ -72,7 +72,17 @@ impl Pushes {
             files(number).iter().for_each(|(path, bytes)| fs::write(folder.join(path), bytes).unwrap());
             let is_brief = (number / nodes).is_multiple_of(2);
             let (class, subject) = (if is_brief { "brief" } else { "lasting" }, number.to_string());
-            let push = ["packages", "push", text(&folder), "--producer", "ci", "--subject", &subject, "--retention-class", class];
+            let push = [
+                "packages",
+                "push",
+                text(&folder),
+                "--producer",
+                "ci",
+                "--subject",
+                &subject,
+                "--retention-class",
+                class,
+            ];
             // A node that was struck may have begun it, and the same command goes on.
             let pushed = loop {
                 let pushed = cli::run(&urls, &push);

@@ -47,7 +47,8 @@ fn later_regions_say_for_whom_they_wait_and_serve_nothing_until_the_first_is_the
     // `0.1.5 (8ca6af44)` is `0.1.5+8ca6af44` in the list.
     let printed = cli::run("", &["--version"]).answers;
     let version = printed.trim().trim_start_matches("plimsoll ").replace(" (", "+").replace(')', "");
-    let members = cluster.network.as_client(|| cli::run(&cluster.url(1), &["cluster", "members", "--output", "text"])).answers;
+    let members =
+        cluster.network.as_client(|| cli::run(&cluster.url(1), &["cluster", "members", "--output", "text"])).answers;
     assert_eq!(members.lines().filter(|line| line.ends_with(&version)).count(), 3, "{version}: {members}");
 }
 

@@ -141,7 +141,17 @@ fn pasted_digests_and_subjects_are_normalised_or_refused() {
     team.trunk.write("site/index.html", "Hello");
     let site = team.trunk.path("site");
     let push = |subject: &str| {
-        team.succeeds(&["packages", "push", site.to_str().unwrap(), "--producer", "ci", "--subject", subject, "--output", "text"])
+        team.succeeds(&[
+            "packages",
+            "push",
+            site.to_str().unwrap(),
+            "--producer",
+            "ci",
+            "--subject",
+            subject,
+            "--output",
+            "text",
+        ])
     };
     let pushed = push(" github.com/Acme/Web@4f1c2e9 ").answers;
     let (id, digest) = pushed.trim().split_once(" blake3:").unwrap();

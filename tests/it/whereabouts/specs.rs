@@ -1,9 +1,5 @@
 //! One answer for a spec with many pull requests.
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
-use std::thread;
-
 use plimsoll_tests::cli::{Run, command, finish, run, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::trunk::Trunk;
@@ -58,10 +54,7 @@ fn deploy(team: &Team, repository: &str, revision: &str, environment: &str) {
 }
 
 fn wait(team: &Team, arguments: &[&str]) -> Run {
-    wait_at(&team.trunk.node().url, arguments)
-}
-
-fn wait_at(url: &str, arguments: &[&str]) -> Run {
+    let url = &team.trunk.node().url;
     run(url, &[&["where", "--wait", "running:production", "--timeout", "0"], arguments].concat())
 }
 
@@ -300,37 +293,10 @@ fn a_partial_revert_is_not_named_as_the_backport() {
     assert!(shown.contains("production (partly reverted by") && !shown.contains("backport"), "{shown}");
 }
 
-/// Serves the node's answers about one name without the fields that 0.1.6 lacks. Returns its URL.
-fn as_older_node(team: &Team, of: &str) -> String {
-    let mut answer = team.find(of);
-    answer.as_object_mut().unwrap().retain(|field, _| field != "artifact" && field != "refs");
-    let projection = team.trunk.node().get(&format!("/projections/{of}")).json();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    thread::spawn(move || {
-        for mut stream in listener.incoming().map_while(Result::ok) {
-            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-            let head: String = lines.take_while(|line| !line.is_empty()).collect();
-            let body = if head.starts_with("GET /where") { &answer } else { &projection };
-            let _ = writeln!(stream, "HTTP/1.1 200 \r\nconnection: close\r\n\r\n{body}");
-        }
-    });
-    url
-}
-
 #[test]
-fn a_wait_at_an_older_node_passes_only_for_a_spec_with_one_whole_pull_request() {
+fn a_wait_for_a_spec_passes_after_a_partial_revert_if_doubts_are_accepted() {
     let team = with_partial_revert();
     deploy(&team, "web", "1.x", "production");
-    for (spec, refs, code, remark) in [
-        ("one", &["web/pull/1", "web/issues/3"][..], 0, ""),
-        ("none", &[], 3, "--pull-request URL"),
-        ("pending", &["web/pull/1", "api"], 3, "acme/api is pending"),
-        ("two", &["web/pull/1", "api/pull/7"], 5, "upgrade it"),
-        ("partly", &["web/pull/7"], 4, "upgrade it"),
-    ] {
-        link(&team, spec, refs);
-        assert_ends(&wait_at(&as_older_node(&team, spec), &[spec, "--accept-doubts"]), code, remark);
-    }
+    link(&team, "partly", &["web/pull/7"]);
     assert_eq!(wait(&team, &["partly", "--accept-doubts"]).code, 0);
 }

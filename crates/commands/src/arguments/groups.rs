@@ -1,7 +1,6 @@
-//! The grammar of the command line: the verbs of the story on top, and the other commands below nouns.
+//! Reads the command line, and arranges the commands in its help.
 //!
-//! [`Command`] is flat, and has every spelling that was released. A noun shows some of its commands a second time, and `--help` hides all
-//! that no group lists. clap has no headings for commands, so the list is part of the template of the help.
+//! clap has no headings for commands, so their list is part of the template of the help.
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
@@ -25,63 +24,13 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("More", &["completions", "man"]),
 ];
 
-pub(super) struct Noun {
-    pub(super) name: &'static str,
-    /// `None` if [`Command`] has the noun itself, with further verbs.
-    about: Option<&'static str>,
-    /// Names of commands in [`Command`].
-    pub(super) verbs: &'static [&'static str],
-}
-
-pub(super) const NOUNS: [Noun; 3] = [
-    Noun {
-        name: "artifacts",
-        about: Some("Post, watch, explain, delete, repair, import, export or mirror artifacts"),
-        verbs: &[
-            "list", "get", "set", "history", "post", "cursor", "watch", "explain", "delete", "undelete", "log", "undo",
-            "redo", "erase", "import", "export", "mirror",
-        ],
-    },
-    Noun {
-        name: "cluster",
-        about: Some("Form a cluster, manage its members and ledger, or migrate or benchmark a node"),
-        verbs: &[
-            "key", "init", "status", "members", "leave", "forget", "ledger", "events", "tls", "compact", "migrate",
-            "bench",
-        ],
-    },
-    Noun { name: "packages", about: None, verbs: &["push", "pull", "manifest"] },
-];
-
-/// In the help of a noun, these verbs come after those that it has by itself.
-const FIRST_VERB_PLACE: usize = 10;
-
 const GLOBAL_OPTIONS: &str = "For --url, --token, --output and the other global options, see `plimsoll --help`.";
-
-pub(super) fn is_listed(name: &str) -> bool {
-    GROUPS.iter().any(|(_, names)| names.contains(&name))
-}
 
 /// The whole command line, as completions and manual pages show it.
 pub(crate) fn command() -> clap::Command {
-    let mut root = Arguments::command();
-    for Noun { name, about, verbs } in &NOUNS {
-        let verbs: Vec<clap::Command> = verbs.iter().filter_map(|verb| root.find_subcommand(verb)).cloned().collect();
-        let verbs = verbs.into_iter().zip(FIRST_VERB_PLACE..).map(|(verb, place)| verb.display_order(place));
-        root = match about {
-            Some(about) => {
-                let noun =
-                    clap::Command::new(name).about(*about).subcommand_required(true).arg_required_else_help(true);
-                root.subcommand(noun.subcommands(verbs))
-            }
-            None => root.mut_subcommand(name, |noun| noun.subcommands(verbs)),
-        };
-    }
+    let root = Arguments::command();
     let template = template(&root);
-    root.help_template(template).mut_subcommands(|command| {
-        let is_hidden = !is_listed(command.get_name());
-        command.hide(is_hidden)
-    })
+    root.help_template(template)
 }
 
 /// The same, but the help of each command only points to the global options.
@@ -121,16 +70,8 @@ pub(crate) fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>)
         global.token = None;
         global.token_file = None;
     }
-    let command = Command::from_arg_matches(without_noun(&matches)).map_err(|error| error.format(&mut root))?;
+    let command = Command::from_arg_matches(&matches).map_err(|error| error.format(&mut root))?;
     Ok(Arguments { global, command })
-}
-
-/// For `artifacts post`, the matches whose command is `post`.
-fn without_noun(matches: &ArgMatches) -> &ArgMatches {
-    let Some((name, below)) = matches.subcommand() else { return matches };
-    let verb = below.subcommand_name().unwrap_or_default();
-    let is_below_noun = NOUNS.iter().any(|noun| noun.name == name && noun.verbs.contains(&verb));
-    if is_below_noun { below } else { matches }
 }
 
 /// `packages` alone lists, with options of its own. In `packages --name site list` they would be ignored.
@@ -172,22 +113,12 @@ mod tests {
     #[test]
     fn the_help_lists_23_commands_or_fewer_and_each_is_in_one_group() {
         let command = command();
-        let shown = command.get_subcommands().filter(|command| !command.is_hide_set());
-        let mut shown: Vec<&str> = shown.map(clap::Command::get_name).collect();
+        let mut shown: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
         let mut listed: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
         shown.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, shown);
         assert!(listed.len() <= 23);
-    }
-
-    #[test]
-    fn each_hidden_command_has_a_place_below_a_noun() {
-        let command = command();
-        let hidden = command.get_subcommands().filter(|command| command.is_hide_set()).map(clap::Command::get_name);
-        let homeless: Vec<&str> = hidden.filter(|name| !NOUNS.iter().any(|noun| noun.verbs.contains(name))).collect();
-        // `environments` and `packages` have verbs of their own for the options of these two.
-        assert_eq!(homeless, ["environment", "package"]);
     }
 
     #[test]
@@ -214,11 +145,9 @@ mod tests {
 
     #[test]
     fn global_options_may_stand_anywhere_around_a_noun() {
-        let expected = parsed("--url http://a members").unwrap();
+        let expected = parsed("--url http://a cluster members").unwrap();
         assert!(expected.contains("http://a"));
-        for line in
-            ["--url http://a cluster members", "cluster --url http://a members", "cluster members --url http://a"]
-        {
+        for line in ["cluster --url http://a members", "cluster members --url http://a"] {
             assert_eq!(parsed(line).unwrap(), expected, "{line}");
         }
     }

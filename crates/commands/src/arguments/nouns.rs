@@ -3,7 +3,7 @@
 use clap::Subcommand;
 
 use crate::options::{ConsistencyArguments, PageArguments};
-use crate::packages::PackagesArguments;
+use crate::packages::{ManifestArguments, PackagesArguments, PullArguments, PushArguments};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum EnvironmentsCommand {
@@ -85,6 +85,39 @@ Example:
         #[arg(value_name = "ID|DIGEST")]
         package: String,
     },
+    /// Push a folder as a package
+    ///
+    /// Only files that are not stored yet are uploaded. The command prints the id of the package and the digest of its manifest, which
+    /// identifies its content, and reports when the package expires. After Ctrl-C, the same command continues the upload if the folder is
+    /// unchanged.
+    ///
+    /// Hidden files are pushed too, and only an operator can delete a package before it expires. So the command refuses private files such as
+    /// .env and .git until you exclude or include them. It also refuses links that lead out of the folder. Executable files stay
+    /// executable, and symbolic links within the folder stay links. Empty folders and other permissions are left out. Warnings go to
+    /// standard error, or to `warnings` of the JSON output.
+    #[command(after_help = "\
+Example:
+  $ plimsoll packages push dist --name site --producer ci --subject acme/web@4f1c2e9
+  7c1e9a530d2f6f6f blake3:013c…")]
+    Push(Box<PushArguments>),
+    /// Pull a package into a folder
+    ///
+    /// Each file is checked against the manifest before it is moved into place, replacing any existing file. Files that are up to date are
+    /// not downloaded. A folder that has other files is refused, unless an option says what to do with them.
+    ///
+    /// Repeat the command to resume after an interruption. Partial downloads
+    /// are kept in hidden files named `.plimsoll-…`. Symbolic links that would lead out of the folder are rejected.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll packages pull 7c1e9a530d2f6f6f site
+  $ plimsoll packages pull blake3:013c… site")]
+    Pull(PullArguments),
+    /// Show the files of a package, or compare a folder with them
+    #[command(after_help = "\
+Examples:
+  $ plimsoll packages manifest 7c1e9a530d2f6f6f | jq -r '.files[].relative_path'
+  $ plimsoll packages manifest blake3:013c… --verify site")]
+    Manifest(ManifestArguments),
 }
 
 #[derive(Debug, Subcommand)]

@@ -7,7 +7,7 @@ use std::{env, fs};
 use clap::{Arg, Command};
 
 use super::command;
-use super::groups::{GROUPS, NOUNS, is_listed};
+use super::groups::GROUPS;
 use crate::options::GLOBAL;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
@@ -57,7 +57,7 @@ type SharedOptions = BTreeMap<String, Arg>;
 
 /// If one name has several meanings, only the most common one is shared.
 fn shared_options(root: &Command) -> SharedOptions {
-    let mut commands = Vec::from_iter(root.get_subcommands().filter(|command| is_listed(command.get_name())));
+    let mut commands = Vec::from_iter(subcommands(root));
     let mut uses: BTreeMap<String, (usize, Arg)> = BTreeMap::new();
     while let Some(command) = commands.pop() {
         commands.extend(subcommands(command));
@@ -70,11 +70,8 @@ fn shared_options(root: &Command) -> SharedOptions {
     common.into_iter().filter_map(|(_, arg)| Some((arg.get_long()?.to_owned(), arg))).collect()
 }
 
-/// A verb that is also a command at the top level is described there.
 fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
-    let verbs = NOUNS.iter().find(|noun| noun.name == command.get_name()).map_or(&[][..], |noun| noun.verbs);
-    let is_elsewhere = move |name: &str| name == "help" || (verbs.contains(&name) && is_listed(name));
-    command.get_subcommands().filter(move |own| !is_elsewhere(own.get_name()))
+    command.get_subcommands().filter(|own| own.get_name() != "help")
 }
 
 fn arguments(command: &Command) -> impl Iterator<Item = Arg> {

@@ -54,7 +54,6 @@ fn line(member: &MemberCompaction) -> String {
         CompactionState::Done => "compacted".to_owned(),
         CompactionState::Failed => format!("failed: {}", member.detail.as_deref().unwrap_or("see its log")),
         CompactionState::Unreachable => "cannot be reached".to_owned(),
-        CompactionState::UpgradeNeeded => "has an earlier release, which cannot compact".to_owned(),
         CompactionState::Unsupported => "has a storage engine that cannot compact".to_owned(),
         _ => member.state.clone(),
     };
@@ -106,7 +105,7 @@ mod tests {
         let exit = |members: &[MemberCompaction]| verdict(members).err().map(|failure| failure.exit());
         assert_eq!(exit(&members(&["done", "done"])), None);
         assert_eq!(exit(&members(&["done", "unsupported"])), Some(Exit::Refused));
-        for state in ["failed", "unreachable", "upgrade_needed"] {
+        for state in ["failed", "unreachable"] {
             assert_eq!(exit(&members(&["unsupported", state])), Some(Exit::Transient));
         }
         let mut behind = members(&["done"]);

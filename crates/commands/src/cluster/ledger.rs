@@ -19,8 +19,8 @@ use crate::printer::{Lines, Printer};
 pub(crate) enum LedgerCommand {
     /// Form the ledger of a cluster
     ///
-    /// `plimsoll cluster init` includes this step. Run it once, on any node. All members must be reachable and run a version that supports
-    /// the ledger. A node that has always run alone already has a ledger, and nodes that join it share that ledger.
+    /// `plimsoll cluster init` includes this step. Run it once, on any node. All members must be reachable. A node that has always run
+    /// alone already has a ledger, and nodes that join it share that ledger.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster ledger init")]

@@ -64,7 +64,8 @@ async fn members_are_listed_with_their_addresses() {
     let run = node.run(&["cluster", "members"]).await;
     assert_eq!(run.exit, Exit::Done);
     assert!(run.answers.contains("00000000000000b0  us      b:7172  b:7171     alive"), "{}", run.answers);
-    let status: Value = serde_json::from_str(&node.run(&["cluster", "members", "--output", "json"]).await.answers).unwrap();
+    let status: Value =
+        serde_json::from_str(&node.run(&["cluster", "members", "--output", "json"]).await.answers).unwrap();
     assert_eq!(status["members"].as_array().unwrap().len(), 2);
 }
 
@@ -116,7 +117,13 @@ async fn forget_removes_a_member_unless_it_is_connected_or_unknown() {
 async fn a_forbidden_request_names_the_missing_scope() {
     let node = FakeNode::new();
     node.is_forbidden.store(true, SeqCst);
-    for line in [&["status"][..], &["status", "--watch"], &["cluster", "members"], &["cluster", "leave"], &["cluster", "forget", "00000000000000d0"]] {
+    for line in [
+        &["status"][..],
+        &["status", "--watch"],
+        &["cluster", "members"],
+        &["cluster", "leave"],
+        &["cluster", "forget", "00000000000000d0"],
+    ] {
         let run = node.run(line).await;
         assert_eq!((run.exit, run.answers.as_str()), (Exit::Config, ""), "{line:?}");
         assert!(run.remarks.contains("the scope `admin`") && run.remarks.contains("PLIMSOLL_TOKEN"), "{}", run.remarks);

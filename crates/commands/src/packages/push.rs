@@ -25,9 +25,6 @@ use crate::whereabouts::subject;
 /// to go back to it. Five years would fill the disks with all the builds that are never deployed.
 const RETENTION_CLASS: &str = "raw-evidence";
 
-/// The same where the operator has configured classes without that one. Earlier versions took this class everywhere.
-const EARLIER_RETENTION_CLASS: &str = "transient";
-
 /// What `push` takes.
 #[derive(Debug, Args)]
 pub(crate) struct PushArguments {
@@ -217,7 +214,7 @@ async fn package(
     files: &[Wanted],
 ) -> Result<(Package, BTreeSet<String>), Failure> {
     let name = arguments.name.clone().map_or_else(|| name_of(&arguments.folder), Ok)?;
-    let mut post = PostPackage {
+    let post = PostPackage {
         name,
         producer: arguments.producer.clone(),
         subject: arguments.subject.clone(),
@@ -252,19 +249,7 @@ async fn package(
     }
     loop {
         let key = format!("push-{}", hasher.finalize().to_hex());
-        let is_of_class =
-            |error: &Error| error.problem().is_some_and(|problem| problem.field.as_deref() == Some("retention_class"));
-        let package = match client.create_package(&post, &key).await {
-            Err(error)
-                if is_of_class(&error)
-                    && arguments.retention_class.is_none()
-                    && post.retention_class == RETENTION_CLASS =>
-            {
-                EARLIER_RETENTION_CLASS.clone_into(&mut post.retention_class);
-                continue;
-            }
-            created => created.map_err(Failure::request("create a package"))?,
-        };
+        let package = client.create_package(&post, &key).await.map_err(Failure::request("create a package"))?;
         match files_of(client, &package).await {
             // The one that had the name has expired meanwhile.
             Err(error) if error.kind() == Some(Kind::NotFound) => drop(hasher.update(package.id.as_bytes())),

@@ -219,27 +219,12 @@ async fn send(client: &Client, package: &Package, file: &Wanted, progress: &Prog
         Err(error) if error.problem().is_some_and(|problem| problem.field.as_deref() == Some("content_address")) => {
             Err(changed(file))
         }
-        Err(error) => match error.problem().filter(|problem| is_of_older_member(file, problem)) {
-            Some(problem) => Err(refused(file, problem.clone())),
-            None => Err(Failure::request(format!("send {}", file.file.relative_path))(error)),
-        },
+        Err(error) => Err(Failure::request(format!("send {}", file.file.relative_path))(error)),
     }
 }
 
-/// Whether a file is refused because a node is of a version that does not know programs: another member, or the node that was asked.
-fn is_of_older_member(file: &Wanted, problem: &Problem) -> bool {
-    let is_unknown = || problem.field.as_deref() == Some("executable") || problem.detail.contains("`executable`");
-    file.file.executable && (problem.known_kind() == Some(Kind::UpgradeNeeded) || is_unknown())
-}
-
 fn refused(file: &Wanted, mut problem: Problem) -> Failure {
-    let path = &file.file.relative_path;
-    problem.detail = match is_of_older_member(file, &problem) {
-        true => format!(
-            "cannot push {path}, because it is executable: upgrade all nodes first, as older ones do not store that"
-        ),
-        false => format!("cannot add {path}: {}", problem.detail),
-    };
+    problem.detail = format!("cannot add {}: {}", file.file.relative_path, problem.detail);
     Failure::Input(problem)
 }
 
@@ -277,29 +262,4 @@ fn pieces(file: &Wanted, from: u64, shown: FileProgress) -> impl Stream<Item = B
         shown.is_at(at);
         Some(Bytes::from(piece))
     }))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::PathBuf;
-
-    use super::*;
-
-    #[test]
-    fn a_program_that_an_older_node_does_not_keep_is_named() {
-        let wanted = |executable| {
-            let content = Content::File { place: PathBuf::from("run.sh"), executable };
-            let file = NewPackageFile { relative_path: "run.sh".to_owned(), executable, ..NewPackageFile::default() };
-            Wanted { content, digest: Digest::of(b""), size: 0, file }
-        };
-        let told = |executable, problem| refused(&wanted(executable), problem).text().unwrap();
-        let unknown = Problem::new(Kind::NotJson, "unknown field `executable`, expected one of");
-        for problem in [Problem::new(Kind::UpgradeNeeded, "a member is old"), unknown] {
-            assert!(
-                told(true, problem)
-                    .starts_with("cannot push run.sh, because it is executable: upgrade all nodes first")
-            );
-        }
-        assert!(told(false, Problem::new(Kind::TooLarge, "it is large")).starts_with("cannot add run.sh: it is large"));
-    }
 }

@@ -18,7 +18,7 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
     let explanation = match client.explanation(artifact_id).await {
         Ok(explanation) => explanation,
         Err(error) if error.kind() == Some(Kind::NotProjected) => {
-            // A reader without an API token may not see retirements, and an earlier release does not show them.
+            // A reader without an API token may not see retirements.
             return match State::read(client, artifact_id).await {
                 Ok(State::Retired(life)) => print_retired(&life.retirement, Some(&life), printer),
                 Ok(State::Purged(retirement)) => print_retired(&retirement, None, printer),
@@ -56,7 +56,7 @@ fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Pri
                 format!("status    was {}, with {}", life.status, count_refs(life.refs.len())),
                 format!("          from {}", who(&life.status_by)),
                 String::new(),
-                format!("Bring it back: {}", command_for("undelete", artifact_id)),
+                format!("Bring it back: {}", command_for("artifacts undelete", artifact_id)),
             ]),
             None => lines.push("status    unknown: its transitions are purged".to_owned()),
         }

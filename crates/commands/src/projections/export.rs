@@ -24,7 +24,7 @@ pub(crate) struct ExportArguments {
     /// The directory's expected storage engine: fjall, redb or sled.
     #[arg(long, value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
-    /// Leave out `author` and `accepted_at`, for programs that refuse unknown fields, such as the `import` of earlier releases.
+    /// Leave out `author` and `accepted_at`, for programs that refuse unknown fields, such as the batch route of the API.
     #[arg(long)]
     without_authors: bool,
 }

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
-use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PageQuery, UnixNanos};
 use plimsoll_domain::changelog::{Change, ChangedRef, changes};
 use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
@@ -16,7 +15,7 @@ use super::arguments::HistoryArguments;
 use super::read::attribute_text;
 use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
-use crate::failure::{EARLIER_RELEASE, Failure};
+use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, name_next_page, print_pages};
 use crate::printer::table::{shortened, to_the_second};
@@ -52,14 +51,6 @@ async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &
         let tried = format!("read the history of {artifact_id:?}");
         let page = match page {
             Ok(page) => page,
-            Err(error)
-                if arguments.undone
-                    && error.problem().is_some_and(|problem| {
-                        problem.known_kind() == Some(Kind::BadRequest) && problem.field.as_deref() == Some("undone")
-                    }) =>
-            {
-                return Err(Failure::Request { tried, error: Box::new(error), hint: Some(EARLIER_RELEASE.into()) });
-            }
             Err(error) => return Err(retired::failure(client, artifact_id, tried, error).await),
         };
         if let Some(retirement) = page.retirement.as_ref().filter(|_| query.page == pages.page) {

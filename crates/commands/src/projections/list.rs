@@ -6,14 +6,13 @@ mod filter_warnings;
 use std::cell::RefCell;
 
 use plimsoll_client::wire::http::v1::{FilterWarning, ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
-use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, ListOrder, PageQuery};
+use plimsoll_client::{Client, ListOrder, PageQuery};
 use plimsoll_domain::projection::{AttributeName, status_group};
 
 pub(crate) use self::arguments::ListArguments;
 use super::read::value_text;
 use super::{past, staleness};
-use crate::failure::{EARLIER_RELEASE, Failure};
+use crate::failure::Failure;
 use crate::printer::pagination::{all_items, print_pages_with_columns};
 use crate::printer::table::{NOTHING, shortened, table, to_the_second};
 use crate::printer::{Format, Lines, Printer, counted, shell_word};
@@ -43,8 +42,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let unknown = RefCell::new(UnknownPast::default());
     let warnings = RefCell::new(Vec::new());
     let fetch_page = async |page: &_| {
-        let mut page =
-            reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error))?;
+        let mut page = reader.list_matching(&query, page).await.map_err(Failure::request("list the artifacts"))?;
         filter_warnings::refuse_mistakes(&page.warnings, arguments)?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
         warnings.borrow_mut().append(&mut page.warnings);
@@ -92,7 +90,7 @@ fn row(summary: &ProjectionSummary, shown: &[AttributeName], columns_max: usize)
     cells
 }
 
-/// An earlier release knows no groups, and the list is right without this remark.
+/// A failure is ignored, because the list is right without this remark.
 async fn name_other_spellings(client: &Client, arguments: &ListArguments, status: &str, printer: &mut Printer) {
     let Ok(groups) = client.status_groups_matching(&arguments.query()).await else {
         return;
@@ -109,8 +107,8 @@ async fn name_other_spellings(client: &Client, arguments: &ListArguments, status
 
 async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     let groups = client.status_groups_matching(&arguments.query()).await;
-    let mut groups = groups.map_err(|error| failure("count the artifacts", error))?;
-    // Earlier releases count only all groups.
+    let mut groups = groups.map_err(Failure::request("count the artifacts"))?;
+    // The client asks for the counts of all groups.
     let is_among = |spellings: &[String], group: &str| spellings.iter().any(|spelling| status_group(spelling) == group);
     groups.items.retain(|item| arguments.group.is_empty() || is_among(&arguments.group, &item.group));
     groups.items.retain(|item| !is_among(&arguments.except_group, &item.group));
@@ -130,7 +128,7 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
 
 async fn warnings_of_list(client: &Client, arguments: &ListArguments) -> Result<Vec<FilterWarning>, Failure> {
     let page = client.list_matching(&arguments.query(), &PageQuery { limit: Some(1), page: None }).await;
-    Ok(page.map_err(|error| failure("count the artifacts", error))?.warnings)
+    Ok(page.map_err(Failure::request("count the artifacts"))?.warnings)
 }
 
 async fn count_by(
@@ -140,7 +138,7 @@ async fn count_by(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let values = client.attribute_values(name.as_str(), &arguments.query()).await;
-    let values = values.map_err(|error| failure("count the artifacts", error))?;
+    let values = values.map_err(Failure::request("count the artifacts"))?;
     filter_warnings::refuse_mistakes(&values.warnings, arguments)?;
     check_complete(values.complete, arguments, printer)?;
     let mut rows = vec![["COUNT".to_owned(), name.as_str().to_uppercase()]];
@@ -169,20 +167,4 @@ fn check_complete(is_complete: bool, arguments: &ListArguments, printer: &mut Pr
     }
     printer.remark(format!("plimsoll: warning: {TOO_MANY}"));
     Ok(())
-}
-
-fn failure(tried: &str, error: Error) -> Failure {
-    let problem = error.problem().filter(|_| error.kind() == Some(Kind::BadRequest));
-    let is_unknown = |field: &str, detail: &str| match field {
-        // Of these, only a repetition and an order by an attribute are new.
-        "status" => detail.contains("more than once"),
-        "order" => !detail.contains("250,000"),
-        _ => {
-            matches!(field, "group" | "text" | "as_of") || field.ends_with("attribute") || field.starts_with("except_")
-        }
-    };
-    let is_old = error.kind() == Some(Kind::NoSuchRoute)
-        || problem.is_some_and(|problem| is_unknown(problem.field.as_deref().unwrap_or_default(), &problem.detail));
-    let hint = is_old.then(|| EARLIER_RELEASE.into());
-    Failure::Request { tried: tried.to_owned(), error: Box::new(error), hint }
 }

@@ -5,7 +5,7 @@ use plimsoll_client::wire::http::v1::UnknownPast;
 use plimsoll_client::wire::problem::Kind;
 use serde_json::json;
 
-use crate::failure::{EARLIER_RELEASE, Failure};
+use crate::failure::Failure;
 use crate::printer::{Lines, Printer, counted, shell_option};
 
 /// As many as a node names on one page.
@@ -15,7 +15,6 @@ const NAMED_MAX: usize = 100;
 pub(super) fn failure(artifact_id: &str, time: &str, error: Error) -> Failure {
     let log = format!("plimsoll artifacts log {}", shell_option("artifact", artifact_id));
     let hint = match error.kind() {
-        Some(Kind::BadRequest) => Some(EARLIER_RELEASE.to_owned()),
         Some(Kind::NotProjected) => Some(format!("See its writes: {log}")),
         Some(Kind::PastUnknown) => Some(format!("See the writes that are still stored: {log}")),
         _ => None,

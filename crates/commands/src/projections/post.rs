@@ -5,12 +5,12 @@ use std::io::Read as _;
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::{Accepted, NewTransition};
 use plimsoll_client::wire::problem::{Kind, Problem};
-use plimsoll_client::{Client, Error, Outcome, PostOptions, Posted, Precondition};
+use plimsoll_client::{Client, Outcome, PostOptions, Posted, Precondition};
 use serde_json::json;
 
 use super::arguments::PostArguments;
 use super::retired::command_for;
-use crate::failure::{EARLIER_RELEASE, Failure};
+use crate::failure::Failure;
 use crate::input::open;
 use crate::printer::{Printer, shell_option};
 
@@ -37,7 +37,7 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         .with_ack(arguments.replication.ack)
         .post(&transition, &options)
         .await
-        .map_err(|error| failure(format!("post {:?}", transition.transition_id), error))?;
+        .map_err(Failure::request(format!("post {:?}", transition.transition_id)))?;
     printer.answer(posted.body(), || match &posted {
         Posted::Accepted(body) => format!("accepted {}", body.committed_version),
         Posted::Repeated(body) => format!("repeated {}", body.committed_version),
@@ -50,7 +50,7 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         printer.flush()?;
         printer.remark(format!(
             "It is superseded: a transition or a deletion that happened later decides the status. See: {}",
-            command_for("explain", &transition.artifact_id)
+            command_for("artifacts explain", &transition.artifact_id)
         ));
     }
     Ok(())
@@ -72,12 +72,6 @@ pub(super) fn redo_command(artifact_id: &str, transition_id: &str) -> String {
         shell_option("artifact", artifact_id),
         shell_option("transition", transition_id)
     )
-}
-
-/// A failed post. The program sends only fields that its own release knows.
-pub(super) fn failure(tried: String, error: Error) -> Failure {
-    let is_old = error.problem().is_some_and(|problem| problem.detail.contains("unknown field `"));
-    Failure::Request { tried, error: Box::new(error), hint: is_old.then(|| EARLIER_RELEASE.into()) }
 }
 
 /// Reads a transition; what is no transition is refused as the node would.

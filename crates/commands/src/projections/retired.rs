@@ -49,7 +49,7 @@ impl State {
             let page = match client.hidden_history(artifact_id, &query).await {
                 Ok(page) => page,
                 Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Self::Unknown),
-                Err(error) => return Err(unreadable(format!("read the history of {artifact_id:?}"), error)),
+                Err(error) => return Err(Failure::request(format!("read the history of {artifact_id:?}"))(error)),
             };
             let changed = || Failure::Passing { detail: format!("{artifact_id:?} changed while its history was read") };
             let mut so_far = match (fold, page.retirement) {
@@ -158,14 +158,6 @@ pub(super) fn key_of(produced: &ProducedRef) -> (&str, &str) {
     (target_repo, idempotency_key)
 }
 
-/// The failure of a read of retirements. An earlier release knows neither their route nor their parameters.
-pub(super) fn unreadable(tried: String, error: Error) -> Failure {
-    let is_old = matches!(error.kind(), Some(Kind::BadRequest | Kind::NoSuchRoute));
-    let hint = is_old
-        .then(|| "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.".into());
-    Failure::Request { tried, error: Box::new(error), hint }
-}
-
 /// The failure of a read. If the artifact was not found because it is retired or undone, its hint says so.
 pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, error: Error) -> Failure {
     let hint = if error.kind() == Some(Kind::NotProjected) { why_absent(client, artifact_id).await } else { None };
@@ -181,14 +173,14 @@ async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
             shell_option("artifact", artifact_id)
         )),
         (Some(deletion), false) => {
-            Some(format!("It was deleted {deletion}. See: {}", command_for("explain", artifact_id)))
+            Some(format!("It was deleted {deletion}. See: {}", command_for("artifacts explain", artifact_id)))
         }
         (None, true) => Some(format!("Its statuses were undone. {}", redo_advice(artifact_id))),
         (None, false) => None,
     }
 }
 
-/// Whether an artifact that looks deleted has undone transitions. An earlier release refuses the request, and has none.
+/// Whether an artifact that looks deleted has undone transitions.
 pub(super) async fn is_undone(client: &Client, artifact_id: &str) -> bool {
     let page = client.history_with_undone(artifact_id, &PageQuery::default()).await;
     page.is_ok_and(|page| page.items.iter().any(|entry| entry.amendments.undone.is_some()))
@@ -210,7 +202,7 @@ pub(super) fn count_refs(count: usize) -> String {
 
 /// A command about an artifact, to copy into a shell.
 pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
-    format!("plimsoll artifacts {command} {}", shell_argument(artifact_id))
+    format!("plimsoll {command} {}", shell_argument(artifact_id))
 }
 
 #[cfg(test)]

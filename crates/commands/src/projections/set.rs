@@ -96,7 +96,7 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
     };
     let stored = before.as_ref();
     arguments.check_linked(stored)?;
-    let failure = |error| post::failure(format!("set {id:?}"), error);
+    let failure = |error| Failure::request(format!("set {id:?}"))(error);
     let winner_at = match stored.filter(|_| arguments.pull_request.is_some() || arguments.replication.ack.is_some()) {
         Some(stored) => time_of_winner(client, stored).await.map_err(failure)?,
         None => None,
@@ -104,7 +104,7 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
     let mut transitions = plan::transitions(arguments, stored, winner_at, values)?;
     let mut posted = post_all(client, &transitions).await;
     if values == Values::All && posted.as_ref().is_err_and(refuses_repeat) {
-        let values = if tracker.is_stale() { Values::AllOfEarlierReleases } else { Values::Changed };
+        let values = if tracker.is_stale() { Values::StatusTitleAndLink } else { Values::Changed };
         transitions = plan::transitions(arguments, stored, winner_at, values)?;
         posted = post_all(client, &transitions).await;
     }
@@ -136,7 +136,7 @@ async fn print_result(
         printer.flush()?;
         printer.remark(format!(
             "It is superseded by a transition that happened later. See: {}",
-            command_for("explain", id)
+            command_for("artifacts explain", id)
         ));
     }
     Ok(())
@@ -181,11 +181,10 @@ async fn post_all(client: &Client, transitions: &[NewTransition]) -> Result<Vec<
     Ok(responses)
 }
 
-/// Whether a post may have failed only for the fields that a repeat adds. Earlier releases do not know them, and an artifact has a limit
-/// for removed and restored refs.
+/// Whether a post may have failed only for the fields that a repeat adds. An artifact has a limit for removed and restored refs.
 fn refuses_repeat(error: &Error) -> bool {
     let field = error.problem().and_then(|problem| problem.field.as_deref());
-    error.kind() == Some(Kind::UpgradeNeeded) || matches!(field, Some("since" | "restored_refs" | "removed_refs"))
+    matches!(field, Some("restored_refs" | "removed_refs"))
 }
 
 impl SetArguments {

@@ -56,23 +56,6 @@ async fn not_found_is_printed_as_escaped_text_or_as_a_problem_document() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_without_the_log_and_the_past_is_said_to_have_an_earlier_release() {
-    for line in [
-        "artifacts log",
-        "artifacts log --follow",
-        "artifacts undo --artifact a --yes",
-        "artifacts erase --artifact a --field title --yes",
-        "get a --as-of 1h",
-        "list --as-of 1h",
-        "list --as-of 1h --count",
-        "history a --undone",
-    ] {
-        let run = FakeNode::new().run(&Vec::from_iter(line.split(' '))).await;
-        assert!(run.exit == Exit::Refused && run.remarks.contains("an earlier release"), "{line}: {}", run.remarks);
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_list_shows_a_page_or_all_of_them() {
     let node = FakeNode::new();
     let run = node.run(&["list"]).await;
@@ -149,7 +132,7 @@ async fn completions_are_written_for_every_shell() {
     }
     let script = FakeNode::new().run(&["completions", "bash"]).await;
     assert_eq!(script.exit, Exit::Done);
-    for part in ["complete -F _plimsoll", "serve", "post", "import", "watch", "status", "leave", "migrate"] {
+    for part in ["complete -F _plimsoll", "serve", "post", "import", "watch", "status", "leave"] {
         assert!(script.answers.contains(part), "{part}");
     }
 }

@@ -22,7 +22,7 @@ use plimsoll_conventions::tracking::{
 pub(crate) use self::arguments::TrackArguments;
 use self::report::{Report, Totals};
 use self::repository::Repository;
-use self::store::{MetadataPosted, Store};
+use self::store::Store;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -204,10 +204,7 @@ impl<'a> Run<'a> {
         };
         let mut transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
         self.add_remote_mark(&mut transitions).await?;
-        if matches!(self.post_metadata(&transitions).await?, MetadataPosted::NotBeforeUpgrade) {
-            self.report.titles_await_upgrade();
-            return Ok(0);
-        }
+        self.post_metadata(&transitions).await?;
         transitions.retain(|transition| !self.store.is_undone(&transition.artifact, &transition.id));
         for transition in &transitions {
             self.report.new_title(transition);
@@ -291,10 +288,7 @@ impl<'a> Run<'a> {
         let mut changed = 0;
         // A transition that was accepted may have made room for one that was refused before it.
         let refusals = loop {
-            let MetadataPosted::AllBut(refusals) = self.post_metadata(&open).await? else {
-                self.report.attributes_await_upgrade();
-                return Ok(changed);
-            };
+            let refusals = self.post_metadata(&open).await?;
             if refusals.len() == open.len() {
                 break refusals;
             }
@@ -314,10 +308,10 @@ impl<'a> Run<'a> {
         Ok(changed)
     }
 
-    async fn post_metadata(&mut self, transitions: &[MetadataTransition]) -> Result<MetadataPosted, Failure> {
+    async fn post_metadata(&mut self, transitions: &[MetadataTransition]) -> Result<BTreeMap<String, String>, Failure> {
         if self.arguments.dry_run {
             self.store.read_undone(transitions.iter().map(|one| (&*one.artifact, &*one.id)).collect()).await?;
-            return Ok(MetadataPosted::AllBut(BTreeMap::new()));
+            return Ok(BTreeMap::new());
         }
         self.store.post_metadata(transitions).await
     }

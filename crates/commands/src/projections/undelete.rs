@@ -1,37 +1,27 @@
 //! `plimsoll artifacts undelete`.
 //!
-//! Unlike `undo`, it leaves the retirement in place, so it works while members have earlier releases. The artifact comes back by new transitions, which say again what the retirement hides: see [`plan`].
-//! The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.
+//! Unlike `undo`, it leaves the retirement in place. The artifact comes back by new transitions, which say again what the retirement
+//! hides: see [`plan`]. The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.
 
 mod plan;
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU32;
-use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{NewTransition, Retirement};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, CursorQuery, Error, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
+use plimsoll_client::{Client, CursorQuery, Error, PostOptions, Posted, Precondition, UnixNanos};
 use serde_json::{Value, json};
 
-use self::plan::{Age, Plan};
+use self::plan::Plan;
 use super::arguments::UndeleteArguments;
-use super::retired::{Life, PAGE_ITEMS, State, count_refs, is_undone, redo_advice, unreadable, when_and_who};
+use super::retired::{Life, PAGE_ITEMS, State, count_refs, is_undone, redo_advice, when_and_who};
 use super::staleness;
 use super::times::exact_text;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::pagination::all_items;
 use crate::printer::{Printer, counted, shell_option};
-
-/// The budget is below the 30 s of `Retry-After` that come with `upgrade-needed`: the command then posts without a time, and does not wait.
-pub(crate) const RETRY: RetryPolicy = RetryPolicy {
-    base: Duration::from_millis(100),
-    cap: Duration::from_secs(5),
-    budget: Duration::from_secs(25),
-    attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
-};
 
 /// Enough for the node to sync several posts together.
 const ARTIFACTS_AT_ONCE: usize = 16;
@@ -111,7 +101,7 @@ impl Undelete<'_> {
             self.client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next))
         };
         let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
-        let retirements = retirements.map_err(|error| unreadable("list the deleted artifacts".to_owned(), error))?;
+        let retirements = retirements.map_err(Failure::request("list the deleted artifacts"))?;
         Ok(retirements.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))).collect())
     }
 
@@ -123,18 +113,17 @@ impl Undelete<'_> {
             State::Purged(retirement) => return Ok(Outcome::Purged(retirement)),
             State::Retired(life) => *life,
         };
-        let mut age = Age::Kept;
         if life.retirement.revived {
             match self.earlier_run(&life).await? {
                 EarlierRun::None => return Ok(Outcome::CameBack(life.retirement)),
                 EarlierRun::Finished => return Ok(Outcome::NotRetired),
-                EarlierRun::Interrupted(its_age) => age = its_age,
+                EarlierRun::Interrupted => {}
             }
         }
         if listed.is_some_and(|stamp| stamp != life.retirement.stamp) {
             return Ok(Outcome::RetiredAgain);
         }
-        if self.arguments.dry_run { Ok(Outcome::WouldRestore(life)) } else { self.restore(life, age).await }
+        if self.arguments.dry_run { Ok(Outcome::WouldRestore(life)) } else { self.restore(life).await }
     }
 
     async fn earlier_run(&self, life: &Life) -> Result<EarlierRun, Failure> {
@@ -146,33 +135,23 @@ impl Undelete<'_> {
                 Err(error) => Err(Failure::request(format!("read {artifact_id:?}"))(error)),
             }
         };
-        for age in [Age::Kept, Age::Reset] {
-            let plan = Plan::of(life, age)?;
-            if has(&plan.first).await? {
-                return Ok(match plan.rest.last() {
-                    Some(last) if !has(last).await? => EarlierRun::Interrupted(age),
-                    _ => EarlierRun::Finished,
-                });
-            }
+        let plan = Plan::of(life)?;
+        if !has(&plan.first).await? {
+            return Ok(EarlierRun::None);
         }
-        Ok(EarlierRun::None)
+        Ok(match plan.rest.last() {
+            Some(last) if !has(last).await? => EarlierRun::Interrupted,
+            _ => EarlierRun::Finished,
+        })
     }
 
     /// A node recognises a repeated transition before it checks the precondition. So this also continues an interrupted run.
-    async fn restore(&self, life: Life, age: Age) -> Result<Outcome, Failure> {
+    async fn restore(&self, life: Life) -> Result<Outcome, Failure> {
         let artifact_id = &life.retirement.artifact_id.clone();
         let failed = || Failure::request(format!("restore {artifact_id:?}"));
-        let mut plan = Plan::of(&life, age)?;
-        let mut posted = self.post(&plan.first, Precondition::NotProjected).await;
-        // Another member, or the node itself, may have a release without `since`.
-        if age == Age::Kept && (is_kind(&posted, Kind::UpgradeNeeded) || is_kind(&posted, Kind::InvalidField)) {
-            plan = Plan::of(&life, Age::Reset)?;
-            posted = self.post(&plan.first, Precondition::NotProjected).await;
-        }
-        if is_kind(&posted, Kind::UpgradeNeeded) {
-            posted = self.post(&without_time(&plan.first), Precondition::NotProjected).await;
-        }
-        if is_kind(&posted, Kind::ProjectionMoved) {
+        let plan = Plan::of(&life)?;
+        let posted = self.post(&plan.first, Precondition::NotProjected).await;
+        if posted.as_ref().is_err_and(|error| error.kind() == Some(Kind::ProjectionMoved)) {
             return Ok(Outcome::CameBack(life.retirement));
         }
         let mut last = posted.map_err(failed())?;
@@ -180,16 +159,7 @@ impl Undelete<'_> {
             return Ok(Outcome::Undone);
         }
         for transition in &plan.rest {
-            let mut posted = self.post(transition, Precondition::Always).await;
-            if is_kind(&posted, Kind::UpgradeNeeded) {
-                // Without a time it would win over a newer status.
-                let current = self.client.projection(artifact_id).await.map_err(failed())?;
-                if !plan.has(&current.transition_id) {
-                    return Ok(Outcome::AwaitsUpgrade);
-                }
-                posted = self.post(&without_time(transition), Precondition::Token(current.committed_version)).await;
-            }
-            last = posted.map_err(failed())?;
+            last = self.post(transition, Precondition::Always).await.map_err(failed())?;
         }
         if !last.body().superseded {
             return Ok(Outcome::Restored(life));
@@ -210,21 +180,10 @@ fn undo_command(artifact_id: &str) -> String {
     format!("plimsoll artifacts undo {} --deletions", shell_option("artifact", artifact_id))
 }
 
-fn is_kind(posted: &Result<Posted, Error>, kind: Kind) -> bool {
-    posted.as_ref().is_err_and(|error| error.kind() == Some(kind))
-}
-
-/// For a cluster in which a member has an earlier release.
-fn without_time(transition: &NewTransition) -> NewTransition {
-    let mut transition = transition.clone();
-    transition.occurred_at = None;
-    transition
-}
-
 /// How far this command has come with an artifact that is back.
 enum EarlierRun {
     None,
-    Interrupted(Age),
+    Interrupted,
     Finished,
 }
 
@@ -242,8 +201,6 @@ enum Outcome {
     Purged(Retirement),
     /// It came back and was retired anew while the command ran.
     RetiredAgain,
-    /// It got a newer status between two transitions that can have no time.
-    AwaitsUpgrade,
     /// The node has rejected a request about this artifact.
     Rejected(Failure),
 }
@@ -262,7 +219,7 @@ impl Outcome {
         match self {
             Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired | Self::CameBack(_) => Exit::Done,
             Self::Unknown | Self::Undone | Self::Purged(_) => Exit::Refused,
-            Self::RetiredAgain | Self::AwaitsUpgrade => Exit::Conflict,
+            Self::RetiredAgain => Exit::Conflict,
             Self::Rejected(failure) => failure.exit(),
         }
     }
@@ -281,7 +238,6 @@ impl Outcome {
             Self::Unknown => ("unknown", json!({})),
             Self::Purged(retirement) => ("purged", json!({"retirement": retirement})),
             Self::RetiredAgain => ("retired_again", json!({})),
-            Self::AwaitsUpgrade => ("incomplete", json!({"detail": self.text(artifact_id)})),
             Self::Rejected(failure) => ("rejected", json!({"problem": failure.document()})),
         };
         value["artifact_id"] = artifact_id.into();
@@ -311,9 +267,6 @@ impl Outcome {
                 when_and_who(retirement)
             )),
             Self::RetiredAgain => cannot("it came back and was deleted again meanwhile"),
-            Self::AwaitsUpgrade => format!(
-                "{artifact_id} is back with a newer status, and lacks some of its refs: run the command again once all members are upgraded"
-            ),
             Self::Rejected(failure) => failure.summary(),
         }
     }

@@ -44,7 +44,7 @@ pub(crate) async fn watch(
                     "retired_version": change.retired_version,
                 });
                 printer.answer(&value, || {
-                    // Scripts match this word, which the help of earlier releases has promised.
+                    // Scripts match this word, which the help promises.
                     let token = change.committed_version.as_deref().unwrap_or("retired");
                     let line = format!("{}  {}  {token}", event.position, change.artifact_id);
                     let attributes = change.attributes.iter().map(|(name, value)| attribute_text(name, value));

@@ -3,7 +3,6 @@
 mod log;
 mod repair;
 mod report;
-mod route_failure;
 mod search_text;
 mod selection;
 

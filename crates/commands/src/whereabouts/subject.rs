@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, CommitRef, Consistency, PageQuery, RepositoryName};
+use plimsoll_client::{Client, CommitRef, PageQuery, RepositoryName};
 use tokio::time::timeout;
 
 /// How long the repositories are waited for, which are needed only for a remark.
 const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The remark on the subject of a package or a deployment. That is stored, so a failure to read is ignored.
+/// The remark on the subject of a package. That is stored, so a failure to read is ignored.
 pub(crate) async fn remark(client: &Client, subject: &str) -> Option<String> {
     let Some(commit) = CommitRef::at_end_of(subject) else {
         let remark = "`plimsoll where` finds a commit only at the end of a subject, as in acme/web@4f1c2e9.";
@@ -26,17 +25,11 @@ pub(crate) async fn remark(client: &Client, subject: &str) -> Option<String> {
     })
 }
 
-/// The names of the followed repositories, if one page has them all. An older node follows only those of its queues.
+/// The names of the followed repositories, if one page has them all.
 async fn followed(client: &Client) -> Option<Vec<Option<String>>> {
     let query = PageQuery { limit: Some(1_000), page: None };
-    match client.repositories(&query).await {
-        Ok(page) => page.next.is_none().then(|| page.items.into_iter().map(|one| one.name).collect()),
-        Err(error) if error.kind() == Some(Kind::NoSuchRoute) => {
-            let page = client.validation_queues(&query, Consistency::Local).await.ok()?;
-            page.next.is_none().then(|| page.items.into_iter().map(|queue| queue.repository).collect())
-        }
-        Err(_) => None,
-    }
+    let page = client.repositories(&query).await.ok()?;
+    page.next.is_none().then(|| page.items.into_iter().map(|one| one.name).collect())
 }
 
 /// Whether a text has a whole id of a commit, or its first digits after `@`.

@@ -4,7 +4,7 @@ use plimsoll_wire::record::v1;
 
 use super::*;
 use crate::engine::{Batch, Table};
-use crate::format::{CURRENT, FormatError, Migration, OLDEST, Run, migrate};
+use crate::format::{CURRENT, FormatError, OLDEST};
 use crate::projection::layout;
 
 fn set_format(engine: &Memory, number: u64) {
@@ -21,24 +21,21 @@ async fn a_newer_format_is_refused() {
     set_format(&engine, CURRENT + 1);
     let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
     let (now, free) = (Arc::default(), Arc::default());
-    let opened = Projections::open(Arc::new(engine.clone()), fresh, &options(&now, &free)).map(drop);
+    let opened = Projections::open(Arc::new(engine), fresh, &options(&now, &free)).map(drop);
     assert!(matches!(opened, Err(FormatError::Newer { found }) if found == CURRENT + 1), "{opened:?}");
-    assert!(migrate(&engine, Run::Real).is_err());
 }
 
 #[test]
 fn a_format_from_before_the_first_release_is_refused_with_the_way_out() {
     let engine = Memory::new();
     Fixture::on(Arc::new(engine.clone())).close();
-    assert_eq!(migrate(&engine, Run::Real).unwrap(), Migration { from: OLDEST, to: OLDEST, facts: 0, rows: 0 });
     for old in 1..OLDEST {
         set_format(&engine, old);
         let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
         let opened = Projections::open(Arc::new(engine.clone()), fresh, &options(&Arc::default(), &Arc::default()));
-        for error in [opened.unwrap_err(), migrate(&engine, Run::Real).unwrap_err()] {
-            assert!(matches!(error, FormatError::Older { found } if found == old), "{error}");
-            assert!(error.to_string().contains("`plimsoll migrate` of release 0.1.2"), "{error}");
-        }
+        let error = opened.unwrap_err();
+        assert!(matches!(error, FormatError::Older { found } if found == old), "{error}");
+        assert!(error.to_string().contains("`plimsoll migrate` of release 0.1.2"), "{error}");
     }
 }
 

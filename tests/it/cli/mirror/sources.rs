@@ -201,8 +201,9 @@ fn a_position_resumes_a_feed_only_for_a_reader_of_the_same_artifacts() {
     assert_eq!(resume(READER, &of_all[..of_all.len() - 1], ""), 400);
     assert_eq!(site.get(TOKEN, &format!("/projections?position={of_prefix}")).0, 200, "any read can wait for it");
 
-    let watch =
-        |arguments: &[&str]| run(&site.node.url, &[&["artifacts", "watch", "--token", READER, "--from"], arguments].concat());
+    let watch = |arguments: &[&str]| {
+        run(&site.node.url, &[&["artifacts", "watch", "--token", READER, "--from"], arguments].concat())
+    };
     let refused = watch(&[&of_prefix, "--prefix", "web/b"]);
     assert!(refused.code == 5 && refused.remarks.contains("another prefix"), "{refused:?}");
     site.grant("acme", &["api/"]);

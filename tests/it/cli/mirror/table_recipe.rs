@@ -24,7 +24,8 @@ fn an_edit_keeps_the_age_of_a_status_and_a_deleted_row_is_removed() {
             assert_eq!(once(&node, &file).code, 0);
             let mut query = legion.prepare(query).unwrap();
             let lines = query.query_map([], |row| Ok(row.get::<_, String>(0)? + "\n")).unwrap();
-            let imported = run_with(&node.url, &["artifacts", "import", "-"], &lines.map(Result::unwrap).collect::<String>());
+            let imported =
+                run_with(&node.url, &["artifacts", "import", "-"], &lines.map(Result::unwrap).collect::<String>());
             assert_eq!(imported.code, 0, "{imported:?}");
         }
         let found = node.get("/projections/legion%2Fa").json();

@@ -45,7 +45,7 @@ pub(super) struct Progress {
     pub(super) position: Position,
     pub(super) accepted: u64,
     pub(super) repeated: u64,
-    /// The lines that have repeated an undone transition. Without any, earlier releases can still resume from the file.
+    /// The lines that have repeated an undone transition.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) undone: u64,
     pub(super) refused: u64,

@@ -19,7 +19,7 @@ pub(super) enum Values {
     /// Another node may have accepted other values, and the last writer has to win.
     All,
     /// The status, the title and the link, without `since`, and other values only if they have changed.
-    AllOfEarlierReleases,
+    StatusTitleAndLink,
 }
 
 /// `winner_at` is when the transition that gives the stored status happened.
@@ -126,9 +126,7 @@ fn attributes(arguments: &SetArguments) -> Attributes {
 
 /// Only a transition with a status can open a ref. This one repeats the status a nanosecond before the winner, so the winner and `since` stay.
 fn below_winner(stored: &Projection, winner_at: Option<UnixNanos>) -> Result<NewTransition, Failure> {
-    let winner_at = winner_at.ok_or_else(|| Failure::Config {
-        detail: "the node has a release before 0.1.6, and can add a pull request, or repeat a write for --ack, only with a new status".to_owned(),
-    })?;
+    let winner_at = winner_at.context("the node has sent no valid time for the status")?;
     let before = UnixNanos::new(winner_at.get().saturating_sub(1));
     Ok(NewTransition::new(&stored.artifact_id, draw_id(SET_REPEAT_PREFIX)?, &stored.status)
         .occurred_at(before.to_text()))

@@ -107,18 +107,6 @@ impl<'a> Report<'a> {
         });
     }
 
-    pub(super) fn titles_await_upgrade(&mut self) {
-        self.printer.remark_or(&json!({"kind": "titles_need_upgrade"}), || {
-            "plimsoll: the statuses are posted, but titles and links need all nodes to be upgraded. A later run posts them."
-        });
-    }
-
-    pub(super) fn attributes_await_upgrade(&mut self) {
-        self.printer.remark_or(&json!({"kind": "attributes_need_upgrade"}), || {
-            "plimsoll: the statuses are posted, but attributes need all nodes to be upgraded. A later run posts them."
-        });
-    }
-
     pub(super) fn unknown_attribute(&mut self, name: &str, common: &[&str]) {
         self.printer.remark_or(&json!({"kind": "unknown_attribute", "name": name, "common": common}), || {
             let advice = if common.is_empty() {

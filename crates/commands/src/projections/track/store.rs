@@ -30,27 +30,11 @@ const READS_AT_ONCE_MAX: usize = 16;
 /// The most that a node puts on a page.
 const PAGE_ITEMS: u32 = 1_000;
 
-const OLD_RELEASE: &str = "track needs transitions with a time (occurred_at): upgrade all nodes of the cluster first.";
-
 pub(super) struct Store<'a> {
     pub(super) client: &'a Client,
     pub(super) progress: Progress,
     /// The artifacts and ids of the transitions that this run has repeated, and that are undone.
     pub(super) undone: BTreeSet<(String, String)>,
-}
-
-pub(super) enum MetadataPosted {
-    /// All but those that would take their artifacts beyond a limit, which are here by id, each with the node's reason.
-    AllBut(BTreeMap<String, String>),
-    /// A member of the cluster has a release without titles, or without attributes.
-    NotBeforeUpgrade,
-}
-
-/// Why a batch has stopped.
-enum Stop {
-    Request(Error),
-    Refused { artifact: String, problem: Box<Problem> },
-    Other(Failure),
 }
 
 impl Store<'_> {
@@ -88,15 +72,10 @@ impl Store<'_> {
             selection.artifact_id = Some(artifact.to_owned());
             let mut log = self.client.writes(&selection, WriteOrder::OldestFirst);
             let mut erased = Vec::new();
-            loop {
-                match log.next_page().await {
-                    Ok(Some(writes)) => erased.extend(writes.iter().flat_map(erasures_of)),
-                    Ok(None) => return Ok(erased),
-                    // An earlier release has no erasures.
-                    Err(error) if error.kind() == Some(Kind::NoSuchRoute) => return Ok(erased),
-                    Err(error) => return Err(error),
-                }
+            while let Some(writes) = log.next_page().await? {
+                erased.extend(writes.iter().flat_map(erasures_of));
             }
+            Ok(erased)
         };
         self.read_each(artifacts, read).await
     }
@@ -112,10 +91,8 @@ impl Store<'_> {
                 self.client.history_with_undone(artifact, query).await.map(|page| (page.items, page.next))
             };
             match all_items(Some(PAGE_ITEMS), fetch).await {
-                // An earlier release refuses the request, and a reader without an API token sees no undone transitions.
-                Err(error)
-                    if matches!(error.kind(), Some(Kind::NotProjected | Kind::BadRequest | Kind::Unauthenticated)) =>
-                {
+                // A reader without an API token sees no undone transitions.
+                Err(error) if matches!(error.kind(), Some(Kind::NotProjected | Kind::Unauthenticated)) => {
                     Ok(Vec::new())
                 }
                 entries => entries,
@@ -140,11 +117,7 @@ impl Store<'_> {
         self.progress.begin("reading the store", artifacts.len());
         let reads = stream::iter(artifacts).map(async |artifact| match read(artifact).await {
             Ok(found) => Ok((artifact.to_owned(), found)),
-            Err(error) => {
-                let is_old = error.kind() == Some(Kind::BadRequest) && self.is_of_an_old_release().await;
-                let tried = format!("read the history of {artifact:?}");
-                Err(Failure::Request { tried, error: Box::new(error), hint: is_old.then(|| OLD_RELEASE.into()) })
-            }
+            Err(error) => Err(Failure::request(format!("read the history of {artifact:?}"))(error)),
         });
         reads.buffer_unordered(READS_AT_ONCE_MAX).inspect(|_| self.progress.advance(1)).try_collect().await
     }
@@ -170,10 +143,8 @@ impl Store<'_> {
 
     /// Returns for each transition whether it is new, or fails at the first that is refused.
     pub(super) async fn post(&mut self, transitions: &[StatusTransition]) -> Result<Vec<bool>, Failure> {
-        match self.post_batches(&transitions.iter().map(with_status).collect::<Vec<_>>()).await {
-            Ok(results) => Ok(results.iter().map(|result| result.status == 201).collect()),
-            Err(stop) => Err(self.failure("status", stop).await),
-        }
+        let results = self.post_batches("status", &transitions.iter().map(with_status).collect::<Vec<_>>()).await?;
+        Ok(results.iter().map(|result| result.status == 201).collect())
     }
 
     pub(super) async fn post_refs(
@@ -182,50 +153,40 @@ impl Store<'_> {
         copies: &[RefTransition],
     ) -> Result<(), Failure> {
         let bodies: Vec<_> = marks.iter().map(with_mark).chain(copies.iter().map(with_ref)).collect();
-        match self.post_batches(&bodies).await {
-            Ok(_) => Ok(()),
-            Err(stop) => Err(self.failure("refs", stop).await),
-        }
+        self.post_batches("refs", &bodies).await.map(drop)
     }
 
+    /// Posts all but the transitions that would take their artifacts beyond a limit. Returns those by id, each with the node's reason.
     pub(super) async fn post_metadata(
         &mut self,
         transitions: &[MetadataTransition],
-    ) -> Result<MetadataPosted, Failure> {
-        // The node itself may be the old member. The values are valid, so it can only refuse them as unknown fields.
-        let needs_upgrade = |problem: &Problem| {
-            problem.known_kind() == Some(Kind::UpgradeNeeded)
-                || matches!(problem.field.as_deref(), Some("title" | "url" | "attributes"))
-        };
+    ) -> Result<BTreeMap<String, String>, Failure> {
         let refusal = |(transition, result): (&MetadataTransition, BatchLine)| {
             let BatchBody::Problem(problem) = result.body else { return None };
             Some((transition.id.clone(), problem.detail))
         };
-        match self.post_batches(&transitions.iter().map(with_metadata).collect::<Vec<_>>()).await {
-            Ok(results) => Ok(MetadataPosted::AllBut(transitions.iter().zip(results).filter_map(refusal).collect())),
-            Err(Stop::Request(error)) if error.problem().is_some_and(needs_upgrade) => {
-                Ok(MetadataPosted::NotBeforeUpgrade)
-            }
-            Err(Stop::Refused { problem, .. }) if needs_upgrade(&problem) => Ok(MetadataPosted::NotBeforeUpgrade),
-            Err(stop) => Err(self.failure("title or attributes", stop).await),
-        }
+        let bodies: Vec<_> = transitions.iter().map(with_metadata).collect();
+        let results = self.post_batches("title or attributes", &bodies).await?;
+        Ok(transitions.iter().zip(results).filter_map(refusal).collect())
     }
 
-    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes.
-    async fn post_batches(&mut self, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Stop> {
+    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes. `what` names the content of
+    /// the transitions.
+    async fn post_batches(&mut self, what: &str, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Failure> {
         self.progress.begin("posting", transitions.len());
         let mut all_results = Vec::with_capacity(transitions.len());
         for batch in transitions.chunks(BATCH_LINES) {
-            let lines: Vec<Bytes> = batch.iter().map(line).collect::<Result<_, _>>().map_err(Stop::Other)?;
-            let results = self.client.post_batch(&lines).await.map_err(|failure| Stop::Request(failure.error))?;
+            let lines: Vec<Bytes> = batch.iter().map(line).collect::<Result<_, _>>()?;
+            let results = self
+                .client
+                .post_batch(&lines)
+                .await
+                .map_err(|failure| Failure::request("post the transitions")(failure.error))?;
             for (transition, result) in batch.iter().zip(results) {
                 if let BatchBody::Problem(problem) = &result.body
                     && !is_artifact_full(problem)
                 {
-                    return Err(Stop::Refused {
-                        artifact: transition.artifact_id.clone(),
-                        problem: Box::new(problem.clone()),
-                    });
+                    return Err(refusal(&format!("the {what} of {:?}", transition.artifact_id), problem.clone()));
                 }
                 if matches!(&result.body, BatchBody::Accepted(accepted) if accepted.undone) {
                     self.undone.insert((transition.artifact_id.clone(), transition.transition_id.clone()));
@@ -236,43 +197,19 @@ impl Store<'_> {
         }
         Ok(all_results)
     }
-
-    /// `what` names the content of the transitions.
-    async fn failure(&self, what: &str, stop: Stop) -> Failure {
-        match stop {
-            Stop::Request(error) => {
-                let hint = (error.kind() == Some(Kind::UpgradeNeeded)).then(|| OLD_RELEASE.into());
-                Failure::Request { tried: "post the transitions".to_owned(), error: Box::new(error), hint }
-            }
-            Stop::Refused { artifact, problem } => self.refusal(&format!("the {what} of {artifact:?}"), *problem).await,
-            Stop::Other(failure) => failure,
-        }
-    }
-
-    async fn refusal(&self, what: &str, problem: Problem) -> Failure {
-        let advice = match (problem.known_kind(), problem.field.as_deref()) {
-            (Some(Kind::UpgradeNeeded), _) => Some(OLD_RELEASE),
-            (_, Some("occurred_at")) if self.is_of_an_old_release().await => Some(OLD_RELEASE),
-            (_, Some("occurred_at")) => {
-                Some("The clock of this machine is ahead of the node's: correct whichever is wrong.")
-            }
-            _ => None,
-        };
-        let advice = advice.map(|advice| format!(". {advice}")).unwrap_or_default();
-        let detail = format!("cannot post {what}: {}{advice}", problem.detail);
-        Failure::Input(Problem { detail, ..problem })
-    }
-
-    /// The list of retirements came with the same release as `occurred_at`.
-    async fn is_of_an_old_release(&self) -> bool {
-        let page = self.client.retirements(None, None, &PageQuery { limit: Some(1), page: None }).await;
-        page.is_err_and(|error| error.problem().is_some_and(|problem| problem.status == 404))
-    }
 }
 
-/// An earlier release refuses the same field with the same status, and only its text differs.
+fn refusal(what: &str, problem: Problem) -> Failure {
+    let advice = match problem.field.as_deref() {
+        Some("occurred_at") => ". The clock of this machine is ahead of the node's: correct whichever is wrong.",
+        _ => "",
+    };
+    let detail = format!("cannot post {what}: {}{advice}", problem.detail);
+    Failure::Input(Problem { detail, ..problem })
+}
+
 fn is_artifact_full(problem: &Problem) -> bool {
-    problem.status == 422 && problem.field.as_deref() == Some("attributes") && !problem.detail.contains("unknown field")
+    problem.status == 422 && problem.field.as_deref() == Some("attributes")
 }
 
 fn with_metadata(

@@ -22,26 +22,16 @@ use crate::failure::Failure;
 /// 128 bits of a digest.
 const NAME_DIGITS: usize = 32;
 
-/// Whether the status gets back its `since`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Age {
-    Kept,
-    /// For a cluster that does not know `since`. Earlier releases of this command always do this.
-    Reset,
-}
-
 pub(super) struct Plan {
-    /// Each id is this name, and then `-1-of-3`.
-    name: String,
     pub(super) first: NewTransition,
     pub(super) rest: Vec<NewTransition>,
 }
 
 impl Plan {
-    pub(super) fn of(life: &Life, age: Age) -> Result<Self, Failure> {
+    pub(super) fn of(life: &Life) -> Result<Self, Failure> {
         let Life { retirement, status, title, url, .. } = life;
         let retired_at = UnixNanos::parse(&retirement.retired_at).context("the deletion has no time")?;
-        let since = life.since.filter(|_| age == Age::Kept).map(UnixNanos::to_text);
+        let since = life.since.map(UnixNanos::to_text);
         let name = name_of(life, since.as_deref()).context("cannot write the artifact as JSON")?;
         let mut refs = ref_parts(&life.refs).into_iter();
         let mut attributes = attribute_parts(&life.attributes).context("an attribute is invalid")?.into_iter();
@@ -64,15 +54,11 @@ impl Plan {
         let mut first = transitions.next().expect("there is a part even without refs");
         (first.title, first.url) = (title.clone(), url.clone());
         let rest = transitions.collect();
-        Ok(Self { name, first, rest })
-    }
-
-    pub(super) fn has(&self, transition_id: &str) -> bool {
-        transition_id.starts_with(&self.name)
+        Ok(Self { first, rest })
     }
 }
 
-/// Fields that the plan lacks stay out of the digest, so that its ids are those of earlier releases.
+/// Each id is this name, and then `-1-of-3`. The digest must not change, so that a run continues after an upgrade.
 fn name_of(life: &Life, since: Option<&str>) -> serde_json::Result<String> {
     let Life { retirement, status, title, url, attributes, refs, removed_refs, .. } = life;
     let mut content = serde_json::to_vec(&(&retirement.artifact_id, &retirement.stamp, status, refs))?;

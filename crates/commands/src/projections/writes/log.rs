@@ -9,7 +9,6 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, FeedStatus, WriteOrder};
 use serde::Serialize;
 
-use super::route_failure::failure;
 use super::selection::Selection;
 use crate::failure::Failure;
 use crate::printer::table::{NOTHING, to_the_second};
@@ -66,7 +65,7 @@ pub(super) async fn log(client: &Client, arguments: &LogArguments, printer: &mut
 async fn print_all(client: &Client, selection: &WriteSelection, printer: &mut Printer) -> Result<usize, Failure> {
     let mut log = client.writes(selection, WriteOrder::OldestFirst);
     let mut printed = 0;
-    while let Some(writes) = log.next_page().await.map_err(|error| failure("read the log", error))? {
+    while let Some(writes) = log.next_page().await.map_err(Failure::request("read the log"))? {
         for write in &writes {
             printer.answer(write, || line(write))?;
         }
@@ -86,7 +85,7 @@ async fn print_last(
     let limit = limit.get() as usize;
     let mut writes = Vec::new();
     while writes.len() < limit
-        && let Some(page) = log.next_page().await.map_err(|error| failure("read the log", error))?
+        && let Some(page) = log.next_page().await.map_err(Failure::request("read the log"))?
     {
         writes.extend(page);
     }
@@ -144,7 +143,7 @@ async fn follow(
 
 fn follow_failure(error: Error) -> Failure {
     if error.kind() != Some(Kind::PositionGone) {
-        return failure("follow the log", error);
+        return Failure::request("follow the log")(error);
     }
     let detail = "cannot follow the log: no member knows this position, or it was read with another tenant or other prefixes. Start \
                   again without --from, and with --since a time before the last write that you have handled";

@@ -10,7 +10,6 @@ use plimsoll_domain::projection::{Field, NotAField};
 use plimsoll_node::platform::system_time;
 
 use super::report::Report;
-use super::route_failure::failure;
 use super::search_text;
 use super::selection::Selection;
 use crate::failure::Failure;
@@ -94,7 +93,7 @@ pub(super) async fn repair(
         });
     }
     let tried = format!("{} the writes", action.verb());
-    let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(|error| failure(&tried, error))?;
+    let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(Failure::request(&tried))?;
     let started_at = UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?;
     // The command that finishes the job after a partition must not take the good writes of the time in between.
     let until_now = selection.up_to(started_at.max(system_time()));

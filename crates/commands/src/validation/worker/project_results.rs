@@ -7,7 +7,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use plimsoll_client::wire::http::v1::{Assignment, AttemptResults, BuildResults, ResultsSummary};
-use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -118,15 +117,11 @@ impl<'a> ProjectResults<'a> {
 
     async fn send_patiently(&self, worker: &mut Worker<'_>, file: &BuildResults) -> Result<ResultsSummary, Failure> {
         let tried = "report the results for projects";
-        let call = async || match results::send(file, async |file| self.send(file).await).await {
-            // An upgrade may take days, so this is not waited out.
-            Err(error) if error.kind() == Some(Kind::UpgradeNeeded) => Ok(Err(error)),
-            result => result.map(Ok),
-        };
+        let call = async || results::send(file, async |file| self.send(file).await).await;
         tokio::select! {
             biased;
             // Results that have arrived count.
-            sent = outage::outlast(tried, RETRY_BUDGET, worker.printer, call) => sent.flatten().map_err(Failure::request(tried)),
+            sent = outage::outlast(tried, RETRY_BUDGET, worker.printer, call) => sent.map_err(Failure::request(tried)),
             () = worker.shutdown.forced() => Err(Failure::Passing { detail: format!("cannot {tried} before the worker stops") }),
         }
     }

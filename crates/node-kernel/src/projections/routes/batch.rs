@@ -51,7 +51,7 @@ const LINE_TIME_MAX: Duration = Duration::from_secs(30);
 const GROUPS_IN_FLIGHT_MAX: usize = 3;
 
 problems! {
-    OfBatch: SlowBody, UnsupportedMediaType, MigrationPending, ClockFenced;
+    OfBatch: SlowBody, UnsupportedMediaType, ClockFenced;
 }
 
 /// Post many transitions

@@ -33,7 +33,7 @@ use crate::projections::plane::ProjectionPlane;
 const RETIREMENTS_LIST: List = List::with_letter(b'b');
 
 problems! {
-    OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, MigrationPending, ClockFenced, UnderReplicated, DiskFull;
+    OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, ClockFenced, UnderReplicated, DiskFull;
 }
 
 /// Delete an artifact

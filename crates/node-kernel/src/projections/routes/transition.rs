@@ -19,7 +19,7 @@ use crate::problems;
 use crate::projections::plane::ProjectionPlane;
 
 problems! {
-    OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved, MigrationPending,
+    OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved,
         ClockFenced, AheadOfClock, UnverifiableRef, UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
 }
 

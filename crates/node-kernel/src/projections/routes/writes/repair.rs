@@ -39,7 +39,7 @@ const EMPTY_SELECTION: &str =
     "must have at least one of author, since, until, prefix, artifact_id, transition_id and deletions";
 
 problems! {
-    OfRepair with JSON_BODY: PositionGone, MigrationPending, ClockFenced, UpgradeNeeded, UnderReplicated, DiskFull;
+    OfRepair with JSON_BODY: PositionGone, ClockFenced, UpgradeNeeded, UnderReplicated, DiskFull;
 }
 
 /// Undo writes
