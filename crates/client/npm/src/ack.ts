@@ -13,20 +13,11 @@ const isPost = (method: string, path: string) =>
 const isRetirement = (method: string, path: string) =>
   method === "DELETE" && ["/projection", "/projections/{artifact_id}"].includes(path);
 
-/** An empty batch that only nodes from 0.1.5 on accept. Earlier ones would ignore the header on a retirement. */
-export const ACK_PROBE = { path: BATCH, call: { body: "", header: { "plimsoll-ack": "regions=1" } } };
-
 /** Adds the header to a write of the projection plane, unless the call has its own. */
 export function withAck(method: string, path: string, call: Call, ack: Ack | undefined): Call {
   const takesAck = isPost(method, path) || isRetirement(method, path);
   if (!takesAck || ack === undefined || ackOf(call) !== undefined) return call;
   return { ...call, header: { ...call.header, "plimsoll-ack": ack } };
-}
-
-/** Whether a call is a retirement that has to reach other disks than that of its node. */
-export function needsAckProbe(method: string, path: string, call: Call): boolean {
-  const count = Number(String(ackOf(call) ?? 1).replace("regions=", ""));
-  return isRetirement(method, path) && count !== 0 && count !== 1;
 }
 
 function ackOf({ header = {} }: Call): string | number | undefined {

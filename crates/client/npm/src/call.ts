@@ -55,8 +55,6 @@ export interface Call {
   query?: Record<string, unknown>;
   header?: Record<string, string | number | undefined>;
   body?: unknown;
-  /** The parameters of the query that are left out if a node refuses them, as an earlier release does. */
-  dispensable?: readonly string[];
   /** Whether the request goes on when its page is closed. */
   keepalive?: boolean;
   signal?: AbortSignal;

@@ -11,7 +11,7 @@ import { isPortable, positioned } from "./positions.js";
 import { isFinal, isProblem } from "./problem.js";
 import { readEvents, SilenceError } from "./sse.js";
 import { RecentVersions } from "./versions.js";
-import { aborted, anyOf, sleep } from "./waiting.js";
+import { aborted, anyOf, BackOff, jittered, sleep } from "./waiting.js";
 
 type Change = components["schemas"]["Change"];
 type Projection = components["schemas"]["ProjectionSummary"];
@@ -41,7 +41,7 @@ export interface FollowOptions {
   /** Only the artifacts whose ids begin with this text. A position that was read with another prefix gives a `gap`. */
   prefix?: string;
   signal?: AbortSignal;
-  /** How long the node may be silent, in milliseconds. By default 10,000, and 45,000 for nodes before 0.1.7. */
+  /** How long the node may be silent, in milliseconds. By default 10,000. */
   silenceMs?: number;
   /** Keep the feed open while the page is hidden. It then holds one of the browser's six connections to the node. */
   whileHidden?: boolean;
@@ -118,9 +118,9 @@ class Follower {
   /** Where the list goes on; `undefined` once `ready` was told. */
   #listing: { page?: string } | undefined;
   #versions = new RecentVersions();
-  #pause = PAUSE_MS.first;
+  readonly #pauses = new BackOff(PAUSE_MS);
   /** The last move to a nearer node, until that has succeeded. */
-  #wentBack: { from: Endpoint; at: number; pauseMs: number } | undefined;
+  #wentBack: { from: Endpoint; pauses: BackOff; retryAt: number } | undefined;
 
   constructor(nodes: Nodes, options: FollowOptions) {
     this.#nodes = nodes;
@@ -130,9 +130,7 @@ class Follower {
   }
 
   nextPause(): number {
-    const pause = this.#pause;
-    this.#pause = Math.min(2 * pause, PAUSE_MS.longest);
-    return pause * (0.5 + Math.random() / 2);
+    return jittered(this.#pauses.next());
   }
 
   /** Tells what one connection brings. It returns if the next one is to follow at once, and fails if it breaks. */
@@ -155,10 +153,10 @@ class Follower {
   }
 
   async *#events(answered: Answered, signal: AbortSignal): AsyncGenerator<Followed, void, undefined> {
-    const { prefix = "", silenceMs } = this.#options;
+    const { silenceMs } = this.#options;
     const { endpoint, response } = answered;
     if (response.body === null) throw new Error("the feed has no body");
-    const heartbeats = this.#heartbeats(answered, signal);
+    const heartbeats = new Heartbeats(signal, this.#options);
     let isFirst = true;
     for await (const event of readEvents(response.body, () => silenceMs ?? heartbeats.silenceMs, signal)) {
       const { id: position, name, data } = event;
@@ -170,18 +168,17 @@ class Follower {
         yield { type: "ready", position, isResumed };
       }
       isFirst = false;
-      this.#pause = PAUSE_MS.first;
+      this.#pauses.reset();
       heartbeats.note(event);
       if (name === "change") {
         const change: Change = JSON.parse(data);
-        const isWanted = change.artifact_id.startsWith(prefix) && this.#versions.note(change.artifact_id, change);
-        if (isWanted) yield { type: "change", position, ...change };
+        if (this.#versions.note(change.artifact_id, change)) yield { type: "change", position, ...change };
       }
       // The reader has handled everything up to here.
       if (!signal.aborted) this.#options.onPosition?.(position);
       if (this.#shouldGoBack(endpoint)) {
-        const doubled = this.#wentBack === undefined ? RETURN_PAUSE_MS.first : 2 * this.#wentBack.pauseMs;
-        this.#wentBack = { from: endpoint, at: performance.now(), pauseMs: Math.min(doubled, RETURN_PAUSE_MS.longest) };
+        const pauses = this.#wentBack?.pauses ?? new BackOff(RETURN_PAUSE_MS);
+        this.#wentBack = { from: endpoint, pauses, retryAt: performance.now() + pauses.next() };
         if (!isPortable(position)) yield this.#gap();
         return;
       }
@@ -189,19 +186,11 @@ class Follower {
     throw new FeedEndedError("the node has ended the feed");
   }
 
-  #heartbeats({ endpoint, response }: Answered, signal: AbortSignal): Heartbeats {
-    const readHeaders = async (): Promise<Headers> => {
-      const read = await this.#nodes.send("GET", "/projections", { query: { limit: 1 }, signal }, () => [endpoint]);
-      return read.response.headers;
-    };
-    return new Heartbeats({ headers: response.headers, readHeaders, ended: signal }, this.#options);
-  }
-
   /** A nearer node is worth a gap only if no list follows it. */
   #shouldGoBack(from: Endpoint): boolean {
     const isCheap = isPortable(this.#position) || this.#options.listed === false;
     if (this.#wentBack?.from !== from) this.#wentBack = undefined;
-    const hasJustTried = this.#wentBack !== undefined && performance.now() < this.#wentBack.at + this.#wentBack.pauseMs;
+    const hasJustTried = this.#wentBack !== undefined && performance.now() < this.#wentBack.retryAt;
     return isCheap && !hasJustTried && this.#nodes.endpoints.hasNearer(from);
   }
 
@@ -213,9 +202,9 @@ class Follower {
     return { type: "gap" };
   }
 
-  /** A request for the artifacts with the prefix. An earlier release sends all, and the others are left out here. */
+  /** A request for the artifacts with the prefix. */
   #call(query: Call["query"], signal: AbortSignal): Call {
-    return { query: { ...query, prefix: this.#options.prefix || undefined }, dispensable: ["prefix"], signal };
+    return { query: { ...query, prefix: this.#options.prefix || undefined }, signal };
   }
 
   async #connect(signal: AbortSignal): Promise<Answered | "gone"> {
@@ -233,7 +222,7 @@ class Follower {
    * comes from the endpoint that is followed.
    */
   async *#list(followed: Endpoint, signal: AbortSignal): AsyncGenerator<Followed, void, undefined> {
-    const { listed = true, prefix = "" } = this.#options;
+    const { listed = true } = this.#options;
     const which = isPortable(this.#position) ? undefined : () => [followed];
     while (listed && this.#listing !== undefined) {
       const call = positioned(
@@ -244,7 +233,7 @@ class Follower {
       );
       const { response } = await this.#nodes.send("GET", "/projections", call, which);
       const { items, next }: components["schemas"]["ProjectionPage"] = await response.json();
-      for (const projection of items.filter(({ artifact_id }) => artifact_id.startsWith(prefix))) {
+      for (const projection of items) {
         this.#versions.note(projection.artifact_id, projection);
         yield { type: "present", ...projection };
       }
@@ -264,7 +253,7 @@ async function resumeAnywhere(open: Open, all: readonly Endpoint[]): Promise<Ans
     try {
       return await open([...all.slice(first), ...all.slice(0, first)]);
     } catch (error) {
-      // A node that was rolled back to an earlier release cannot read it.
+      // A node that was rolled back to 0.1.9 cannot read it.
       const isUnreadable = isProblem(error, "bad-request") && error.problem.field === "last-event-id";
       if (!isUnreadable && !isProblem(error, "position-gone")) throw error;
     }

@@ -1,11 +1,11 @@
 // The calls of a client.
 
-import { ACK_PROBE, needsAckProbe, withAck } from "./ack.js";
+import { withAck } from "./ack.js";
 import { checked } from "./attributes.js";
 import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components, paths } from "./generated/api.js";
-import { type Answered, Nodes, type Options } from "./nodes.js";
+import { Nodes, type Options } from "./nodes.js";
 import { positioned } from "./positions.js";
 import { isJson, isProblem, type ProblemName } from "./problem.js";
 
@@ -116,19 +116,15 @@ export class Plimsoll {
     const verb = method.toUpperCase();
     const call = positioned(verb, path as string, prepared(given[0]), this.#position);
     if (path === "/projections/transitions") checked((call.body as NewTransition | undefined)?.attributes);
-    const { response } = await this.#send(verb, path as string, withAck(verb, path as string, call, this.#options.ack));
+    const { response } = await this.#nodes.send(
+      verb,
+      path as string,
+      withAck(verb, path as string, call, this.#options.ack),
+    );
     const { status, headers } = response;
     const isEmpty = status === 204 || status === 304;
     const data = isEmpty ? undefined : isJson(response) ? await response.json() : response;
     return { status, headers, data: data as Data<M, Path> };
-  }
-
-  async #send(method: string, path: string, call: Call): Promise<Answered> {
-    if (!needsAckProbe(method, path, call)) return this.#nodes.send(method, path, call);
-    const { signal } = call;
-    const probed = await this.#nodes.send("POST", ACK_PROBE.path, { ...ACK_PROBE.call, ...(signal && { signal }) });
-    await probed.response.body?.cancel();
-    return this.#nodes.send(method, path, call, () => [probed.endpoint]);
   }
 
   async #data<M extends Method, Path extends PathOf<M>>(

@@ -1,7 +1,6 @@
 // The node's time, as far as a page can know it. The browser's own clock is used only to measure how much time has passed.
 
 import type { Plimsoll } from "./client.js";
-import { isProblem } from "./problem.js";
 
 /** A reading that is older than this many milliseconds is renewed before an edit is sent. */
 const FRESH_MS = 60_000;
@@ -48,13 +47,9 @@ export class NodeClock {
     return ageMs < FRESH_MS && this.nowMs !== undefined;
   }
 
-  /** Asks a node for its time. A feed makes that unnecessary, unless its node is older than 0.1.9. */
+  /** Asks a node for its time. A feed makes that unnecessary. */
   async read(plimsoll: Plimsoll, signal: AbortSignal): Promise<void> {
-    const { time } = await plimsoll.get("/nodes", { signal }).catch((error: unknown) => {
-      // The token can only write. Every release has the first route, and every token may use the second.
-      if (isProblem(error, "forbidden")) return plimsoll.rights(signal);
-      throw error;
-    });
+    const { time } = await plimsoll.rights(signal);
     this.note(time);
   }
 }

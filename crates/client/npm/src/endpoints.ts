@@ -4,7 +4,7 @@
 // a probe without settling it. That is why probes are scheduled by their start times, and waited for with time limits.
 
 import { isJson } from "./problem.js";
-import { atMost, sleep } from "./waiting.js";
+import { atMost, BackOff, sleep } from "./waiting.js";
 
 /** How often an endpoint is measured, in milliseconds. */
 const MEASURE_EVERY_MS = { healthy: 30_000, failed: 5_000 };
@@ -97,10 +97,11 @@ export class Endpoint {
    * a long poll, still responds to probes. If all nodes are silent, the client's own network is the likely cause.
    */
   async untilHung(others: readonly Endpoint[], signal: AbortSignal): Promise<void> {
-    for (let pause = SILENCE_MS; ; pause = Math.min(2 * pause, PROBE_PAUSE_MS_MAX)) {
+    const pauses = new BackOff({ first: SILENCE_MS, longest: PROBE_PAUSE_MS_MAX });
+    for (;;) {
       const since = performance.now();
       const isSilent = (): boolean => this.#respondedAt <= since;
-      await sleep(pause, signal);
+      await sleep(pauses.next(), signal);
       if (!isSilent()) continue;
       // The probe needs a connection of its own, which takes two more round trips with TLS.
       const travelMs = Number.isFinite(this.roundTripMs) ? 3 * this.roundTripMs : SILENCE_MS;

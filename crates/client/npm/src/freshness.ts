@@ -2,9 +2,6 @@
 
 import type { components } from "./generated/api.js";
 
-/** Nodes before 0.1.7 send no verdict. By default they miss a region after this many milliseconds. */
-const STALE_AFTER_MS = 20_000;
-
 /**
  * In every state but `current`, the data may be out of date.
  *
@@ -50,24 +47,19 @@ export function freshnessOfHeartbeat(reported: components["schemas"]["Freshness"
 /** How current a read of statuses was, by the headers of its response. */
 export function freshnessOf(headers: Headers): Freshness {
   const staleness = headers.get("plimsoll-staleness-ms") ?? "";
-  const verdict = headers.get("plimsoll-freshness");
-  // Nodes before 0.1.8 let a browser cache the regions, and its later revalidations do not remove them.
-  const regions = (name: string) => (verdict === "current" ? undefined : headers.get(name)?.split(/\s*,\s*/));
-  const regionsMissing = regions("plimsoll-regions-missing") ?? [];
+  const regions = (name: string) => headers.get(name)?.split(/\s*,\s*/);
   const regionsDegraded = regions("plimsoll-regions-degraded");
-  const stalenessMs = /^\d+$/.test(staleness) ? Number(staleness) : null;
-  const isLagging = staleness === "unknown" || (stalenessMs ?? 0) > STALE_AFTER_MS;
-  const derived = isLagging || regionsMissing.length > 0 ? "stale" : "current";
   return {
-    state: stateOf(verdict ?? derived),
-    stalenessMs,
-    regionsMissing,
+    // A single node is always current, and does not say so.
+    state: stateOf(headers.get("plimsoll-freshness") ?? "current"),
+    stalenessMs: /^\d+$/.test(staleness) ? Number(staleness) : null,
+    regionsMissing: regions("plimsoll-regions-missing") ?? [],
     noContactMs: null,
     ...(regionsDegraded && { regionsDegraded }),
   };
 }
 
-/** A state that a later release has added counts as `stale`. */
+/** A state that this client does not know counts as `stale`. */
 function stateOf(reported: string): FreshnessState {
   if (reported === "current" || reported === "cut_off") return reported;
   return reported === "catching_up" ? "connecting" : "stale";

@@ -1,10 +1,10 @@
 // What the heartbeats of one feed connection say: when the next event is due, and how current the reader is.
 
-import { type Freshness, freshnessOf, freshnessOfHeartbeat, unreported } from "./freshness.js";
+import { type Freshness, freshnessOfHeartbeat } from "./freshness.js";
 import type { components } from "./generated/api.js";
 import type { ServerEvent } from "./sse.js";
 
-/** Every release sends its first event at once, so a longer wait means that the node hangs, or that a proxy buffers. */
+/** A node sends its first event at once, so a longer wait means that the node hangs, or that a proxy buffers. */
 const FIRST_EVENT_MS = 10_000;
 
 /** A connection is dead after this many of the heartbeat intervals that its node has announced. */
@@ -19,17 +19,6 @@ const VERDICT_GRACE_MS = 1_000;
 /** How much faster than the node's clock this one may run. In some virtual machines that is several percent. */
 const CLOCK_DRIFT_MAX = 0.05;
 
-/** Nodes before 0.1.7 send a heartbeat every 15 s, and have their freshness only in the headers of responses. */
-const OLDER_NODE = { silenceMs: 45_000, pollEveryMs: 5_000 };
-
-export interface Connection {
-  /** Those of the feed. */
-  headers: Headers;
-  /** Makes a cheap read at the same node. */
-  readHeaders(): Promise<Headers>;
-  ended: AbortSignal;
-}
-
 export interface Listener {
   onFreshness?: ((freshness: Freshness) => void) | undefined;
   /** Is told before `onFreshness` until when a report of `current` holds, as a time of `performance.now()`. */
@@ -39,40 +28,31 @@ export interface Listener {
 }
 
 export class Heartbeats {
-  readonly #connection: Connection;
+  readonly #ended: AbortSignal;
   readonly #listener: Listener;
-  #hasBegun = false;
   #intervalMs: number | undefined;
   #last = { handledAt: performance.now(), elapsedMs: 0, delayMs: 0 };
   #overdue: ReturnType<typeof setTimeout> | undefined;
-  #polledAt = performance.now();
 
-  constructor(connection: Connection, listener: Listener) {
-    this.#connection = connection;
+  constructor(ended: AbortSignal, listener: Listener) {
+    this.#ended = ended;
     this.#listener = listener;
-    connection.ended.addEventListener("abort", () => clearTimeout(this.#overdue));
+    ended.addEventListener("abort", () => clearTimeout(this.#overdue));
   }
 
   /** How long the next event may take. */
   get silenceMs(): number {
-    if (!this.#hasBegun) return FIRST_EVENT_MS;
-    return this.#intervalMs === undefined ? OLDER_NODE.silenceMs : HEARTBEATS_MISSED_MAX * this.#intervalMs;
+    return this.#intervalMs === undefined ? FIRST_EVENT_MS : HEARTBEATS_MISSED_MAX * this.#intervalMs;
   }
 
   note({ name, data }: ServerEvent): void {
-    const heartbeat: components["schemas"]["FeedHeartbeat"] = name === "position" ? JSON.parse(data) : {};
-    const isFirst = !this.#hasBegun;
-    this.#hasBegun = true;
-    this.#intervalMs = heartbeat.heartbeat_ms ?? this.#intervalMs;
-    if (this.#listener.onFreshness === undefined || this.#connection.ended.aborted) return;
-    if (this.#intervalMs === undefined) {
-      if (isFirst) this.#report(freshnessOf(this.#connection.headers));
-      else this.#pollOlderNode();
-    } else if (heartbeat.freshness !== undefined) {
-      const delayMs = this.#measureDelay(heartbeat.elapsed_ms ?? 0);
-      if (heartbeat.time) this.#listener.onTime?.(heartbeat.time, delayMs);
-      this.#judge(freshnessOfHeartbeat(heartbeat.freshness), delayMs, this.#intervalMs, heartbeat.staleness_max_ms);
-    }
+    if (name !== "position") return;
+    const heartbeat: components["schemas"]["FeedHeartbeat"] = JSON.parse(data);
+    this.#intervalMs = heartbeat.heartbeat_ms;
+    if (this.#listener.onFreshness === undefined || this.#ended.aborted) return;
+    const delayMs = this.#measureDelay(heartbeat.elapsed_ms);
+    this.#listener.onTime?.(heartbeat.time, delayMs);
+    this.#judge(freshnessOfHeartbeat(heartbeat.freshness), delayMs, heartbeat.heartbeat_ms, heartbeat.staleness_max_ms);
   }
 
   /** How long a heartbeat has waited behind changes, on a slow link or for a slow reader. The node cannot see that. */
@@ -86,7 +66,7 @@ export class Heartbeats {
   }
 
   /** The staleness of the node, the delay of its report and the time since then are judged by their sum. */
-  #judge(reported: Freshness, delayMs: number, intervalMs: number, stalenessMaxMs = Number.POSITIVE_INFINITY): void {
+  #judge(reported: Freshness, delayMs: number, intervalMs: number, stalenessMaxMs: number): void {
     const behind: Freshness = { ...reported, state: "behind", stalenessMs: null };
     const stalenessMs = reported.stalenessMs === null ? null : reported.stalenessMs + Math.ceil(delayMs);
     const isCurrent = reported.state === "current";
@@ -103,16 +83,7 @@ export class Heartbeats {
     this.#report({ ...reported, stalenessMs });
   }
 
-  #pollOlderNode(): void {
-    if (performance.now() - this.#polledAt < OLDER_NODE.pollEveryMs) return;
-    this.#polledAt = performance.now();
-    this.#connection.readHeaders().then(
-      (headers) => this.#report(freshnessOf(headers)),
-      () => this.#report(unreported("stale")),
-    );
-  }
-
   #report(freshness: Freshness): void {
-    if (!this.#connection.ended.aborted) this.#listener.onFreshness?.(freshness);
+    if (!this.#ended.aborted) this.#listener.onFreshness?.(freshness);
   }
 }

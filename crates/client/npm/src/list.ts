@@ -23,8 +23,10 @@ const ROW_FIELDS = [
   "attributes",
 ] as const;
 
-/** An artifact in a live list. */
-export type ListRow = Optimistic<Pick<ProjectionSummary, (typeof ROW_FIELDS)[number]>>;
+/** An artifact in a live list. It may lack `group` while it shows a pending status, because only the node knows the groups. */
+export type ListRow = Optimistic<
+  Pick<ProjectionSummary, Exclude<(typeof ROW_FIELDS)[number], "group">> & { group?: string }
+>;
 
 /** For each list that a query has shown, the same without the page's pending posts. */
 const CONFIRMED = new WeakMap<readonly ListRow[], readonly ListRow[]>();
@@ -57,8 +59,6 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   readonly #entries = new Map<string, Entry>();
   /** `complete`: no artifact can be missing. `doubtful`: the list has to be read again. */
   #state: "unread" | "doubtful" | "complete" = "unread";
-  /** Counts the events that could not be applied. Those of nodes before 0.1.7 lack `since`. */
-  #skippedEvents = 0;
   #summary: { rows: readonly ListRow[]; isFollowed: boolean } = { rows: [], isFollowed: true };
   #hasChanged = false;
 
@@ -147,18 +147,13 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   }
 
   noteChange(change: Change): void {
-    if (change.committed_version !== null && change.since === undefined) {
-      this.#skippedEvents += 1;
-      this.#doubt();
-      return;
-    }
     const entry = this.#entryToChange(change.artifact_id);
     if (entry.newest.noteEvent(change)) this.#setRow(entry, rowOf(change));
   }
 
   noteGap(): void {
     for (const { newest } of this.#entries.values()) newest.noteGap();
-    this.#doubt();
+    if (this.#state === "complete") this.#state = "doubtful";
   }
 
   forget(): void {
@@ -194,12 +189,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     return this.#entries.get(artifact)?.isListed ? undefined : this.knownVersion(artifact);
   }
 
-  #doubt(): void {
-    if (this.#state === "complete") this.#state = "doubtful";
-  }
-
   async #read(reader: Reader, signal?: AbortSignal): Promise<void> {
-    const skippedBefore = this.#skippedEvents;
     const { value: items, groups, coverage } = await reader.list({ prefix: this.#prefix, ...this.#conditions }, signal);
     this.#setGroups(groups);
     const posted = new Set(this.#isFiltered ? this.#postedArtifacts(this.#posts) : []);
@@ -210,8 +200,7 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     }
     const missed = [...absent].filter((artifact) => this.#entries.get(artifact)?.isListed || posted.has(artifact));
     for (const artifact of absent) this.#noteAbsence(artifact, coverage);
-    const isComplete = coverage.isFollowed && this.#skippedEvents === skippedBefore;
-    if (isComplete) this.#state = "complete";
+    if (coverage.isFollowed) this.#state = "complete";
     else if (this.#state === "unread") this.#state = "doubtful";
     const checks = missed.map(async (artifact) => {
       if (this.#entries.get(artifact)?.isListed || posted.has(artifact)) await this.#explainAbsence(reader, artifact);
@@ -307,7 +296,8 @@ function rowWith(
   const isUnchanged =
     shown?.optimistic?.confirmed === confirmed && SOURCES.get(shown) === pending && shown.group === group;
   if (isUnchanged) return shown;
-  const row = optimistic(confirmed, { artifact_id }, { ...pending, ...(pending.status && { group }) }, shown);
+  const blank = { artifact_id, since: "" };
+  const row = optimistic(confirmed, blank, { ...pending, ...(pending.status && { group }) }, shown);
   if (row !== undefined) SOURCES.set(row, pending);
   return row;
 }

@@ -68,7 +68,7 @@ export class Newest {
   }
 
   #supersedes(state: Versioned, known: Versioned): boolean {
-    // The artifact has not reached that node, or an earlier release has retired it, which the feed will tell.
+    // The artifact has not reached that node.
     if (versionOf(state) === undefined) return false;
     // Where versions have no order, the event counts: if the response has more, another event will tell it.
     return this.#source === "event" ? isOlderState(known, state) : !isOlderState(state, known);

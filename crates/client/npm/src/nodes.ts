@@ -5,7 +5,7 @@ import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
 import { type Failure, hungToken, refusal, unanswered } from "./failure.js";
 import { isJson, isProblem, outcomeUnknown, ProblemError } from "./problem.js";
-import { anyOf, atMost, sleep } from "./waiting.js";
+import { anyOf, atMost, BackOff, jittered, sleep } from "./waiting.js";
 
 export type TokenFunction = () => string | Promise<string>;
 
@@ -91,16 +91,6 @@ export class Nodes {
     call: Call,
     which: () => readonly Endpoint[] = () => this.endpoints.inOrder(),
   ): Promise<Answered> {
-    try {
-      return await this.#retry(method, path, call, which);
-    } catch (error) {
-      const field = isProblem(error, "bad-request") && error.problem.field;
-      if (!field || !call.dispensable?.includes(field) || call.query?.[field] === undefined) throw error;
-      return this.send(method, path, { ...call, query: { ...call.query, [field]: undefined } }, which);
-    }
-  }
-
-  async #retry(method: string, path: string, call: Call, which: () => readonly Endpoint[]): Promise<Answered> {
     const { signal, keepalive = false } = call;
     const where = address(path, call);
     const headers = new Headers();
@@ -128,7 +118,8 @@ export class Nodes {
       mayTakeEffect && failure?.error instanceof ProblemError && failure.isWithoutEffect
         ? outcomeUnknown(failure.error)
         : failure?.error;
-    for (let pause = PAUSE_MS.first; ; pause = Math.min(2 * pause, PAUSE_MS.longest)) {
+    const pauses = new BackOff(PAUSE_MS);
+    for (;;) {
       let failure: Failure | undefined;
       let isWorthWaiting = false;
       const endpoints = which();
@@ -150,7 +141,7 @@ export class Nodes {
       if (!isWorthWaiting) throw outcome(failure);
       // From the first failure on: one node that hangs behind a load balancer must not use up the time of the others.
       deadline ??= performance.now() + (this.#options.patienceMs ?? 10_000);
-      const wait = (failure?.retryAfterMs ?? 0) + pause * (0.5 + Math.random() / 2);
+      const wait = (failure?.retryAfterMs ?? 0) + jittered(pauses.next());
       if (performance.now() + wait > deadline) throw outcome(failure);
       await sleep(wait, signal);
     }

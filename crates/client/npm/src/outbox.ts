@@ -12,7 +12,7 @@ import { ARRIVAL_MS } from "./nodes.js";
 import { isPage } from "./page.js";
 import { isFinal, isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
 import type { Session } from "./user.js";
-import { atMost, Period } from "./waiting.js";
+import { atMost, BackOff, jittered, Period } from "./waiting.js";
 
 const REQUESTS_AT_ONCE = 2;
 
@@ -36,18 +36,16 @@ export interface Receipt {
 
 type Result = { receipt: Receipt } | { error: unknown };
 
-/** What the client adds to a post. Members of earlier releases may refuse `since`, or the time too. */
-type Additions = "since and time" | "only time" | "none";
-
 interface Entry {
   readonly edit: EditRecord;
   readonly bytes: number;
   readonly resolve: (accepted: Accepted) => void;
   readonly reject: (error: unknown) => void;
-  additions: Additions;
+  /** Whether a node has refused the `since` or the time that the client has added to the post. */
+  areAdditionsRefused: boolean;
   isSending: boolean;
   retryAt: number;
-  pauseMs: number;
+  readonly pauses: BackOff;
 }
 
 /** An edit was given up without an answer. It is still stored, and a later page of its user sends it. */
@@ -87,7 +85,7 @@ export class Outbox {
   send(edit: EditRecord): Promise<Accepted> {
     const bytes = new TextEncoder().encode(JSON.stringify(edit.post)).length + ADDED_BYTES;
     return new Promise((resolve, reject) => {
-      const progress = { additions: "since and time", isSending: false, retryAt: 0, pauseMs: PAUSE_MS.first } as const;
+      const progress = { areAdditionsRefused: false, isSending: false, retryAt: 0, pauses: new BackOff(PAUSE_MS) };
       this.#entries.add({ edit, bytes, resolve, reject, ...progress });
       this.#queueSending();
     });
@@ -252,8 +250,8 @@ export class Outbox {
     const { error } = result;
     const isUnauthenticated = isProblem(error, "unauthenticated");
     if (isUnauthenticated) this.#session.noteVerdict("refused");
-    if (entry.additions !== "none" && mayRefuseAdditions(error)) {
-      entry.additions = entry.additions === "since and time" && entry.edit.keptSince ? "only time" : "none";
+    if (!entry.areAdditionsRefused && mayRefuseAdditions(error)) {
+      entry.areAdditionsRefused = true;
     } else if (!(error instanceof ProblemError) || isPassingProblem(error.problem)) {
       this.#retryLater(entry, error);
     } else if (isUnauthenticated && this.#session.isRenewable) {
@@ -271,8 +269,7 @@ export class Outbox {
       return;
     }
     const askedMs = error instanceof ProblemError ? retryAfterMsOf(error.headers) : 0;
-    entry.retryAt = performance.now() + askedMs + entry.pauseMs * (0.5 + Math.random() / 2);
-    entry.pauseMs = Math.min(2 * entry.pauseMs, PAUSE_MS.longest);
+    entry.retryAt = performance.now() + askedMs + jittered(entry.pauses.next());
     if (entry.edit.reason === reason) return;
     entry.edit.reason = reason;
     this.#listener.onChange(entry.edit);
@@ -296,12 +293,12 @@ function takeBatch(entries: Entry[], bytesMax: number): Entry[] {
   return batch;
 }
 
-function bodyOf({ edit, additions }: Entry): NewTransition {
+function bodyOf({ edit, areAdditionsRefused }: Entry): NewTransition {
   const { post, time, keptSince } = edit;
-  const sendsTime = additions !== "none" || elapsedMs(edit) >= RECENT_MS;
+  const sendsTime = !areAdditionsRefused || elapsedMs(edit) >= RECENT_MS;
   return {
     ...post,
-    ...(keptSince && additions === "since and time" && { since: keptSince }),
+    ...(keptSince && !areAdditionsRefused && { since: keptSince }),
     ...(time && sendsTime && !post.occurred_at && { occurred_at: time }),
   };
 }

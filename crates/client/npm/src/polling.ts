@@ -1,7 +1,7 @@
 // Keeps a page moving while it has no feed: behind a proxy that buffers, or at a node that is full.
 
 import type { Kind } from "./keys.js";
-import { anyOf, Period, sleep } from "./waiting.js";
+import { anyOf, BackOff, jittered, Period, sleep } from "./waiting.js";
 
 /** The pause before a poll, in milliseconds. Each is shortened by up to a half, so that pages do not poll together. */
 const PAUSE_MS = { first: 5_000, longest: 30_000 };
@@ -39,13 +39,12 @@ export class Polling {
 
   /** Ends only by the signal. */
   async #repeat(kinds: readonly Kind[], backsOff: "always" | "after failures", signal: AbortSignal): Promise<never> {
-    let pauseMs = PAUSE_MS.first;
+    const pauses = new BackOff(PAUSE_MS);
     for (;;) {
-      await sleep(pauseMs * (0.5 + Math.random() / 2), anyOf(signal, this.#pauses.signal)).catch(() => {});
+      await sleep(jittered(pauses.next()), anyOf(signal, this.#pauses.signal)).catch(() => {});
       signal.throwIfAborted();
       const hasSucceeded = await this.#poll(kinds, signal);
-      const isBackingOff = backsOff === "always" || !hasSucceeded;
-      pauseMs = isBackingOff ? Math.min(2 * pauseMs, PAUSE_MS.longest) : PAUSE_MS.first;
+      if (hasSucceeded && backsOff === "after failures") pauses.reset();
     }
   }
 }

@@ -9,13 +9,13 @@ const WAIT_S = 5;
 const POSITIONED =
   /^(GET \/(projections|(projection|projections\/\{artifact_id\})(\/cursor|\/transitions)?)|POST \/projections\/cursors)$/;
 
-/** Whether a position is valid at every member. It is not if its node ran alone, or beside an earlier release. */
+/** Whether a position is valid at every member. It is not if its node ran alone. */
 export function isPortable(position: string | undefined): position is string {
   // The others have three parts: node, incarnation and sequence.
   return position !== undefined && position.split("-").length > 3;
 }
 
-/** The digest of the tenant and the prefixes of the token that a position was read with. Nodes before 0.2.0 give none. */
+/** The digest of the tenant and the prefixes of the token that a position was read with. Nodes of 0.1.9 give none. */
 export function rightsOf(position: string): string | undefined {
   return position.split(".")[1];
 }
@@ -34,8 +34,8 @@ export function positioned(method: string, path: string, call: Call, position: s
   const mayWait = !has("prefer") && !(path.endsWith("/cursor") && has("if-none-match"));
   return {
     ...call,
-    query: { position, ...call.query },
+    // The digests matter only to a feed, and a node that was rolled back to 0.1.9 would refuse them.
+    query: { position: position.split(".")[0], ...call.query },
     header: { ...call.header, ...(mayWait && { prefer: `wait=${WAIT_S}` }) },
-    dispensable: [...(call.dispensable ?? []), "position"],
   };
 }

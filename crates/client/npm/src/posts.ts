@@ -231,8 +231,7 @@ export class Posts {
     if (change === undefined || post.isInFeed) return;
     post.isInFeed = true;
     if (change.committed_version === null) this.#owner.onLoss(post.edit, "deleted");
-    // The events of nodes before 0.1.7 have no values.
-    else if (change.since !== undefined) this.#reportLoss(post, change);
+    else this.#reportLoss(post, change);
   }
 
   async #askForVersion(post: Post): Promise<void> {

@@ -123,7 +123,7 @@ export class ProjectionSubject extends ArtifactSubject implements Subject<Projec
   withPosts(data: Projection | null, posts: Posts, shown: Projection | null | undefined): Projection | null {
     const pending = posts.pendingFields(this.artifact, data?.committed_version ?? this.newest.retiredVersion, data);
     if (pending === undefined) return data;
-    const blank = { artifact_id: this.artifact, transition_id: "", produced_refs: [], updated_at: "" };
+    const blank = { artifact_id: this.artifact, transition_id: "", since: "", produced_refs: [], updated_at: "" };
     return optimistic(data, blank, pending, shown) ?? data;
   }
 

@@ -7,6 +7,7 @@ import { findListRow, type ListRow } from "./list.js";
 import type { Posts } from "./posts.js";
 import { isFinal } from "./problem.js";
 import type { Subject } from "./subjects.js";
+import { BackOff } from "./waiting.js";
 
 /** The pause after a fetch that has not made its query current, in milliseconds. It doubles up to the longest. */
 const PAUSE_MS = { first: 1_000, longest: 30_000 };
@@ -52,7 +53,7 @@ export class TrackedQuery {
   isCached = false;
   #fetch = { overdueAt: 0, dataBefore: undefined as unknown, hasNews: false };
   #retryAt = 0;
-  #pauseMs = PAUSE_MS.first;
+  readonly #pauses = new BackOff(PAUSE_MS);
   /** When the reader has to be told that the data is outdated. */
   #overdueAt: number | undefined;
   /** The data that was last put into the query. With `structuralSharing` the query has a copy of it. */
@@ -115,7 +116,7 @@ export class TrackedQuery {
   noteNews(): void {
     this.#fetch.hasNews = true;
     this.#retryAt = 0;
-    this.#pauseMs = PAUSE_MS.first;
+    this.#pauses.reset();
   }
 
   /** Unlike `reset()`, this cancels no fetch, and does not bring `initialData` back. */
@@ -133,12 +134,11 @@ export class TrackedQuery {
     // Data that changes faster than it can be fetched is never the newest, but it is only as old as the last fetch.
     if (error === null && data !== this.#fetch.dataBefore) {
       if (this.#overdueAt !== undefined) this.#overdueAt = Math.max(this.#overdueAt, this.#fetch.overdueAt);
-      this.#pauseMs = PAUSE_MS.first;
+      this.#pauses.reset();
     }
     if (this.#fetch.hasNews) return;
     const isHopeless = data === undefined && isFinal(error);
-    this.#retryAt = isHopeless ? Number.POSITIVE_INFINITY : performance.now() + this.#pauseMs;
-    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS.longest);
+    this.#retryAt = isHopeless ? Number.POSITIVE_INFINITY : performance.now() + this.#pauses.next();
   }
 
   /** Applies the rule. Returns whether to look again later. */
@@ -156,7 +156,7 @@ export class TrackedQuery {
     const isUnloaded = query.state.data === undefined || query.state.error !== null;
     const needsFetch = this.isWatched && !feed.isPaused && (isOutdated || isUnloaded);
     if (needsFetch && performance.now() >= this.#retryAt) this.#ensureFetch();
-    if (!needsFetch) this.#pauseMs = PAUSE_MS.first;
+    if (!needsFetch) this.#pauses.reset();
     return needsFetch;
   }
 

@@ -14,7 +14,7 @@ const CHECK_MS = 5_000;
 /** The claims of a JWT, each as JSON. Any other token is its own only claim. */
 type Claims = Map<string, string>;
 
-/** What a token can see. It is `null` if there is no need to ask, or the node is older than 0.1.9 and does not say. */
+/** What a token can see. It is `null` if there is no need to ask, or the request for it is refused. */
 type Access = { tenant: string; prefixes: string } | null;
 
 /** Whose edit something is. It holds no secret. */

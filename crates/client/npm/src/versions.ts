@@ -20,7 +20,7 @@ export function isOlder(version: string, than: string): boolean {
 export interface Versioned {
   /** `null` if the artifact is not projected. */
   committed_version: string | null;
-  /** Absent if the artifact has not reached the node, or the node has an earlier release. */
+  /** Absent if the artifact has not reached the node. */
   retired_version?: string | undefined;
 }
 

@@ -20,6 +20,32 @@ export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   await atMost(ms, new Promise(() => {}), signal);
 }
 
+/** A pause that doubles with each use, up to the longest. All times are in milliseconds. */
+export class BackOff {
+  readonly #limits: { first: number; longest: number };
+  #pauseMs: number;
+
+  constructor(limits: { first: number; longest: number }) {
+    this.#limits = limits;
+    this.#pauseMs = limits.first;
+  }
+
+  next(): number {
+    const pauseMs = this.#pauseMs;
+    this.#pauseMs = Math.min(2 * pauseMs, this.#limits.longest);
+    return pauseMs;
+  }
+
+  reset(): void {
+    this.#pauseMs = this.#limits.first;
+  }
+}
+
+/** Shortens a pause by up to a half, so that clients that have failed together do not return together. */
+export function jittered(ms: number): number {
+  return ms * (0.5 + Math.random() / 2);
+}
+
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

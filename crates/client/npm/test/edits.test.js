@@ -234,9 +234,9 @@ test("an edit that repeats the shown status keeps its age", async (t) => {
   );
 });
 
-test("a node that knows neither since nor times still takes a click that was just made", async (t) => {
-  const { world, live } = await openPage(t, { isOlder: true });
-  world.near.unknownFields = ["since", "occurred_at"];
+test("a node that refuses since and times still takes a click that was just made", async (t) => {
+  const { world, live } = await openPage(t);
+  world.near.refusedFields = ["since", "occurred_at"];
   assert.equal((await world.settle(live.post({ artifact_id: "a", status: "draft" }))).error, undefined);
   world.setOnline(false);
   void live.post({ artifact_id: "a", status: "late" }).catch(() => {});

@@ -96,12 +96,12 @@ test("the usual staleness of a large cluster raises no alarm, even with slow fet
   }
 });
 
-test("a member that is down is told from a missing region, and a cached warning does not count", () => {
+test("a member that is down is told from a missing region", () => {
   const describe = (headers) => describeFreshness(freshnessOf(new Headers(headers)));
   const stale = { "plimsoll-freshness": "stale", "plimsoll-staleness-ms": "20000" };
   assert.equal(describe({ ...stale, "plimsoll-regions-degraded": "us" }), "No recent data from some nodes in us");
   assert.equal(describe({ ...stale, "plimsoll-regions-missing": "us" }), "No contact with us");
-  assert.equal(describe({ "plimsoll-freshness": "current", "plimsoll-regions-missing": "us" }), null);
+  assert.equal(describe({ "plimsoll-staleness-ms": "0" }), null);
 });
 
 test("the feed has the common prefix of the queries, widens at once and narrows later, without a warning", async (t) => {

@@ -59,19 +59,15 @@ test("a listener that throws does not stop other queries", async (t) => {
 });
 
 test("constant changes raise no alarm, even when each fetch is overtaken", async (t) => {
-  for (const isOlder of [false, true]) {
-    await t.test(isOlder ? "at 0.1.6" : "at this release", async (t) => {
-      const { world, states, detail, list } = await openPage(t, { isOlder });
-      world.near.workMs = 300;
-      for (let number = 1; number <= 300; number++) {
-        world.post("a", String(number));
-        await world.pass(100);
-      }
-      await world.pass(2_000);
-      assert.deepEqual([states, detail.data().status, statuses(list.data())], [[], "300", ["a 300"]]);
-      assert.equal(list.data()[0].since, detail.data().since);
-    });
+  const { world, states, detail, list } = await openPage(t);
+  world.near.workMs = 300;
+  for (let number = 1; number <= 300; number++) {
+    world.post("a", String(number));
+    await world.pass(100);
   }
+  await world.pass(2_000);
+  assert.deepEqual([states, detail.data().status, statuses(list.data())], [[], "300", ["a 300"]]);
+  assert.equal(list.data()[0].since, detail.data().since);
 });
 
 test("a burst of 10,000 changes makes few renders and no reads, and keeps unchanged rows", async (t) => {
@@ -94,20 +90,6 @@ test("a page that is cut off stays at its node, and can say for how long", async
   await world.pass(25_000);
   assert.equal(describeFreshness(live.freshness()), "No contact with far for 39 s");
   assert.deepEqual([detail.data().status, world.requests], ["draft", []]);
-});
-
-test("a node of 0.1.6 may be silent for 45 s, and its headers tell of a cut", async (t) => {
-  const { world, live } = await openPage(t, { isOlder: true });
-  world.cut();
-  await world.pass(30_000);
-  assert.equal(describeFreshness(live.freshness()), "No contact with far");
-  world.heal();
-  await world.pass(15_000);
-  world.near.set("hung");
-  await world.pass(43_000);
-  assert.deepEqual([live.freshness().state, world.openFeeds], ["current", ["near"]]);
-  await world.pass(4_000);
-  assert.deepEqual(world.openFeeds, ["far"]);
 });
 
 test("after a gap at a node that lags, a list keeps newer rows and drops retired ones", async (t) => {

@@ -1,4 +1,4 @@
-// What members answer that lag, die, or have an earlier release, each at a chosen moment.
+// What members answer that lag, die, or were rolled back, each at a chosen moment.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { isOlder, isPortable, isProblem, Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { QueryClient, QueryObserver } from "@tanstack/query-core";
 import { until } from "./node.js";
-import { problem } from "./scripted.js";
+import { HEARTBEAT, problem } from "./scripted.js";
 
 const version = (second, digest = "5") =>
   `2026-04-22T18:04:0${second}.000000000+00:00/${"a".repeat(16)}/${digest.repeat(16)}`;
@@ -20,7 +20,7 @@ class Feed {
   constructor(position) {
     const body = new ReadableStream({ start: (stream) => (this.stream = stream) });
     this.response = new Response(body, { headers: { "content-type": "text/event-stream" } });
-    this.send(position, {}, "position");
+    this.send(position, HEARTBEAT, "position");
   }
 
   send(position, data, name = "change") {
@@ -129,18 +129,6 @@ test("a follower goes back to a nearer node without a gap", async () => {
   ]);
 });
 
-test("a prefix works with an earlier release, which refuses it", async () => {
-  const refusal = () => problem(400, "bad-request", { field: "prefix" });
-  const items = [artifact(version(1), "other"), artifact(version(1), "specs/a")];
-  const feed = new Feed(plain("1")).send(plain("1", 1), items[0]).send(plain("1", 2), items[1]);
-  const plimsoll = client([refusal, feed], ({ prefix }) => (prefix ? refusal() : Response.json({ items, next: null })));
-  const events = await take(3, plimsoll.followChanges({ prefix: "specs/" }));
-  assert.deepEqual(
-    events.map(({ artifact_id }) => artifact_id),
-    ["specs/a", undefined, "specs/a"],
-  );
-});
-
 test("a read at a position is sent again until a member has it, and is no long poll", async () => {
   const answers = [problem(504, "not-yet-replicated"), problem(410, "position-gone")];
   const asked = [];
@@ -155,9 +143,8 @@ test("a read at a position is sent again until a member has it, and is no long p
   assert.deepEqual(asked.splice(0), [[portable("1"), null]]);
   await Promise.all([reader.get("/cluster"), plimsoll.cursor("a"), plimsoll.atLeast(plain("1")).cursor("a")]);
   assert.deepEqual(asked.splice(0), Array(3).fill([undefined, null]));
-  answers.push(problem(400, "bad-request", { field: "position" }));
-  await reader.cursor("a");
-  assert.deepEqual([asked[0][0], asked[1][0]], [portable("1"), undefined]);
+  await plimsoll.atLeast(`${portable("1")}.0123abcd`).cursor("a");
+  assert.deepEqual(asked.splice(0), [[portable("1"), "wait=5"]]);
   answers.push(problem(504, "not-yet-replicated"));
   const waiting = plimsoll.get("/projection/cursor", { query: { artifact_id: "a", contains: "t" } });
   await assert.rejects(waiting, (error) => isProblem(error, "not-yet-replicated"));
@@ -220,7 +207,7 @@ test("a query takes no lag for a retirement, and no retirement back", async (t) 
   }
 });
 
-test("after a gap, an artifact that an earlier release lacks counts as retired only if the node is current", async (t) => {
+test("after a gap, an artifact that a node lacks counts as retired only if the node is current", async (t) => {
   const feed = new Feed(plain("1"));
   let staleness;
   let reads = 0;

@@ -69,15 +69,15 @@ export function satisfies({ attributes = {} }, conditions) {
 class ModelNode {
   /** `up`, `down`, `hung`, `failing_reads`, `hung_reads`, `buffered_feeds`, `full`, or the status with which a proxy refuses everything. */
   condition = "up";
-  /** Whether it has the feed of 0.1.6. */
-  isOlder = false;
   /** How long a request takes at the node, unless it is a probe. */
   workMs = 0;
   clockRate = 1;
   /** How old the time in a heartbeat is when it arrives. */
   heartbeatAgeMs = 0;
-  /** The fields of a post that its release does not have. */
-  unknownFields = [];
+  /** The fields of a post that it refuses. */
+  refusedFields = [];
+  /** Whether a proxy in front of it refuses `/whoami`. */
+  hidesRights = false;
   log = [];
   /** How many facts of the log it has read again for feeds that resumed. */
   replayed = 0;
@@ -131,9 +131,9 @@ class ModelNode {
     const { sub: user = tenant, expires = Number.POSITIVE_INFINITY } = claimsOf(token);
     if (expires <= now()) return problem(401, "unauthenticated");
     if (pathname === "/whoami") {
-      return this.isOlder ? problem(404, "no-route") : Response.json({ tenant, read_prefixes: [""] });
+      if (this.hidesRights) return problem(403, "forbidden");
+      return Response.json({ tenant, read_prefixes: [""], time: timeOf(now()) });
     }
-    if (pathname === "/nodes") return Response.json({ time: timeOf(now()) });
     const query = { ...Object.fromEntries(searchParams), attribute: searchParams.getAll("attribute") };
     if (pathname === "/projections/changes") {
       if (this.condition === "full") return problem(429, "rate-limited");
@@ -168,9 +168,8 @@ class ModelNode {
     const post = JSON.parse(body ?? "{}");
     const { artifact_id, status, transition_id, title, attributes, occurred_at: place } = post;
     if (status === "refused") return problem(422, "invalid-field");
-    if (this.unknownFields.some((field) => field in post)) {
-      return problem(400, "bad-request", { field: this.unknownFields.find((field) => field in post) });
-    }
+    const refused = this.refusedFields.find((field) => field in post);
+    if (refused !== undefined) return problem(422, "invalid-field", { field: refused });
     if (Date.parse(place) > now() + 60_000) return problem(422, "invalid-field", { field: "occurred_at" });
     if ((status ?? title ?? attributes) === undefined) return Response.json({});
     const before = this.#factOf(tenant, artifact_id);
@@ -241,7 +240,7 @@ class ModelNode {
       tell: (fact, sequence) => {
         if (fact.tenant !== tenant || !fact.artifact_id.startsWith(prefix)) return;
         const change = stateOf(this.#factOf(tenant, fact.artifact_id));
-        send("change", this.isOlder ? { ...change, since: undefined } : change, sequence);
+        send("change", change, sequence);
       },
       beat: (sequence = this.log.length) => {
         const freshness = this.#freshness();
@@ -254,14 +253,14 @@ class ModelNode {
           freshness,
           staleness_max_ms: 13_000,
         };
-        send("position", this.isOlder ? {} : heartbeat, sequence);
+        send("position", heartbeat, sequence);
       },
       fail: (error) => {
         close();
         stream.error(error);
       },
     };
-    const heartbeats = setInterval(feed.beat, this.isOlder ? 15_000 : 4_000);
+    const heartbeats = setInterval(feed.beat, 4_000);
     const end = () => {
       close();
       stream.close();
@@ -288,7 +287,8 @@ class ModelNode {
   }
 
   #stamped(response) {
-    const { staleness_ms, regions_missing } = this.#freshness();
+    const { state, staleness_ms, regions_missing } = this.#freshness();
+    response.headers.set("plimsoll-freshness", state);
     response.headers.set("plimsoll-staleness-ms", staleness_ms);
     if (regions_missing.length > 0) response.headers.set("plimsoll-regions-missing", regions_missing.join(", "));
     return response;
@@ -511,8 +511,8 @@ export class World {
   }
 
   #beat() {
-    for (const { feeds, isOlder } of this.nodes) {
-      if (!isOlder) for (const feed of feeds) feed.beat();
+    for (const { feeds } of this.nodes) {
+      for (const feed of feeds) feed.beat();
     }
   }
 }
@@ -520,10 +520,10 @@ export class World {
 export const statuses = (rows) => rows.map(({ artifact_id, status }) => `${artifact_id} ${status}`);
 
 /** A tab that shows the draft "a", and the list of all artifacts. `states` has each later state of its freshness. */
-export async function openPage(t, { client, options, isOlder = false } = {}) {
+export async function openPage(t, { client, options, hidesRights = false } = {}) {
   const world = World.of(t);
   world.openTab();
-  world.near.isOlder = isOlder;
+  world.near.hidesRights = hidesRights;
   world.post("a", "draft");
   const store = world.store(client, options);
   const detail = store.mount(store.live.projectionQuery("a"));

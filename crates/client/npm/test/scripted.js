@@ -1,5 +1,14 @@
 // A node that answers by a script.
 
+/** The data of a `position` event. The next one is not due during a test. */
+export const HEARTBEAT = {
+  time: "2026-04-22T18:04:11.000000000+00:00",
+  heartbeat_ms: 600_000,
+  elapsed_ms: 0,
+  freshness: { state: "current", staleness_ms: 0, regions_missing: [] },
+  staleness_max_ms: 600_000,
+};
+
 /** The options for a client of it, and the values that a header had in its requests. */
 export function scripted(responses) {
   const requests = [];

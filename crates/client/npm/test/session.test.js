@@ -51,7 +51,7 @@ test("an edit fails if no node can say that the next token has its tenant", asyn
   let tenant = "acme";
   const { world, live } = await openPage(t, {
     client: { token: () => jwt(tenant, { sub: "ann", tenant }) },
-    isOlder: true,
+    hidesRights: true,
   });
   world.setOnline(false);
   live.post({ artifact_id: "a", status: "approved" }).catch(() => {});

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 
 import { isProblem, Plimsoll } from "@plimsoll/client";
-import { problem, scripted } from "./scripted.js";
+import { HEARTBEAT, problem, scripted } from "./scripted.js";
 
 const expired = () => problem(401, "unauthenticated");
 const isUnauthenticated = (error) => isProblem(error, "unauthenticated");
@@ -31,7 +31,7 @@ test("a fixed token can be a long JWT, and is not sent again", async () => {
 
 test("the feed resumes with the next token", async () => {
   const feed = (position) =>
-    new Response(`id: ${position}\nevent: position\ndata: {}\n\n`, {
+    new Response(`id: ${position}\nevent: position\ndata: ${JSON.stringify(HEARTBEAT)}\n\n`, {
       headers: { "content-type": "text/event-stream" },
     });
   const node = scripted([feed("p-1"), expired(), feed("p-2")]);

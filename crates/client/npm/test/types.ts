@@ -1,13 +1,6 @@
 // What has to compile, and what must not.
 
-import {
-  type AttributeValue,
-  type components,
-  isProblem,
-  type NewTransition,
-  Plimsoll,
-  type Problem,
-} from "@plimsoll/client";
+import { type AttributeValue, isProblem, type NewTransition, Plimsoll, type Problem } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { type QueryClient, QueryObserver } from "@tanstack/query-core";
 
@@ -30,11 +23,11 @@ export async function calls(): Promise<void> {
   console.log(status, file, nothing);
 }
 
-export async function transitions(released: components["schemas"]["PostTransition"]): Promise<void> {
-  const status: string = released.status;
-  const late: NewTransition = { ...released, occurred_at: "2026-04-22T18:04:11Z" };
+export async function transitions(draft: NewTransition): Promise<void> {
+  const status: string | null | undefined = draft.status;
+  const late: NewTransition = { ...draft, occurred_at: "2026-04-22T18:04:11Z" };
   const callback: NewTransition = { artifact_id: "a", transition_id: "t", produced_refs: [] };
-  for (const body of [released, late, callback]) {
+  for (const body of [draft, late, callback]) {
     const superseded: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).superseded;
     const undone: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).undone;
     console.log(status, superseded, undone);
