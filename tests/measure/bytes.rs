@@ -8,7 +8,7 @@ use plimsoll_domain::projection::{Body, Fact, Submission};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_tests::cluster::{BOUND, Cluster};
 use plimsoll_tests::trace;
-use plimsoll_wire::http::v1::PostTransition;
+use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::record::v1::encode_fact;
 use serde_json::{Value, from_value};
 
@@ -146,7 +146,7 @@ fn mean(transitions: impl IntoIterator<Item = Value>) -> f64 {
 
 /// The bytes of a transition as a fact without its author, as it is stored and sent.
 fn encoded(transition: Value) -> usize {
-    let post: PostTransition = from_value(transition).expect("it was posted");
+    let post: NewTransition = from_value(transition).expect("it was posted");
     let submission = Submission::parse(post.into()).expect("it was accepted");
     let stamp = Timestamp { time: UnixNanos::new(1_776_881_051_000_000_000), node: NodeId::new(u64::MAX / 3) };
     encode_fact(&TenantId::parse("acme").expect("a name"), &Fact::new(Body::Transition(submission.transition), stamp))

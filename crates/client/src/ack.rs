@@ -14,7 +14,7 @@ use http::{HeaderMap, HeaderValue};
 pub enum Ack {
     /// Those of this many members, the responding node included.
     Members(NonZeroU32),
-    /// Disks in this many regions, that of the responding node included. Nodes before 0.1.5 refuse it with `bad-request`.
+    /// Disks in this many regions, that of the responding node included.
     Regions(NonZeroU32),
 }
 

@@ -44,7 +44,7 @@ impl Client {
     /// Reads the managed API tokens after a cursor, which is 0 at first. An empty page is the last.
     ///
     /// # Errors
-    /// `no-such-route` at an earlier release, or the retries are exhausted.
+    /// The request was rejected, or the retries are exhausted.
     pub async fn backup_tokens(&self, after: u64) -> Result<BackupPage, Error> {
         self.backup_page(path("/backup/tokens", [("after", &after.to_string())])).await
     }

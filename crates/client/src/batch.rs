@@ -12,7 +12,6 @@
 //! [`RecentWrites::pause_before`](crate::recent_writes::RecentWrites::pause_before).
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -26,9 +25,8 @@ use plimsoll_wire::problem::{Kind, Problem};
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use crate::ack::Ack;
 use crate::attempts::{Attempts, Repeat};
-use crate::call::{Call, Client, pause};
+use crate::call::{Client, pause};
 use crate::error::{Cause, Error, Failure, TransportError, is_transient_status};
 use crate::lines::{Lines, unless_silent};
 use crate::recent_writes::DRIFT_MAX;
@@ -236,13 +234,6 @@ fn batch_headers(body: &[u8]) -> HeaderMap {
     // With it the node reads the body before it answers, as nginx needs.
     headers.insert(CONTENT_LENGTH, body.len().into());
     headers
-}
-
-/// An empty batch that only nodes from 0.1.5 on accept. Earlier ones would ignore `Plimsoll-Ack` on a retirement, and report success.
-pub(crate) fn ack_probe() -> Call {
-    let mut headers = batch_headers(&[]);
-    Ack::Regions(NonZeroU32::MIN).add_to(&mut headers);
-    Call { method: Method::POST, headers, ..Call::get(PATH.to_owned()) }
 }
 
 /// Whether an answer may have been lost in part or in whole.

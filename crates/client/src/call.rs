@@ -198,7 +198,7 @@ impl Client {
     }
 
     /// Like [`Self::sticky`], for the node with this id and no other. While that node is unreachable, requests fail with `other-node`,
-    /// which is retried. Nodes of earlier releases ignore the id and serve every request.
+    /// which is retried.
     ///
     /// # Errors
     /// The id is invalid.

@@ -28,13 +28,14 @@ use std::time::Duration;
 
 use http::header::ACCEPT;
 use http::{HeaderMap, HeaderValue, Method};
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{Change, FeedHeartbeat};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 pub use self::status::FeedStatus;
-use self::stream::{Stream, silence_max, unexpected};
+use self::stream::{HEARTBEAT_MS_USUAL, Stream, silence_max, unexpected};
 use crate::attempt_order::{Next, Reach};
 use crate::attempts::{Attempts, Repeat};
 use crate::call::Client;
@@ -46,10 +47,21 @@ use crate::sse::Event;
 use crate::transport::{empty_body, header_value};
 use crate::versions::RecentVersions;
 
+/// Which changes to follow. The default is those of all artifacts, from now on.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ChangesQuery {
+    /// Only the artifacts whose ids begin with this text. A position passes the changes of other artifacts too, so resuming with another
+    /// prefix fails with `position-gone`.
+    pub prefix: String,
+    /// The position to resume after. Without one, the feed starts at the present state of the first node that sends its position: see
+    /// [`Changes::position`].
+    pub position: Option<String>,
+}
+
 /// A change, with its position in the feed of the node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangeEvent {
-    /// The position for [`Client::changes`], to resume after this change, and for [`Client::at_least`].
+    /// The position for [`ChangesQuery::position`], to resume after this change, and for [`Client::at_least`].
     pub position: String,
     /// The change.
     pub change: Change,
@@ -65,13 +77,12 @@ pub enum FeedUpdate {
     Status(FeedStatus),
 }
 
-/// How often a follower checks whether it is at the preferred endpoint, and whether a read of the freshness is due.
+/// How often a follower checks whether it is at the preferred endpoint, and whether the last heartbeat still holds.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The pause before a return to the preferred endpoint. It doubles until a stream there is steady, because a proxy may pass the probes and
 /// still refuse or buffer the feed.
-const RETURN_PAUSE_MIN: Duration = Duration::from_secs(2);
-const RETURN_PAUSE_MAX: Duration = Duration::from_mins(1);
+const RETURN_PAUSES: BackOff = BackOff::new(Duration::from_secs(2), Duration::from_mins(1));
 
 /// Changes wait while the follower tries to return, so that attempt gets less time than others.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -83,20 +94,13 @@ const STEADY: Duration = Duration::from_secs(15);
 const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 
 impl Client {
-    /// Follows the change feed after `position`. Without one, it starts at the present state of the first node that
-    /// sends its position: see [`Changes::position`].
+    /// Follows the change feed.
     #[must_use]
-    pub fn changes(&self, position: Option<String>) -> Changes {
-        self.changes_with_prefix("", position)
-    }
-
-    /// Like [`Client::changes`], with only the artifacts whose ids begin with `prefix`. A position passes the changes of other artifacts
-    /// too, so resuming with another prefix fails with `position-gone`.
-    #[must_use]
-    pub fn changes_with_prefix(&self, prefix: &str, position: Option<String>) -> Changes {
+    pub fn changes(&self, query: ChangesQuery) -> Changes {
+        let ChangesQuery { prefix, position } = query;
         let mut path = "/projections/changes".to_owned();
         if !prefix.is_empty() {
-            push_query(&mut path, "prefix", prefix);
+            push_query(&mut path, "prefix", &prefix);
         }
         Changes {
             client: self.clone(),
@@ -109,12 +113,12 @@ impl Client {
             resume: None,
             status: FeedStatus::Disconnected,
             reported: FeedStatus::Disconnected,
-            heartbeat_ms: None,
+            heartbeat_ms: HEARTBEAT_MS_USUAL,
             cluster_id: None,
             complete_until: None,
             check_at: Instant::now(),
             return_at: Instant::now(),
-            return_pause: RETURN_PAUSE_MIN,
+            return_pauses: RETURN_PAUSES,
         }
     }
 }
@@ -136,13 +140,13 @@ pub struct Changes {
     /// The last status that [`Changes::next_update`] has returned.
     reported: FeedStatus,
     /// The heartbeat that was last announced. It also applies to a new connection, until that has sent its first position.
-    heartbeat_ms: Option<u64>,
+    heartbeat_ms: u64,
     cluster_id: Option<String>,
     complete_until: Option<UnixNanos>,
     check_at: Instant,
     /// The earliest time for a return to the preferred endpoint.
     return_at: Instant,
-    return_pause: Duration,
+    return_pauses: BackOff,
 }
 
 /// A position, and the endpoint that it belongs to.
@@ -190,7 +194,7 @@ impl Changes {
         self.feed.owner.map(|owner| self.client.shared().pool.url(owner).as_ref())
     }
 
-    /// The id of the cluster that is followed; `None` until a node has sent a position, and at a node before 0.2.0.
+    /// The id of the cluster that is followed; `None` until a node has sent a position, and at a node that still runs 0.1.9.
     #[must_use]
     pub fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
@@ -239,7 +243,7 @@ impl Changes {
     }
 
     /// Like [`Changes::next`], and also returns when the [status](Changes::status) changes. A silent connection counts as lost after
-    /// 10 s, or after 45 s at a node before 0.1.7. Cancelling loses nothing.
+    /// 10 s. Cancelling loses nothing.
     ///
     /// # Errors
     /// As of [`Changes::next`].
@@ -267,7 +271,7 @@ impl Changes {
         if self.stream.is_none() {
             self.connect().await?;
         } else if self.check_at <= Instant::now() {
-            self.poll_freshness();
+            self.update_status();
             self.check_at = Instant::now() + CHECK_INTERVAL;
             self.return_to_preferred().await;
             return Ok(());
@@ -292,12 +296,9 @@ impl Changes {
         }
     }
 
-    fn poll_freshness(&mut self) {
-        if let Some(stream) = &mut self.stream
-            && stream.has_position
-        {
-            stream.freshness.poll(stream.at);
-            self.status = stream.freshness.status();
+    fn update_status(&mut self) {
+        if let Some(status) = self.stream.as_ref().and_then(|stream| stream.freshness.status()) {
+            self.status = status;
         }
     }
 
@@ -311,7 +312,7 @@ impl Changes {
         let preferred = pool.preferred();
         if preferred == stream.at {
             if stream.is_return && stream.connected_at.elapsed() >= STEADY {
-                self.return_pause = RETURN_PAUSE_MIN;
+                self.return_pauses.reset();
             }
             return;
         }
@@ -328,8 +329,8 @@ impl Changes {
             }
             Err(failure) => pool.failed(preferred, &failure),
         }
-        self.return_pause = (self.return_pause * 2).min(RETURN_PAUSE_MAX);
-        self.return_at = Instant::now() + self.return_pause;
+        self.return_pauses.failed();
+        self.return_at = Instant::now() + self.return_pauses.next_pause();
     }
 
     /// Connects where and when the last failure has left it to, or once.
@@ -350,7 +351,7 @@ impl Changes {
                 self.resume = None;
                 self.stream = Some(stream);
                 self.check_at = Instant::now() + CHECK_INTERVAL;
-                self.return_at = Instant::now() + self.return_pause;
+                self.return_at = Instant::now() + self.return_pauses.next_pause();
                 self.client.shared().pool.succeeded(at);
                 Ok(())
             }
@@ -375,32 +376,30 @@ impl Changes {
         }
     }
 
-    fn update_status(&mut self, event: &Event) {
+    fn note_heartbeat(&mut self, heartbeat: FeedHeartbeat) {
         let Some(stream) = &mut self.stream else { return };
-        let is_heartbeat = event.name == "position";
-        if is_heartbeat {
-            let data = event.data.as_deref().unwrap_or_default();
-            let heartbeat: FeedHeartbeat = serde_json::from_str(data).unwrap_or_default();
-            self.heartbeat_ms = heartbeat.heartbeat_ms;
-            self.cluster_id.clone_from(&heartbeat.cluster_id);
-            self.complete_until = complete_until(&heartbeat);
-            stream.freshness.note_heartbeat(heartbeat);
-        }
-        let is_first_position = !stream.has_position && event.id.is_some();
-        if is_heartbeat || is_first_position {
-            stream.has_position = true;
-            self.status = stream.freshness.status();
-        }
+        self.heartbeat_ms = heartbeat.heartbeat_ms;
+        self.cluster_id.clone_from(&heartbeat.cluster_id);
+        self.complete_until = complete_until(&heartbeat);
+        stream.freshness.note_heartbeat(heartbeat);
+        self.update_status();
     }
 
     fn handle_event(&mut self, at: EndpointIndex, event: Event) -> Result<Option<News>, Failure> {
-        self.update_status(&event);
+        if let Some(stream) = &mut self.stream {
+            stream.has_position |= event.id.is_some();
+        }
         let change = match event.data {
             Some(data) if event.name == "change" => match serde_json::from_str::<Change>(&data) {
                 Ok(change) => Some(change),
                 Err(_) => return Err(unexpected("an event is not a change").into()),
             },
-            // An id alone, or an event of a later version.
+            Some(data) if event.name == "position" => {
+                let heartbeat = serde_json::from_str(&data).map_err(|_| unexpected("an event is not a heartbeat"))?;
+                self.note_heartbeat(heartbeat);
+                None
+            }
+            // An id alone, or an event that this client does not know.
             _ => None,
         };
         match (change, event.id.filter(|id| !id.is_empty())) {
@@ -442,7 +441,7 @@ impl Changes {
                 Reach::Here => sending.await?,
                 _ => shared.hang_detector.unless_hung(&shared.pool, at, sending).await?,
             };
-            Stream::accept(&self.client, at, answer).await
+            Stream::accept(at, answer).await
         };
         tokio::time::timeout(after, opening).await.unwrap_or_else(|_| Err(Cause::Timeout { after }.into()))
     }
@@ -504,8 +503,8 @@ impl Changes {
 }
 
 fn complete_until(heartbeat: &FeedHeartbeat) -> Option<UnixNanos> {
-    let staleness = Duration::from_millis(heartbeat.freshness.as_ref()?.staleness_ms?);
-    Some(UnixNanos::parse(heartbeat.time.as_deref()?)?.before(staleness + CLOCK_MARGIN))
+    let staleness = Duration::from_millis(heartbeat.freshness.staleness_ms?);
+    Some(UnixNanos::parse(&heartbeat.time)?.before(staleness + CLOCK_MARGIN))
 }
 
 /// What a step brings.

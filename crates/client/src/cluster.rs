@@ -61,16 +61,13 @@ impl Client {
     }
 
     /// The same, after the node has probed its members: one that has not answered for two seconds has `silent_ms`. So the call can take
-    /// that long. An earlier release does not probe.
+    /// that long.
     ///
     /// # Errors
     /// As for [`Client::cluster`].
     pub async fn cluster_probed(&self) -> Result<ClusterStatus, Error> {
         let call = Call { takes: PROBING_TIME_MAX, ..Call::get("/cluster?probe=wait".to_owned()) };
-        match self.call_here(call).await.and_then(|answer| decode(&answer, Repeat::Read)) {
-            Err(error) if error.kind() == Some(Kind::BadRequest) => self.cluster().await,
-            status => status,
-        }
+        decode(&self.call_here(call).await?, Repeat::Read)
     }
 
     /// Starts a new cluster and its ledger, and returns once all members accept writes. A cluster that is formed stays as it is.

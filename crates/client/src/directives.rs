@@ -7,7 +7,7 @@ use http::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
 use http::{HeaderMap, HeaderValue, Method};
 use plimsoll_wire::http::v1::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveWritten,
-    PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
+    PatchDirective, PutDirective, PutPullRequestState,
 };
 use serde::Serialize;
 
@@ -161,17 +161,7 @@ impl Client {
     /// Reports the state of a pull request: `open`, `closed` or `merged`. A directive can name the pull request later.
     ///
     /// # Errors
-    /// `pull-request-merged`, or the retry policy ended. `not-found` comes from older nodes, where no directive names the pull request.
-    pub async fn report_pull_request(&self, url: &str, state: &str) -> Result<PullRequestReport, Error> {
-        let report = PullRequestReport { pr_url: url.to_owned(), pr_state: state.to_owned() };
-        self.call_json(&self.write(Method::PUT, "/pull-requests/state", &report, VersionPrecondition::NotReplaced))
-            .await
-    }
-
-    /// The same, with the commit that has merged the pull request if there is one.
-    ///
-    /// # Errors
-    /// As of [`Client::report_pull_request`].
+    /// `pull-request-merged`, or the retry policy ended.
     pub async fn put_pull_request_state(&self, report: &PutPullRequestState) -> Result<PutPullRequestState, Error> {
         self.call_json(&self.write(Method::PUT, "/pull-requests/state", report, VersionPrecondition::NotReplaced)).await
     }

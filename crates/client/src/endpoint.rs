@@ -5,8 +5,12 @@
 
 use http::Uri;
 use http::uri::{Authority, PathAndQuery, Scheme};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode_byte, utf8_percent_encode};
 
 use crate::error::{Cause, ConfigError};
+
+/// All but the unreserved characters of RFC 3986.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Longer texts are not URLs of nodes.
 const URL_BYTES_MAX: usize = 2_048;
@@ -62,7 +66,7 @@ const ROUTE_NAMES: &[&str] = &["changes", "cursors", "transitions"];
 pub(crate) fn projection_path(artifact_id: &str) -> Result<String, Cause> {
     let mut path = "/projections/".to_owned();
     if ROUTE_NAMES.contains(&artifact_id) {
-        push_encoded(&mut path, artifact_id.as_bytes()[0]);
+        path.push_str(percent_encode_byte(artifact_id.as_bytes()[0]));
         path.push_str(&artifact_id[1..]);
     } else {
         push_segment(&mut path, "the artifact id", artifact_id)?;
@@ -77,9 +81,9 @@ pub(crate) fn push_segment(path: &mut String, what: &'static str, segment: &str)
     }
     // Intermediaries remove segments of dots (RFC 3986, section 5.2.4).
     if matches!(segment, "." | "..") {
-        segment.bytes().for_each(|byte| push_encoded(path, byte));
+        path.extend(segment.bytes().map(percent_encode_byte));
     } else {
-        push_component(path, segment);
+        path.extend(utf8_percent_encode(segment, ENCODED));
     }
     Ok(())
 }
@@ -89,23 +93,7 @@ pub(crate) fn push_query(path: &mut String, name: &str, value: &str) {
     path.push(if path.contains('?') { '&' } else { '?' });
     path.push_str(name);
     path.push('=');
-    push_component(path, value);
-}
-
-fn push_component(text: &mut String, component: &str) {
-    for byte in component.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => text.push(char::from(byte)),
-            _ => push_encoded(text, byte),
-        }
-    }
-}
-
-fn push_encoded(text: &mut String, byte: u8) {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    text.push('%');
-    text.push(char::from(DIGITS[usize::from(byte >> 4)]));
-    text.push(char::from(DIGITS[usize::from(byte & 15)]));
+    path.extend(utf8_percent_encode(value, ENCODED));
 }
 
 #[cfg(test)]

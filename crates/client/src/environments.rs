@@ -1,9 +1,7 @@
 //! Environments: which package or commit runs where, and what ran before.
 
 use http::{HeaderValue, Method};
-use plimsoll_wire::http::v1::{
-    DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage, PutEnvironment,
-};
+use plimsoll_wire::http::v1::{DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage};
 
 use crate::call::{Call, Client, no_content};
 use crate::directives::{Consistency, VersionPrecondition};
@@ -58,23 +56,10 @@ impl Client {
         self.read(path, consistency).await
     }
 
-    /// Reports what runs in an environment. Without `if_version` it replaces what ran before.
+    /// Reports what was deployed to an environment.
     ///
     /// # Errors
     /// `not-found` or `package-open` for its package, `other-version`, or the retries are exhausted.
-    pub async fn put_environment(
-        &self,
-        name: &str,
-        put: &PutEnvironment,
-        if_version: Option<u64>,
-    ) -> Result<Environment, Error> {
-        self.call_json(&self.write(Method::PUT, &environment_path(name)?, put, precondition(if_version))).await
-    }
-
-    /// Like [`Client::put_environment`], for a report that may have a time or an image, or may wait for a quorum.
-    ///
-    /// # Errors
-    /// The same, and `upgrade-needed` for a time while a member runs an older release.
     pub async fn report_deployment(
         &self,
         name: &str,

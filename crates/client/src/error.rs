@@ -81,7 +81,6 @@ impl Error {
     }
 
     /// With `not-projected`: the version of the artifact, if it is retired. `None` if it has not reached the node, or never existed.
-    /// Earlier releases do not tell the two apart.
     #[must_use]
     pub fn retired_version(&self) -> Option<&str> {
         self.retired_version.as_deref()

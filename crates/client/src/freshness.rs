@@ -9,11 +9,7 @@ use http::HeaderMap;
 use plimsoll_wire::http::v1::{Freshness, FreshnessState};
 
 use crate::call::{Call, Client};
-use crate::endpoint_choice::EndpointIndex;
 use crate::error::Error;
-
-/// Nodes before 0.1.7 miss a region after this long by default.
-const STALE_AFTER_MS: u64 = 20_000;
 
 /// Records how current a group of reads was, such as the pages of a list. Clones share the record.
 ///
@@ -61,10 +57,7 @@ impl Client {
     /// # Errors
     /// The request was rejected, or the node did not respond.
     pub async fn freshness(&self) -> Result<Option<Freshness>, Error> {
-        self.freshness_at(self.shared().pool.pick().await).await
-    }
-
-    pub(crate) async fn freshness_at(&self, at: EndpointIndex) -> Result<Option<Freshness>, Error> {
+        let at = self.shared().pool.pick().await;
         let tracker = FreshnessTracker::default();
         let call = Call::get("/projections?limit=1".to_owned());
         self.with_freshness_tracker(&tracker).call_once(at, &call).await?;
@@ -72,26 +65,14 @@ impl Client {
     }
 }
 
-/// `None` if the response has none of the headers.
-pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Freshness> {
+/// `None` if the response does not report its staleness.
+fn from_headers(headers: &HeaderMap) -> Option<Freshness> {
     let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-    let stated = header("plimsoll-freshness");
-    let staleness = header("plimsoll-staleness-ms");
-    let regions = header("plimsoll-regions-missing");
-    if stated.is_none() && staleness.is_none() && regions.is_none() {
-        return None;
-    }
-    let staleness_ms: Option<u64> = staleness.and_then(|text| text.parse().ok());
-    let regions_missing = region_names(regions);
+    let staleness_ms = header("plimsoll-staleness-ms")?.parse().ok();
+    let regions_missing = region_names(header("plimsoll-regions-missing"));
     let regions_degraded = region_names(header("plimsoll-regions-degraded"));
-    let state = match stated {
-        Some(text) => known_state(text),
-        // Releases before 0.1.7 send only the other two headers.
-        None if staleness_ms.is_none_or(|ms| ms > STALE_AFTER_MS) || !regions_missing.is_empty() => {
-            FreshnessState::Stale
-        }
-        None => FreshnessState::Current,
-    };
+    // A single node is always current, and does not say so.
+    let state = header("plimsoll-freshness").map_or(FreshnessState::Current, known_state);
     Some(Freshness { state: state.to_string(), staleness_ms, regions_missing, no_contact_ms: None, regions_degraded })
 }
 
@@ -100,7 +81,7 @@ fn region_names(header: Option<&str>) -> Vec<String> {
     names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
-/// A state of a later release counts as stale.
+/// A state that this client does not know counts as stale.
 pub(crate) fn known_state(text: &str) -> FreshnessState {
     match FreshnessState::of(text) {
         FreshnessState::Other => FreshnessState::Stale,

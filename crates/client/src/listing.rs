@@ -93,7 +93,7 @@ fn attribute_filter(name: &str, value: &str) -> Result<String, Error> {
     Ok(format!("{name}={value}"))
 }
 
-/// A condition for the artifacts of a list. Releases before 0.1.9 know only one `Status`, one `Group` and one `ExceptGroup`.
+/// A condition for the artifacts of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ListCondition {
@@ -131,7 +131,7 @@ impl ListCondition {
     }
 }
 
-/// An order by the attribute with a name. Artifacts without a value come last. Releases before 0.1.9 reject it.
+/// An order by the attribute with a name. Artifacts without a value come last.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AttributeOrder {
     /// The lowest value first.
@@ -154,33 +154,11 @@ pub enum ListOrder {
 }
 
 impl Client {
-    /// A page of all artifacts, in a stable order; with `status`, only those that have it.
-    ///
-    /// # Errors
-    /// The request was rejected, or the retries are exhausted.
-    pub async fn list(&self, status: Option<&str>, query: &PageQuery) -> Result<ProjectionPage, Error> {
-        self.list_with_prefix("", status, query).await
-    }
-
-    /// Like [`Client::list`], with only the artifacts whose ids begin with `prefix`. It costs what it returns.
-    ///
-    /// # Errors
-    /// The request was rejected, as a prefix is by earlier releases, or the retries are exhausted.
-    pub async fn list_with_prefix(
-        &self,
-        prefix: &str,
-        status: Option<&str>,
-        query: &PageQuery,
-    ) -> Result<ProjectionPage, Error> {
-        let (prefix, status) = (Some(prefix.to_owned()), status.map(str::to_owned));
-        self.list_matching(&ListQuery { prefix, status, ..ListQuery::default() }, query).await
-    }
-
     /// A page of the artifacts that match.
     ///
     /// # Errors
-    /// The request was rejected, as a filter or an order is by a release that lacks it, or the retries are exhausted.
-    pub async fn list_matching(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn list(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
         let mut path = query.path("/projections", |_| true)?;
         if let Some(order) = query.order_parameter() {
             push_query(&mut path, "order", &order);
@@ -190,21 +168,12 @@ impl Client {
         self.call_json(&self.positioned(call)).await
     }
 
-    /// Counts the artifacts by the groups of their statuses: those whose ids begin with `prefix`, and that match [`text`](ListQuery::text).
+    /// Counts the artifacts by the groups of their statuses. It applies the prefix, the text, the attributes and the time of the query,
+    /// and counts all statuses.
     ///
     /// # Errors
-    /// The request was rejected, as it is by releases before 0.1.6, or the retries are exhausted.
-    pub async fn status_groups(&self, prefix: Option<&str>, text: Option<&str>) -> Result<StatusGroups, Error> {
-        let query =
-            ListQuery { prefix: prefix.map(str::to_owned), text: text.map(str::to_owned), ..ListQuery::default() };
-        self.status_groups_matching(&query).await
-    }
-
-    /// Like [`Client::status_groups`], for the prefix, the text, the attributes and the time of a query. It counts all statuses.
-    ///
-    /// # Errors
-    /// The request was rejected, as attributes are by earlier releases, or the retries are exhausted.
-    pub async fn status_groups_matching(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn status_groups(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
         let path = query.path("/status-groups", ListCondition::is_for_attribute)?;
         self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
@@ -212,7 +181,7 @@ impl Client {
     /// Counts the artifacts that match by the values of an attribute. It returns the 1,000 most frequent values.
     ///
     /// # Errors
-    /// The request was rejected, as it is by releases before 0.1.9, or the retries are exhausted.
+    /// The request was rejected, or the retries are exhausted.
     pub async fn attribute_values(&self, name: &str, query: &ListQuery) -> Result<AttributeValues, Error> {
         let mut path = query.path("/attribute-values", |_| true)?;
         push_query(&mut path, "name", name);

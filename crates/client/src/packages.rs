@@ -16,7 +16,7 @@ use plimsoll_domain::ledger::packages::RelativePath;
 use plimsoll_wire::canonical::Value;
 use plimsoll_wire::http::v1::{
     ExtendRetention, FinalizePackage, NewPackageFile, Package, PackageFile, PackageFileLine, PackageFilePage,
-    PackagePage, PostPackage, PostPackageFile, SmallPackageFile,
+    PackagePage, PostPackage, SmallPackageFile,
 };
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
@@ -135,15 +135,6 @@ impl Client {
         self.read(path, consistency).await
     }
 
-    /// Like [`Self::add_package_files`], for files that are not executable.
-    ///
-    /// # Errors
-    /// `not-found`, or the retries are exhausted.
-    pub async fn add_stored_files(&self, id: &str, files: &[PostPackageFile]) -> Result<Vec<PackageFileLine>, Error> {
-        let files: Vec<NewPackageFile> = files.iter().cloned().map(Into::into).collect();
-        self.add_package_files(id, &files).await
-    }
-
     /// Adds files whose bytes are already stored. The result of a file is `bytes-not-here` if you have to send its
     /// bytes.
     ///
@@ -157,8 +148,7 @@ impl Client {
     /// request for each.
     ///
     /// # Errors
-    /// `not-found`, `quota-exceeded`, `too-large` above 4 MiB, `no-such-route` from a node before 0.1.7, or the retries
-    /// are exhausted.
+    /// `not-found`, `quota-exceeded`, `too-large` above 4 MiB, or the retries are exhausted.
     pub async fn send_small_package_files(
         &self,
         id: &str,
@@ -181,28 +171,6 @@ impl Client {
         let answers: Result<Vec<PackageFileLine>, _> = lines.map(serde_json::from_slice).collect();
         let answers = answers.ok().filter(|answers| answers.len() == files.len());
         answers.ok_or_else(|| unexpected(answer.status, "not an answer for each file", Repeat::Idempotent))
-    }
-
-    /// Like [`Self::send_package_file`], for a file that is not executable.
-    ///
-    /// # Errors
-    /// `not-found`, `package-finalized`, `duplicate-path`, `invalid-field`, or the retries are exhausted.
-    pub async fn upload_file<Pieces>(
-        &self,
-        id: &str,
-        (relative_path, media_type, digest): (&str, &str, &Digest),
-        open: impl Fn() -> Pieces,
-    ) -> Result<PackageFile, Error>
-    where
-        Pieces: Stream<Item = Bytes> + Send + 'static,
-    {
-        let file = NewPackageFile {
-            relative_path: relative_path.to_owned(),
-            media_type: media_type.to_owned(),
-            content_address: digest.to_string(),
-            executable: false,
-        };
-        self.send_package_file(id, &file, open).await
     }
 
     /// Adds a file with its bytes, which `open` reads again for each attempt. They must have the digest.
@@ -228,8 +196,7 @@ impl Client {
             field("relative_path", &file.relative_path),
             field("media_type", &file.media_type),
             field("content_address", &file.content_address),
-            // A node of an earlier version does not know it.
-            if file.executable { field("executable", "true") } else { String::new() },
+            field("executable", &file.executable.to_string()),
             format!("--{boundary}\r\ncontent-disposition: form-data; name=\"file\"; filename=\"file\"\r\n\r\n"),
         ];
         let (head, end) = (Bytes::from(head.concat()), Bytes::from(format!("\r\n--{boundary}--\r\n")));

@@ -10,8 +10,7 @@ use crate::endpoint::push_query;
 /// How long one attempt waits. A node that is behind for longer is probably cut off, and the next attempt may reach another.
 const POSITION_WAIT: Duration = Duration::from_secs(5);
 
-/// Whether a position of the change feed is valid at every member. It is not if its node ran alone, or while any member had an earlier
-/// release.
+/// Whether a position of the change feed is valid at every member. It is not if its node ran alone.
 #[must_use]
 pub fn is_portable(position: &str) -> bool {
     // The others have three parts: node, incarnation and sequence.
@@ -23,7 +22,7 @@ impl Client {
     /// whichever member they arrive. It shares its connections and its memory with this one.
     ///
     /// A member that is behind gets some seconds to catch up, and then the read is retried. A position that is not
-    /// [portable](is_portable) is ignored, as earlier releases would refuse it.
+    /// [portable](is_portable) is ignored, because only one node knows it.
     #[must_use]
     pub fn at_least(&self, position: &str) -> Self {
         self.with_position(is_portable(position).then(|| position.into()))

@@ -1,11 +1,10 @@
 //! Posting one transition.
 
 use std::borrow::Cow;
-use std::num::NonZeroU32;
 
 use http::StatusCode;
 use http::header::{IF_MATCH, IF_NONE_MATCH};
-use plimsoll_wire::http::v1::{Accepted, NewTransition, PostTransition};
+use plimsoll_wire::http::v1::{Accepted, NewTransition};
 use tokio::time::Instant;
 
 use crate::ack::Ack;
@@ -32,9 +31,8 @@ pub enum Precondition {
 pub struct PostOptions {
     /// The condition for the transition.
     pub precondition: Precondition,
-    /// The number of members that must have it on disk before the response: `Plimsoll-Ack`. The default is that of
-    /// [`Client::with_ack`], which can also count regions.
-    pub ack: Option<NonZeroU32>,
+    /// The disks that must have it before the response: `Plimsoll-Ack`. The default is that of [`Client::with_ack`].
+    pub ack: Option<Ack>,
 }
 
 /// The result of a transition.
@@ -77,7 +75,7 @@ impl Client {
     /// effect.
     pub async fn post(&self, transition: &NewTransition, options: &PostOptions) -> Result<Posted, Error> {
         let mut call = Call::post_json(PATH, &self.after_own_writes(transition), Repeat::Idempotent);
-        if let Some(ack) = options.ack.map(Ack::Members).or(self.ack()) {
+        if let Some(ack) = options.ack.or(self.ack()) {
             ack.add_to(&mut call.headers);
         }
         match &options.precondition {
@@ -96,14 +94,6 @@ impl Client {
         let posted = posted(&result?)?;
         self.remember(&route, &posted);
         Ok(posted)
-    }
-
-    /// Like [`Client::post`], for a transition with a status and without a time.
-    ///
-    /// # Errors
-    /// As [`Client::post`].
-    pub async fn post_transition(&self, transition: &PostTransition, options: &PostOptions) -> Result<Posted, Error> {
-        self.post(&transition.clone().into(), options).await
     }
 
     fn after_own_writes<'a>(&self, transition: &'a NewTransition) -> Cow<'a, NewTransition> {

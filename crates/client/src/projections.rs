@@ -13,7 +13,6 @@ use plimsoll_wire::problem::{Kind, Problem};
 
 use crate::ack::Ack;
 use crate::attempts::Repeat;
-use crate::batch::ack_probe;
 use crate::call::{Call, Client, decode, unexpected};
 use crate::endpoint::{projection_path, push_query};
 use crate::endpoint_choice::EndpointIndex;
@@ -43,6 +42,17 @@ pub enum CursorState {
     Current(Cursor),
     /// The version is still the one in [`CursorQuery::if_none_match`].
     Unchanged,
+}
+
+/// What a history shows. The default is the transitions that count, of an artifact that has a status.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HistoryQuery {
+    /// A retired artifact is answered too: with its `retirement`, and the transitions that are not purged yet.
+    pub retired: bool,
+    /// Like `retired`, and an artifact that has come back is also answered with its latest `retirement` and what that hides.
+    pub hidden: bool,
+    /// The undone transitions are listed too, even if the artifact has no status without them.
+    pub undone: bool,
 }
 
 /// Which page of a list to read.
@@ -105,41 +115,22 @@ impl Client {
     ///
     /// # Errors
     /// As of [`Client::projection`].
-    pub async fn history(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
-        let mut path = "/transitions".to_owned();
-        query.push_to(&mut path);
-        self.call_json(&self.positioned(self.about(artifact_id, &path)?)).await
-    }
-
-    /// Like [`Client::history`], also for a retired artifact: the page then has its `retirement`, and the transitions that
-    /// are not purged yet.
-    ///
-    /// # Errors
-    /// As of [`Client::projection`].
-    pub async fn history_even_if_retired(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
-        self.history_with("retired", artifact_id, query).await
-    }
-
-    /// Like [`Client::history_even_if_retired`], where an artifact that has come back is also answered with its latest
-    /// `retirement`, and the transitions that the retirement hides.
-    ///
-    /// # Errors
-    /// As of [`Client::projection`].
-    pub async fn hidden_history(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
-        self.history_with("hidden", artifact_id, query).await
-    }
-
-    pub(crate) async fn history_with(
+    pub async fn history(
         &self,
-        switch: &str,
         artifact_id: &str,
-        query: &PageQuery,
+        query: &HistoryQuery,
+        page: &PageQuery,
     ) -> Result<HistoryPage, Error> {
-        let mut path = projection_path(artifact_id).map_err(Error::unsent)?;
-        path.push_str("/transitions");
-        push_query(&mut path, switch, "true");
-        query.push_to(&mut path);
-        self.call_json(&self.positioned(Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) })).await
+        let mut call = self.about(artifact_id, "/transitions")?;
+        for (name, is_set) in [("retired", query.retired), ("hidden", query.hidden), ("undone", query.undone)] {
+            if is_set {
+                push_query(&mut call.path, name, "true");
+                // The artifact may have no cursor, so the wait for the client's own last write would fail.
+                call.demand = None;
+            }
+        }
+        page.push_to(&mut call.path);
+        self.call_json(&self.positioned(call)).await
     }
 
     /// A page of the latest retirement of each artifact, by id. `since`, in RFC 3339, leaves out earlier retirements, and `author` those
@@ -213,9 +204,7 @@ impl Client {
     /// gone after an attempt of unknown outcome, it counts as retired. Another node, which may not have the first
     /// tombstone, gets the request only if the first attempt certainly did nothing.
     ///
-    /// With [`Client::with_ack`], success means that enough disks have the retirement, also after a retry. An
-    /// additional round trip makes sure that the node waits for other disks. One before 0.1.5 would not, so the
-    /// request fails there with `bad-request`, and retires nothing.
+    /// With [`Client::with_ack`], success means that enough disks have the retirement, also after a retry.
     ///
     /// # Errors
     /// `not-projected` if there is nothing to retire, `projection-moved` if the artifact has another version. With
@@ -232,7 +221,6 @@ impl Client {
             ack.add_to(&mut call.headers);
         }
         let needs_others = self.ack().is_some_and(Ack::needs_others);
-        call.demand = needs_others.then(|| Box::new(ack_probe()));
         let (route, result) = self.call_somewhere(&call).await;
         let error = match result {
             Ok(answer) if answer.status == StatusCode::NO_CONTENT => {
@@ -265,11 +253,7 @@ impl Client {
     async fn is_retired(&self, route: &Route, artifact_id: &str) -> bool {
         let Ok(call) = cursor_call(artifact_id, None, Duration::ZERO) else { return false };
         let cursor = self.staying_on(route).call(&Call { only: Some(route.at), ..call }).await;
-        // A node of an earlier release names neither itself nor the version of a retirement.
-        let is_earlier = route.node().is_none();
-        cursor.is_err_and(|error| {
-            error.retired_version().is_some() || (is_earlier && error.kind() == Some(Kind::NotProjected))
-        })
+        cursor.is_err_and(|error| error.retired_version().is_some())
     }
 
     /// Whether the process serves, and which it is.

@@ -136,7 +136,7 @@ impl Client {
     /// again at another.
     ///
     /// # Errors
-    /// `invalid-field` for an empty selection, `upgrade-needed` while a member has an earlier release, or the retries are exhausted.
+    /// `invalid-field` for an empty selection, or the retries are exhausted.
     /// [`Outcome::Unknown`] means that a part may be done. It is safe to repeat the request.
     pub async fn repair(&self, request: RepairRequest<'_>, mut on_step: impl FnMut(&Repair)) -> Result<Repair, Error> {
         let (mut restarts, mut has_changed) = (0, false);

@@ -10,7 +10,7 @@ impl Client {
     /// A page of the repositories that the node follows, by name. Each node reads them by itself, so their states are those at one node.
     ///
     /// # Errors
-    /// `no-such-route` at an older node, or the retries are exhausted.
+    /// The request was rejected, or the retries are exhausted.
     pub async fn repositories(&self, query: &PageQuery) -> Result<RepositoryPage, Error> {
         let mut path = "/repositories".to_owned();
         query.push_to(&mut path);

@@ -1,8 +1,7 @@
 //! Reaches one node at a URL that may be a load balancer.
 //!
 //! A response names its node in `Plimsoll-Node`. If a request names a node in that header, any other node refuses it without an effect,
-//! and closes the connection. So the client sends the request again until the balancer picks the right node. Nodes of earlier releases
-//! ignore the header and name no node: their URL counts as one node.
+//! and closes the connection. So the client sends the request again until the balancer picks the right node.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use crate::endpoint_choice::EndpointIndex;
 use crate::transport::Transport;
 
-pub(crate) const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
+const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
 
 /// No node has this id, so the first one refuses the request and names itself.
 const UNKNOWN: HeaderValue = HeaderValue::from_static("unknown");

@@ -22,29 +22,22 @@ use std::time::Duration;
 
 use http::Method;
 use node::{Node, Reply};
-use plimsoll_wire::http::v1::{PostTransition, ProducedRef};
+use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_wire::problem::Kind;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    Cause, Client, CursorQuery, CursorState, Outcome, PageQuery, PostOptions, Posted, Precondition, RetryPolicy,
+    Ack, Cause, Client, CursorQuery, CursorState, HistoryQuery, ListQuery, Outcome, PageQuery, PostOptions, Posted,
+    Precondition, RetryPolicy,
 };
 
 const TOKEN: &str = "2026-04-22T18:04:11.000000001+00:00/00c0ffee00c0ffee/9f86d081884c7d65";
 const TIME: &str = "2026-04-22T18:04:11.000000001+00:00";
 
-fn transition() -> PostTransition {
-    PostTransition {
-        artifact_id: "spec/login".to_owned(),
-        transition_id: "t-1".to_owned(),
-        status: "in_review".to_owned(),
-        produced_refs: vec![ProducedRef::Pending {
-            target_repo: "acme/web".to_owned(),
-            idempotency_key: "k-1".to_owned(),
-        }],
-        committed_version: None,
-    }
+fn transition() -> NewTransition {
+    let pending = ProducedRef::Pending { target_repo: "acme/web".to_owned(), idempotency_key: "k-1".to_owned() };
+    NewTransition::new("spec/login", "t-1", "in_review").with_refs(vec![pending])
 }
 
 fn accepted() -> Value {
@@ -61,13 +54,13 @@ fn if_match() -> PostOptions {
 
 async fn post(script: Vec<Reply>, options: &PostOptions) -> (Result<Posted, crate::Error>, Vec<node::ReceivedRequest>) {
     let node = Node::new(script);
-    let result = node.client().post_transition(&transition(), options).await;
+    let result = node.client().post(&transition(), options).await;
     (result, node.finished())
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_post_has_the_path_headers_and_body_of_the_contract() {
-    let options = PostOptions { ack: NonZeroU32::new(2), ..if_match() };
+    let options = PostOptions { ack: NonZeroU32::new(2).map(Ack::Members), ..if_match() };
     let (result, seen) = post(vec![Reply::json(201, &accepted())], &options).await;
     assert!(matches!(result.unwrap(), Posted::Accepted(body) if body.committed_version == TOKEN));
     let [request] = &seen[..] else { panic!("one request") };
@@ -76,7 +69,7 @@ async fn a_post_has_the_path_headers_and_body_of_the_contract() {
     assert_eq!(request.header("content-type"), Some("application/json"));
     assert_eq!(request.header("if-match"), Some(format!("\"{TOKEN}\"").as_str()));
     assert_eq!(request.header("plimsoll-ack"), Some("2"));
-    assert_eq!(serde_json::from_slice::<PostTransition>(&request.body).unwrap(), transition());
+    assert_eq!(serde_json::from_slice::<NewTransition>(&request.body).unwrap(), transition());
 }
 
 #[tokio::test(start_paused = true)]
@@ -120,7 +113,7 @@ async fn with_the_whole_budget_a_post_outlasts_a_proxy_but_not_an_address_where_
     let post = async |script: Vec<Reply>| {
         let policy = RetryPolicy { attempts_max: 2.try_into().unwrap(), ..RetryPolicy::default() };
         let client = Node::new(script).client_of(|builder| builder.retry(policy).retry_for_whole_budget());
-        client.post_transition(&transition(), &PostOptions::default()).await
+        client.post(&transition(), &PostOptions::default()).await
     };
     let restart = [Reply::empty(502), Reply::empty(502), Reply::Refuse, Reply::Refuse, Reply::json(200, &accepted())];
     assert!(post(restart.into()).await.is_ok());
@@ -168,7 +161,7 @@ async fn a_post_that_never_connects_is_reported_as_not_applied() {
 
 #[tokio::test(start_paused = true)]
 async fn under_replicated_is_reported_as_applied() {
-    let options = PostOptions { ack: NonZeroU32::new(2), ..PostOptions::default() };
+    let options = PostOptions { ack: NonZeroU32::new(2).map(Ack::Members), ..PostOptions::default() };
     let (result, _) = post(vec![Reply::problem(Kind::UnderReplicated)], &options).await;
     let error = result.unwrap_err();
     assert_eq!((error.outcome(), error.attempts(), error.is_transient()), (Outcome::Applied, 1, true));
@@ -227,7 +220,7 @@ async fn a_delete_is_repeated_only_while_it_certainly_did_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_conditional_delete_is_retried_and_detects_that_it_was_already_applied() {
     let moved = || Reply::problem(Kind::ProjectionMoved);
-    let gone = || Reply::problem(Kind::NotProjected);
+    let gone = Reply::retired;
     for (script, expected) in [
         (vec![Reply::Drop, Reply::empty(204)], None),
         (vec![Reply::Drop, moved(), gone()], None),
@@ -285,9 +278,10 @@ async fn lists_histories_and_bulk_cursors_are_read() {
         Reply::json(200, &json!({"status": "ok", "version": "0.1.0", "node_id": "00c0ffee00c0ffee"})),
     ]);
     let client = node.client();
-    let first = client.list(Some("in review"), &PageQuery { limit: Some(5), page: None }).await.unwrap();
+    let in_review = ListQuery { status: Some("in review".to_owned()), ..ListQuery::default() };
+    let first = client.list(&in_review, &PageQuery { limit: Some(5), page: None }).await.unwrap();
     let next = PageQuery { limit: None, page: first.next };
-    assert_eq!(client.history("a", &next).await.unwrap().next, None);
+    assert_eq!(client.history("a", &HistoryQuery::default(), &next).await.unwrap().next, None);
     let cursors = client.cursors(vec!["a".to_owned(), "b".to_owned()]).await.unwrap().cursors;
     assert_eq!((cursors["a"].is_some(), cursors["b"].is_some()), (true, false));
     assert!(!client.readiness().await.unwrap().ready);

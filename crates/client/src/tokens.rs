@@ -18,7 +18,7 @@ impl Client {
     /// Creates an API token. The request is retried only if it certainly had no effect.
     ///
     /// # Errors
-    /// `invalid-field`, `quota-exceeded`, `upgrade-needed`, `forbidden`, or the retries are exhausted.
+    /// `invalid-field`, `quota-exceeded`, `forbidden`, or the retries are exhausted.
     pub async fn create_token(&self, token: &NewToken) -> Result<CreatedToken, Error> {
         let call = Call::post_json("/tokens", token, Repeat::IfNotApplied);
         self.call_json(&Call { takes: CONFIRMATION_TIME_MAX, ..call }).await
@@ -27,7 +27,7 @@ impl Client {
     /// A page of the API tokens that the node knows, including revoked ones.
     ///
     /// # Errors
-    /// `upgrade-needed`, `forbidden`, or the retries are exhausted.
+    /// `forbidden`, or the retries are exhausted.
     pub async fn tokens(&self, query: &PageQuery) -> Result<TokenPage, Error> {
         let mut path = "/tokens".to_owned();
         query.push_to(&mut path);
@@ -37,7 +37,7 @@ impl Client {
     /// The tenant, author, scopes and prefixes of this client's own token.
     ///
     /// # Errors
-    /// `unauthenticated`; `no-such-route` at a node before 0.1.9; or the retries are exhausted.
+    /// `unauthenticated`, or the retries are exhausted.
     pub async fn rights(&self) -> Result<Rights, Error> {
         self.call_json(&Call::get("/whoami".to_owned())).await
     }

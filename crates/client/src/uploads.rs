@@ -20,21 +20,6 @@ use crate::packages::KEEPING_TIME_MAX;
 /// How fast a node joins the parts of a file, at least.
 const BYTES_JOINED_PER_SECOND: u64 = 16 << 20;
 
-/// A file that is sent in parts.
-#[derive(Debug, Clone, Copy)]
-pub struct LargeFile<'a> {
-    /// The package for the file.
-    pub package: &'a str,
-    /// Its path in the package.
-    pub relative_path: &'a str,
-    /// Its media type.
-    pub media_type: &'a str,
-    /// Its digest.
-    pub digest: Digest,
-    /// Its size in bytes.
-    pub size: u64,
-}
-
 /// The idempotency key of an upload: sending the same file for the same package resumes it.
 fn key(package: &str, file: &NewPackageFile) -> String {
     let mut named = [package, &file.relative_path, &file.media_type, &file.content_address].join("\n");
@@ -45,29 +30,6 @@ fn key(package: &str, file: &NewPackageFile) -> String {
 }
 
 impl Client {
-    /// Like [`Self::send_large_package_file`], for a file that is not executable.
-    ///
-    /// # Errors
-    /// `not-found`, `package-finalized`, `duplicate-path`, `invalid-field`, or the retries are exhausted. The retries
-    /// start again whenever bytes have arrived.
-    pub async fn upload_large_file<Pieces>(
-        &self,
-        file: LargeFile<'_>,
-        open: impl Fn(u64) -> Pieces,
-    ) -> Result<PackageFile, Error>
-    where
-        Pieces: Stream<Item = Bytes> + Send + 'static,
-    {
-        let LargeFile { package, relative_path, media_type, digest, size } = file;
-        let file = NewPackageFile {
-            relative_path: relative_path.to_owned(),
-            media_type: media_type.to_owned(),
-            content_address: digest.to_string(),
-            executable: false,
-        };
-        self.send_large_package_file(package, (&file, size), open).await
-    }
-
     /// Adds a large file to a package. Parts that have arrived before are not sent again, even if another client sent
     /// them. `open` reads the bytes from an offset on.
     ///

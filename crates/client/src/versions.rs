@@ -28,7 +28,6 @@ impl RecentVersions {
     /// Takes note of a change, and returns whether to hand it out: not if it is older than the one before. A repeat is handed out, as the
     /// read that the first one caused may have gone by the position of a node that was behind.
     pub(crate) fn note(&mut self, change: &Change) -> bool {
-        // Earlier releases do not tell the version of a retirement.
         let version = change.committed_version.as_ref().or(change.retired_version.as_ref());
         let known = self.latest.get(&change.artifact_id).or_else(|| self.earlier.get(&change.artifact_id));
         if version.zip(known).is_some_and(|(version, known)| is_older(version, known)) {

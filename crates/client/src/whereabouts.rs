@@ -28,6 +28,23 @@ impl CompareQuery {
     }
 }
 
+/// The change to look up.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WhereQuery {
+    /// A pull request as its URL or `acme/web#7`, a commit, a tag as `acme/web@v1.4.2`, an artifact, a directive, or a package.
+    pub of: String,
+    /// For an artifact: only its refs in this repository.
+    pub repository: Option<String>,
+}
+
+impl WhereQuery {
+    /// Looks a change up in all repositories.
+    #[must_use]
+    pub fn new(of: impl Into<String>) -> Self {
+        Self { of: of.into(), repository: None }
+    }
+}
+
 impl Client {
     /// A page of the changes that one side contains, and the other does not.
     ///
@@ -50,31 +67,18 @@ impl Client {
         self.read(path, consistency).await
     }
 
-    /// How far a change has come, and what it waits for. `of` is a pull request as its URL or `acme/web#7`, a commit, a tag as
-    /// `acme/web@v1.4.2`, an artifact, a directive, or a package. If several things match, the answer lists them.
-    /// For an artifact, or the path of its document, [`Whereabouts::refs()`] has a row for each pull request.
+    /// How far a change has come, and what it waits for. If several things match, the answer lists them.
+    /// For an artifact, or the path of its document, [`Whereabouts::refs`] has a row for each pull request.
     ///
     /// # Errors
-    /// `not-found` if nothing matches, `not-ready` while its repository is read for the first time, or the retries are exhausted.
-    pub async fn whereabouts(&self, of: &str, consistency: Consistency) -> Result<Whereabouts, Error> {
+    /// `not-found` if nothing matches, `not-ready` while its repository is read for the first time, `bad-request` for a repository
+    /// without an artifact, or the retries are exhausted.
+    pub async fn whereabouts(&self, query: &WhereQuery, consistency: Consistency) -> Result<Whereabouts, Error> {
         let mut path = "/where".to_owned();
-        push_query(&mut path, "of", of);
-        self.read(path, consistency).await
-    }
-
-    /// Like [`Client::whereabouts`] for an artifact, with only its refs in one repository.
-    ///
-    /// # Errors
-    /// Also `bad-request` if the text names something else, or the node has release 0.1.6 or older.
-    pub async fn whereabouts_in(
-        &self,
-        artifact: &str,
-        repository: &str,
-        consistency: Consistency,
-    ) -> Result<Whereabouts, Error> {
-        let mut path = "/where".to_owned();
-        push_query(&mut path, "of", artifact);
-        push_query(&mut path, "repository", repository);
+        push_query(&mut path, "of", &query.of);
+        if let Some(repository) = &query.repository {
+            push_query(&mut path, "repository", repository);
+        }
         self.read(path, consistency).await
     }
 }

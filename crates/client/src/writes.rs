@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use plimsoll_domain::ledger::Digest;
-use plimsoll_wire::http::v1::{HistoryPage, LoggedWrite, Projection, WriteFeedPage, WritePage, WriteSelection};
+use plimsoll_wire::http::v1::{LoggedWrite, Projection, WriteFeedPage, WritePage, WriteSelection};
 use plimsoll_wire::problem::Kind;
 
 use crate::call::{Answer, Call, Client, decode};
@@ -67,14 +67,6 @@ impl Client {
         push_query(&mut query, "as_of", time);
         self.call_json(&self.positioned(self.about(artifact_id, &query)?)).await
     }
-
-    /// Like [`Client::history`], with the undone transitions too. It also works for an artifact that has no status left.
-    ///
-    /// # Errors
-    /// As of [`Client::projection`]. Earlier releases reject the request.
-    pub async fn history_with_undone(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
-        self.history_with("undone", artifact_id, query).await
-    }
 }
 
 /// A reader of the log. A page is valid at one node only, so the reader stays with that node, even behind a load balancer.
@@ -102,7 +94,7 @@ impl WriteLog {
     /// The next writes, of which there may be none, or `None` at the end. Cancelling loses nothing.
     ///
     /// # Errors
-    /// `no-such-route` at an earlier release, or the retries are exhausted. After a temporary failure, call it again.
+    /// The request was rejected, or the retries are exhausted. After a temporary failure, call it again.
     pub async fn next_page(&mut self) -> Result<Option<Vec<LoggedWrite>>, Error> {
         let Some(query) = &mut self.query else { return Ok(None) };
         let mut restarts = 0;

@@ -12,7 +12,7 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use plimsoll_client::wire::http::v1::PostTransition;
+use plimsoll_client::wire::http::v1::NewTransition;
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Connecting, Connection, RetryPolicy};
 use serde_json::{Value, json};
@@ -31,7 +31,7 @@ pub(crate) struct FakeNode {
     round_trip: Duration,
     /// The port is closed, and open connections break.
     pub(crate) is_down: AtomicBool,
-    transitions: Mutex<BTreeMap<String, PostTransition>>,
+    transitions: Mutex<BTreeMap<String, NewTransition>>,
     /// How many requests are answered before every one is 401.
     pub(crate) requests_left: Mutex<Option<u32>>,
     /// The token is one that may not do what operators do.
@@ -184,13 +184,13 @@ impl FakeNode {
             (_, path) if path.starts_with("/directives") || path.starts_with("/packages") => ledger(path, is_latest),
             (Method::GET, "/projections") => {
                 let items = [json!({"artifact_id": "a", "status": "s", "transition_id": "t", "committed_version": "v",
-                    "updated_at": "u"})];
+                    "updated_at": "u", "group": "g", "since": "u"})];
                 (200, json!({"items": items, "next": "p2"}).to_string())
             }
             (Method::GET, "/projections?status=odd") => {
                 let items =
                     [json!({"artifact_id": "a", "status": "odd\nu  merged  b\u{85}\u{202e}", "transition_id": "t",
-                    "committed_version": "v", "updated_at": "u"})];
+                    "committed_version": "v", "updated_at": "u", "group": "g", "since": "u"})];
                 (200, json!({"items": items, "next": null}).to_string())
             }
             (Method::GET, "/projections?page=p2") => (200, json!({"items": [], "next": null}).to_string()),
@@ -230,8 +230,8 @@ impl FakeNode {
 
     fn post(&self, line: &[u8]) -> (u16, Value) {
         let problem = |kind: Kind| (kind.status(), json!(Problem::new(kind, "refused")));
-        let Ok(transition) = serde_json::from_slice::<PostTransition>(line) else { return problem(Kind::NotJson) };
-        match transition.status.as_str() {
+        let Ok(transition) = serde_json::from_slice::<NewTransition>(line) else { return problem(Kind::NotJson) };
+        match transition.status.as_deref().unwrap_or_default() {
             "bad" => return problem(Kind::InvalidField),
             "taken" => return problem(Kind::TransitionConflict),
             "rate-limited" if self.is_busy.load(SeqCst) => return problem(Kind::RateLimited),

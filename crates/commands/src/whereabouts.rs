@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use plimsoll_client::wire::http::v1::{StaleHistory, StepKind, StepState, WhereStep, Whereabouts};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Cause, Client, CommitRef, Consistency, Error, PullRequestName};
+use plimsoll_client::{Cause, Client, CommitRef, Consistency, Error, PullRequestName, WhereQuery};
 
 use self::goal::{Goal, Shortfall};
 use crate::checkout::resolved;
@@ -62,10 +62,7 @@ pub(crate) struct WhereArguments {
 
 impl WhereArguments {
     async fn ask(&self, client: &Client, of: &str, consistency: Consistency) -> Result<Whereabouts, Error> {
-        match &self.repository {
-            Some(repository) => client.whereabouts_in(of, repository, consistency).await,
-            None => client.whereabouts(of, consistency).await,
-        }
+        client.whereabouts(&WhereQuery { of: of.to_owned(), repository: self.repository.clone() }, consistency).await
     }
 
     fn failure(&self, of: &str, error: Error) -> Failure {
@@ -147,7 +144,7 @@ async fn check(
     let shortfall = match &answer.artifact {
         Some(artifact) => {
             document::require_whole_id(of, &artifact.artifact_id)?;
-            spec::shortfall(artifact, answer.refs(), goal)
+            spec::shortfall(artifact, &answer.refs, goal)
         }
         None => goal.shortfall(&answer),
     };
@@ -201,7 +198,7 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
     let Whereabouts { of, title, steps, waiting_for, matches, staleness_ms, cut_off, .. } = answer;
     let mut lines = Vec::new();
     if let Some(artifact) = answer.artifact.as_ref().filter(|_| answer.only_pull_request().is_none()) {
-        lines.extend(spec::lines(artifact, answer.refs()));
+        lines.extend(spec::lines(artifact, &answer.refs));
     } else if matches.is_empty() {
         lines.push(one_line(&title.as_ref().map_or_else(|| of.clone(), |title| format!("{title}  {of}"))));
         let row = |step: &WhereStep| {

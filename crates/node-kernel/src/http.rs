@@ -18,7 +18,6 @@ pub mod app;
 pub mod behind_mark;
 pub(crate) mod body_memory;
 mod caller;
-pub mod client_release;
 pub mod concurrency_limits;
 mod configured_tokens;
 pub mod cors;

@@ -60,10 +60,6 @@ pub(crate) async fn answer(
     if lookup.fetch_missing().await {
         found = answer_as_fetched(lookup, text, repository).await?;
     }
-    // Clients recognize an older node by the lack of this field.
-    if let Some(found) = &mut found {
-        found.refs.get_or_insert_default();
-    }
     Ok(found)
 }
 

@@ -13,7 +13,7 @@ use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
 use http::Method;
 use plimsoll_client::{Client, Connecting, Connection, CursorQuery, ENDPOINTS_MAX, PostOptions, RetryPolicy};
-use plimsoll_wire::http::v1::PostTransition;
+use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::problem::Kind;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -65,13 +65,7 @@ async fn post(clients: &Clients, mut rng: StdRng, pace: Pace) {
         &client(clients, &endpoints(clients), RetryPolicy::default(), &mut rng).with_ack(scenario.workload.ack);
     on_schedule(clients, pace, rng.random(), |number| {
         let id = format!("{USER_PREFIX}{}-{number}", clients.nearest);
-        let transition = PostTransition {
-            artifact_id: artifact(clients, &mut rng),
-            transition_id: id.clone(),
-            status: format!("s-{id}"),
-            produced_refs: Vec::new(),
-            committed_version: None,
-        };
+        let transition = NewTransition::new(artifact(clients, &mut rng), &id, format!("s-{id}"));
         if clients.plan.unposted.contains(&id) {
             return None;
         }
@@ -81,7 +75,7 @@ async fn post(clients: &Clients, mut rng: StdRng, pace: Pace) {
             requests.posts.len() - 1
         });
         Some(async move {
-            match client.post_transition(&transition, &PostOptions::default()).await {
+            match client.post(&transition, &PostOptions::default()).await {
                 Ok(_) => {
                     tracing::info!(id, "a post was acknowledged");
                     record(clients, |requests| requests.posts[index].time.end = now());

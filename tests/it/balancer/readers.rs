@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use plimsoll_client::{PageQuery, is_older};
+use plimsoll_client::{ChangesQuery, ListQuery, PageQuery, is_older};
 use plimsoll_tests::cli::{Background, command, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::distant_nodes::DistantNodes;
@@ -87,9 +87,11 @@ fn watched(lines: &[Value]) -> Versions {
 /// Reads each artifact that the feed names, as a program with the Rust client would.
 async fn follow_with_the_library(url: &str, has_begun: &AtomicBool, versions: &Mutex<Versions>) {
     let client = plimsoll_client::Client::builder(url).token(plimsoll_tests::node::TOKEN).build().unwrap();
-    let mut changes = client.changes_with_prefix("busy-", None);
+    let mut changes = client.changes(ChangesQuery { prefix: "busy-".to_owned(), position: None });
     changes.begin().await.unwrap();
-    assert_eq!(changes.reader().list_with_prefix("busy-", None, &PageQuery::default()).await.unwrap().items, []);
+    let mut busy = ListQuery::default();
+    busy.prefix = Some("busy-".to_owned());
+    assert_eq!(changes.reader().list(&busy, &PageQuery::default()).await.unwrap().items, []);
     has_begun.store(true, Ordering::SeqCst);
     loop {
         let event = match changes.next().await {

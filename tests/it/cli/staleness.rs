@@ -126,8 +126,10 @@ fn a_mirror_whose_reads_hang_is_warned() {
         let mut connection = connection.unwrap();
         let request = BufReader::new(&connection).lines().next().unwrap().unwrap();
         if request.contains("/projections/changes") {
-            let feed =
-                "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\nid: p-1\nevent: position\ndata: {}\n\n";
+            let heartbeat = r#"{"time":"2026-04-22T18:04:11Z","heartbeat_ms":60000,"elapsed_ms":0,"staleness_max_ms":60000,"freshness":{"state":"current","staleness_ms":0,"regions_missing":[]}}"#;
+            let feed = format!(
+                "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\nid: p-1\nevent: position\ndata: {heartbeat}\n\n"
+            );
             connection.write_all(feed.as_bytes()).unwrap();
         }
         open.push(connection);

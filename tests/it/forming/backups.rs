@@ -179,20 +179,11 @@ fn a_backup_leaves_out_a_closed_ledger_only_if_that_is_empty() {
 }
 
 #[test]
-fn the_node_warns_a_program_that_would_leave_out_its_tokens() {
+fn a_restore_says_that_its_backup_has_no_tokens() {
     let mut tokyo = single();
     tokyo.set("only", "projections").start();
-    let operator = format!("Bearer {}", operator_token(&tokyo.read("cluster.key")));
-    let warning_for = |version: &str| {
-        let headers = [("authorization", &*operator), ("user-agent", &format!("plimsoll-client/{version}"))];
-        tokyo.node().send("GET", "/backup", &headers, &[]).json()["warning"].to_string()
-    };
-    assert_eq!(warning_for("0.1.5"), "null");
     tokyo.succeeds("backup backups");
     assert_line(&tokyo.run("restore backups --data-dir other").remarks, &["no managed API tokens"]);
-    tokyo.create_token("ci");
-    assert_line(&warning_for("0.1.5"), &["leaves out the managed API tokens"]);
-    assert_eq!(["0.1.7", "0.1.10", "0.2.0"].map(warning_for), ["null"; 3]);
 }
 
 #[test]

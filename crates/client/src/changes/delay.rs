@@ -16,25 +16,24 @@ pub(super) struct Delay {
     handled_at: Instant,
     /// The age of the stream at that heartbeat, by the node's clock.
     elapsed: Duration,
-    /// `None` until the node has announced it.
-    interval: Option<Duration>,
+    interval: Duration,
     pub(super) duration: Duration,
 }
 
 impl Delay {
     pub(super) fn begin() -> Self {
-        Self { handled_at: Instant::now(), elapsed: Duration::ZERO, interval: None, duration: Duration::ZERO }
+        Self { handled_at: Instant::now(), elapsed: Duration::ZERO, interval: Duration::ZERO, duration: Duration::ZERO }
     }
 
     pub(super) fn note_heartbeat(&mut self, heartbeat: &FeedHeartbeat) {
-        let Some(elapsed) = heartbeat.elapsed_ms.map(Duration::from_millis) else { return };
+        let elapsed = Duration::from_millis(heartbeat.elapsed_ms);
         let passed_here = self.handled_at.elapsed();
         let passed_at_node = elapsed.saturating_sub(self.elapsed);
         let drift = passed_here / CLOCK_DRIFT_DIVISOR;
         self.duration = (self.duration + passed_here).saturating_sub(passed_at_node + drift);
         self.handled_at = Instant::now();
         self.elapsed = elapsed;
-        self.interval = heartbeat.heartbeat_ms.map(Duration::from_millis);
+        self.interval = Duration::from_millis(heartbeat.heartbeat_ms);
     }
 
     /// The time since the node sent the last heartbeat.
@@ -44,7 +43,7 @@ impl Delay {
 
     /// The wait for the next heartbeat always counts in full, so that the verdict does not flicker.
     pub(super) fn is_excessive(&self) -> bool {
-        let Some(interval) = self.interval else { return false };
-        self.duration + self.handled_at.elapsed().max(interval) >= interval * HEARTBEATS_BEHIND_MAX
+        self.duration + self.handled_at.elapsed().max(self.interval)
+            >= self.interval.saturating_mul(HEARTBEATS_BEHIND_MAX)
     }
 }

@@ -9,14 +9,13 @@ use hyper::body::Incoming;
 use tokio::time::{Instant, timeout_at};
 
 use super::status::StreamFreshness;
-use crate::call::Client;
 use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Cause, Failure, TransportError};
 use crate::sse::{self, Parser};
 use crate::transport::read_refusal;
 
-/// A node that announces no heartbeat sends one every 15 s. Three missed ones make a dead connection.
-const SILENCE_DEFAULT: Duration = Duration::from_secs(45);
+/// The heartbeat that is expected until a node has announced its own.
+pub(super) const HEARTBEAT_MS_USUAL: u64 = 4_000;
 
 /// Bounds for an announced heartbeat, so that a wrong one causes neither a busy loop nor an overflow.
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
@@ -37,11 +36,7 @@ pub(super) struct Stream {
 }
 
 impl Stream {
-    pub(super) async fn accept(
-        client: &Client,
-        at: EndpointIndex,
-        answer: Response<Incoming>,
-    ) -> Result<Self, Failure> {
+    pub(super) async fn accept(at: EndpointIndex, answer: Response<Incoming>) -> Result<Self, Failure> {
         if answer.status() != StatusCode::OK {
             return Err(read_refusal(answer).await);
         }
@@ -49,7 +44,6 @@ impl Stream {
         if !media_type.starts_with(b"text/event-stream") {
             return Err(unexpected("not an event stream").into());
         }
-        let freshness = StreamFreshness::new(client, answer.headers());
         let body = answer.into_body();
         Ok(Self {
             at,
@@ -59,7 +53,7 @@ impl Stream {
             has_position: false,
             is_return: false,
             waiting_since: None,
-            freshness,
+            freshness: StreamFreshness::begin(),
         })
     }
 
@@ -86,11 +80,8 @@ impl Stream {
 }
 
 /// How long a stream may be silent: two and a half of the heartbeats that its node has announced.
-pub(super) fn silence_max(heartbeat_ms: Option<u64>) -> Duration {
-    match heartbeat_ms {
-        Some(heartbeat_ms) => Duration::from_millis(heartbeat_ms).clamp(HEARTBEAT_MIN, HEARTBEAT_MAX) * 5 / 2,
-        None => SILENCE_DEFAULT,
-    }
+pub(super) fn silence_max(heartbeat_ms: u64) -> Duration {
+    Duration::from_millis(heartbeat_ms).clamp(HEARTBEAT_MIN, HEARTBEAT_MAX) * 5 / 2
 }
 
 fn too_large(error: sse::ParseError) -> Cause {

@@ -3,7 +3,6 @@
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use http::Method;
 use plimsoll_wire::problem::Kind;
 
 use super::batches::{NDJSON, line, ok, refused};
@@ -15,24 +14,19 @@ fn in_two_regions(node: &Arc<Node>) -> Client {
     node.client().with_ack("regions=2".parse::<Ack>().unwrap())
 }
 
-fn probe_passes() -> Reply {
-    Reply::stream(NDJSON, &[])
-}
-
 #[tokio::test(start_paused = true)]
 async fn posts_batches_and_retirements_ask_for_the_regions_of_the_client() {
     let posted = || Reply::json(201, &accepted());
-    let node =
-        Node::new([posted(), posted(), Reply::stream(NDJSON, &[&ok("a", "1")]), probe_passes(), Reply::empty(204)]);
+    let node = Node::new([posted(), posted(), Reply::stream(NDJSON, &[&ok("a", "1")]), Reply::empty(204)]);
     let client = in_two_regions(&node);
-    client.post_transition(&transition(), &PostOptions::default()).await.unwrap();
-    let on_three_members = PostOptions { ack: NonZeroU32::new(3), ..PostOptions::default() };
-    client.post_transition(&transition(), &on_three_members).await.unwrap();
+    client.post(&transition(), &PostOptions::default()).await.unwrap();
+    let on_three_members = PostOptions { ack: NonZeroU32::new(3).map(Ack::Members), ..PostOptions::default() };
+    client.post(&transition(), &on_three_members).await.unwrap();
     client.post_batch(&[line("a", "1")]).await.unwrap();
     client.delete("a", None).await.unwrap();
     let seen = node.finished();
     let acks: Vec<_> = seen.iter().map(|request| request.header("plimsoll-ack").unwrap()).collect();
-    assert_eq!(acks, ["regions=2", "3", "regions=2", "regions=1", "regions=2"]);
+    assert_eq!(acks, ["regions=2", "3", "regions=2", "regions=2"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -47,10 +41,9 @@ async fn an_under_replicated_line_fails_its_batch_without_a_retry() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retirement_without_its_acknowledgement_is_no_success() {
-    let gone = || Reply::problem(Kind::NotProjected);
-    let too_few = vec![probe_passes(), Reply::problem(Kind::UnderReplicated)];
-    let response_lost =
-        vec![probe_passes(), Reply::Drop, probe_passes(), Reply::problem(Kind::ProjectionMoved), gone()];
+    let gone = Reply::retired;
+    let too_few = vec![Reply::problem(Kind::UnderReplicated)];
+    let response_lost = vec![Reply::Drop, Reply::problem(Kind::ProjectionMoved), gone()];
     for script in [too_few, response_lost] {
         let node = Node::new(script);
         let error = in_two_regions(&node).delete("a", Some(TOKEN)).await.unwrap_err();
@@ -61,16 +54,8 @@ async fn a_retirement_without_its_acknowledgement_is_no_success() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retirement_whose_response_was_lost_is_confirmed_by_the_404_of_its_retry() {
-    let gone = || Reply::problem(Kind::NotProjected);
-    let node = Node::new([probe_passes(), Reply::Drop, probe_passes(), gone(), gone()]);
+    let gone = Reply::retired;
+    let node = Node::new([Reply::Drop, gone(), gone()]);
     in_two_regions(&node).delete("a", Some(TOKEN)).await.unwrap();
     node.finished();
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_that_would_ignore_the_ack_is_sent_no_retirement() {
-    let node = Node::new([Reply::problem(Kind::BadRequest)]);
-    let error = in_two_regions(&node).delete("a", None).await.unwrap_err();
-    assert_eq!((error.kind(), error.outcome()), (Some(Kind::BadRequest), Outcome::NotApplied));
-    assert!(node.finished().iter().all(|request| request.method != Method::DELETE));
 }

@@ -12,7 +12,7 @@ use plimsoll_wire::problem::{Problem, ProblemDocument};
 use super::node::{Node, Reply};
 use super::{TOKEN, accepted, cursor, transition};
 use crate::recent_writes::DRIFT_MAX;
-use crate::{Client, CursorQuery, Digest, Outcome, PageQuery, PostOptions, Precondition, RetryPolicy};
+use crate::{Client, CursorQuery, Digest, HistoryQuery, Outcome, PageQuery, PostOptions, Precondition, RetryPolicy};
 
 pub(super) fn of(node: &'static str, mut reply: Reply) -> Reply {
     let Reply::Answer(answer) = &mut reply else { panic!("only an answer names its node") };
@@ -79,8 +79,8 @@ async fn a_read_of_own_writes_goes_to_the_node_that_has_waited_for_them() {
     let history = of("b", Reply::json(200, &json!({"items": [], "next": null})));
     let balancer = Node::new([of("a", Reply::json(201, &accepted())), cursor_of("b"), refused_by("c"), history]);
     let client = balancer.client_of(|builder| builder.read_your_writes(Duration::from_secs(5)));
-    client.post_transition(&transition(), &PostOptions::default()).await.unwrap();
-    client.history("spec/login", &PageQuery::default()).await.unwrap();
+    client.post(&transition(), &PostOptions::default()).await.unwrap();
+    client.history("spec/login", &HistoryQuery::default(), &PageQuery::default()).await.unwrap();
     assert_eq!(wanted(&balancer), ["any", "any", "b", "b"]);
 }
 
@@ -104,7 +104,7 @@ async fn a_conditional_post_has_an_unknown_outcome_if_its_node_stays_away() {
     let client = balancer.client_of(|builder| builder.retry(twice));
     read(&client).await;
     let options = PostOptions { precondition: Precondition::Token(TOKEN.to_owned()), ack: None };
-    let error = client.post_transition(&transition(), &options).await.unwrap_err();
+    let error = client.post(&transition(), &options).await.unwrap_err();
     assert_eq!((error.kind(), error.outcome()), (Some(Kind::OtherNode), Outcome::Unknown));
     assert_eq!(wanted(&balancer)[1..], ["a"; 17]);
 }
@@ -121,7 +121,7 @@ async fn a_later_post_to_the_same_url_asks_to_be_stamped_after_the_earlier_one()
     let balancer = Node::new(["a", "b"].map(|node| of(node, Reply::json(201, &accepted()))));
     let client = balancer.client();
     for _ in 0..2 {
-        client.post_transition(&transition(), &PostOptions::default()).await.unwrap();
+        client.post(&transition(), &PostOptions::default()).await.unwrap();
     }
     let second: serde_json::Value = serde_json::from_slice(&balancer.finished()[1].body).unwrap();
     assert_eq!(second["committed_version"], TOKEN);

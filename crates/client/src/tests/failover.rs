@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use plimsoll_wire::http::v1::PostTransition;
+use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, advance};
 
@@ -49,7 +49,7 @@ async fn a_refused_connection_moves_a_post_to_the_next_nearest() {
     assert!(matches!(world.post(&PostOptions::default()).await.unwrap(), Posted::Accepted(_)));
     assert!(began.elapsed() <= Duration::from_millis(60), "at once: {:?}", began.elapsed());
     let [_, at_b, _] = world.finished();
-    assert_eq!(serde_json::from_slice::<PostTransition>(&at_b[0].body).unwrap(), transition());
+    assert_eq!(serde_json::from_slice::<NewTransition>(&at_b[0].body).unwrap(), transition());
     let switches = world.switches_told();
     let [Switch { from, to, reason: SwitchReason::Failed { detail } }] = &switches[..] else { panic!("{switches:?}") };
     assert_eq!((from.as_str(), to.as_str()), ("http://a.test", "http://b.test"));
@@ -74,7 +74,7 @@ async fn a_transient_error_fails_over_with_the_same_body() {
         assert!(matches!(world.post(&PostOptions::default()).await.unwrap(), Posted::Repeated(_)));
         let seen = world.finished().map(|mut seen| seen.pop().unwrap());
         assert!(seen.iter().all(|request| request.body == seen[0].body && request.path == seen[0].path));
-        assert_eq!(serde_json::from_slice::<PostTransition>(&seen[0].body).unwrap().transition_id, "t-1");
+        assert_eq!(serde_json::from_slice::<NewTransition>(&seen[0].body).unwrap().transition_id, "t-1");
     }
 }
 
@@ -204,7 +204,7 @@ async fn a_delete_that_certainly_did_nothing_moves() {
 async fn whether_a_delete_was_applied_is_looked_up_where_it_was_sent() {
     let world = World::at_a(|builder| builder).await;
     let replies = [Reply::Drop, Reply::problem(Kind::ProjectionMoved), Reply::problem(Kind::NotReady)];
-    world.a.expect(replies.into_iter().chain([Reply::problem(Kind::NotProjected)]));
+    world.a.expect(replies.into_iter().chain([Reply::retired()]));
     world.client.delete("spec/login", Some(TOKEN)).await.unwrap();
     assert_eq!(world.finished().map(|seen| seen.len()), [4, 0, 0]);
 }

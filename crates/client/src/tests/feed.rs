@@ -8,12 +8,16 @@ use tokio::time::Instant;
 
 use super::node::{Node, Reply};
 use super::world::World;
-use crate::{Cause, Changes, Error};
+use crate::{Cause, Changes, ChangesQuery, Error};
 
 pub(super) const EVENTS: &str = "text/event-stream";
 
 pub(super) fn event(position: &str, artifact_id: &str) -> String {
     format!("id: {position}\nevent: change\ndata: {{\"artifact_id\":\"{artifact_id}\",\"committed_version\":null}}\n\n")
+}
+
+fn after(position: &str) -> ChangesQuery {
+    ChangesQuery { position: Some(position.to_owned()), ..ChangesQuery::default() }
 }
 
 #[tokio::test(start_paused = true)]
@@ -25,7 +29,7 @@ async fn it_resumes_after_the_last_event_it_handed_out() {
         Reply::problem(Kind::NotReady),
         Reply::open_stream(EVENTS, &[&event("p-3", "c")]),
     ]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     let mut seen = Vec::new();
     for _ in 0..3 {
         let event = changes.next().await.unwrap();
@@ -46,7 +50,7 @@ async fn an_id_without_data_moves_the_position() {
         Reply::stream(EVENTS, &["id: p-9\n\n", "event: later\ndata: {}\n\n"]),
         Reply::open_stream(EVENTS, &[&event("p-10", "a")]),
     ]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     assert_eq!(changes.next().await.unwrap().position, "p-10");
     assert_eq!(node.finished()[1].header("last-event-id"), Some("p-9"));
     assert_eq!(changes.position(), Some("p-10"));
@@ -59,7 +63,7 @@ async fn before_the_first_position_a_new_connection_begins_at_the_present() {
         Reply::broken_stream(EVENTS, &["id: p-1\n\n"]),
         Reply::open_stream(EVENTS, &[&event("p-2", "a")]),
     ]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     assert_eq!(changes.position(), None);
     assert_eq!(changes.next().await.unwrap().position, "p-2");
     let resumed_from: Vec<_> =
@@ -68,19 +72,19 @@ async fn before_the_first_position_a_new_connection_begins_at_the_present() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn silence_beyond_three_heartbeats_is_a_dead_connection() {
+async fn silence_before_the_first_heartbeat_is_a_dead_connection() {
     let began = Instant::now();
     let node =
         Node::new([Reply::open_stream(EVENTS, &[": hello\n\n"]), Reply::open_stream(EVENTS, &[&event("p-1", "a")])]);
-    node.client().changes(Some("p-0".to_owned())).next().await.unwrap();
-    assert!(began.elapsed() >= Duration::from_secs(45) && began.elapsed() < Duration::from_secs(60));
+    node.client().changes(after("p-0")).next().await.unwrap();
+    assert!(began.elapsed() >= Duration::from_secs(10) && began.elapsed() < Duration::from_secs(11));
     assert!(node.finished().iter().all(|request| request.header("last-event-id") == Some("p-0")));
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_expired_position_is_a_permanent_error() {
     let node = Node::new([Reply::problem(Kind::PositionGone)]);
-    let error = node.client().changes(Some("p-0".to_owned())).next().await.unwrap_err();
+    let error = node.client().changes(after("p-0")).next().await.unwrap_err();
     assert_eq!((error.kind(), error.is_transient()), (Some(Kind::PositionGone), false));
     node.finished();
 }
@@ -89,7 +93,7 @@ async fn an_expired_position_is_a_permanent_error() {
 async fn an_outage_beyond_the_retry_policy_is_reported_and_the_feed_can_continue() {
     let script = (0..10).map(|_| Reply::Refuse).chain([Reply::open_stream(EVENTS, &[&event("p-1", "a")])]);
     let node = Node::new(script);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     let error = changes.next().await.unwrap_err();
     assert!(matches!(error.cause(), Cause::Connect(_)));
     assert_eq!(error.attempts(), 10);
@@ -99,7 +103,7 @@ async fn an_outage_beyond_the_retry_policy_is_reported_and_the_feed_can_continue
 #[tokio::test(start_paused = true)]
 async fn cancelling_loses_no_event() {
     let node = Node::new([Reply::open_stream(EVENTS, &[&event("p-1", "a"), &event("p-2", "b")])]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     let mut positions = vec![changes.next().await.unwrap().position];
     for _ in 0..100 {
         if let Ok(event) = tokio::time::timeout(Duration::ZERO, changes.next()).await {
@@ -117,10 +121,11 @@ async fn a_malformed_event_stream_is_a_permanent_error() {
         Reply::stream("text/html", &["<html>"]),
         Reply::stream(EVENTS, &["id: 1\nevent: change\ndata: {}\n\n"]),
         Reply::stream(EVENTS, &["event: change\ndata: {\"artifact_id\":\"a\",\"committed_version\":null}\n\n"]),
+        Reply::stream(EVENTS, &["id: 1\nevent: position\ndata: {}\n\n"]),
         Reply::stream(EVENTS, &[&huge]),
     ] {
         let node = Node::new([reply]);
-        let error = node.client().changes(None).next().await.unwrap_err();
+        let error = node.client().changes(ChangesQuery::default()).next().await.unwrap_err();
         assert!(!error.is_transient(), "{error:?}");
     }
 }
@@ -128,7 +133,7 @@ async fn a_malformed_event_stream_is_a_permanent_error() {
 /// A follower of node a that was told `a-1`.
 async fn followed(world: &World) -> Changes {
     world.a.expect([Reply::broken_stream(EVENTS, &[&event("a-1", "x")])]);
-    let mut changes = world.client.changes(None);
+    let mut changes = world.client.changes(ChangesQuery::default());
     assert_eq!(changes.next().await.unwrap().position, "a-1");
     changes
 }
@@ -198,7 +203,7 @@ fn versioned(position: &str, field: &str, second: u8, digest: u8) -> String {
 async fn a_portable_position_goes_on_at_the_next_node_at_once_and_older_versions_are_left_out() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::broken_stream(EVENTS, &[&versioned(&portable("a", 1), "committed_version", 5, 9)])]);
-    let mut changes = world.client.changes_with_prefix("sp ec", None);
+    let mut changes = world.client.changes(ChangesQuery { prefix: "sp ec".to_owned(), position: None });
     changes.next().await.unwrap();
     let events = [
         versioned(&portable("b", 1), "committed_version", 4, 9),
@@ -235,7 +240,7 @@ async fn a_position_is_offered_to_each_node_until_its_own_is_found() {
     world.a.expect([Reply::problem(Kind::PositionGone)]);
     world.b.expect([Reply::problem(Kind::PositionGone)]);
     world.c.expect([Reply::open_stream(EVENTS, &[&event("c-2", "x")])]);
-    let mut changes = world.client.changes(Some("c-1".to_owned()));
+    let mut changes = world.client.changes(after("c-1"));
     assert_eq!(changes.next().await.unwrap().position, "c-2");
     for node in world.nodes() {
         assert_eq!(resumed_from(node), [Some("c-1".to_owned())]);
@@ -248,7 +253,7 @@ async fn a_position_that_no_node_knows_is_gone() {
     for node in world.nodes() {
         node.expect([Reply::problem(Kind::PositionGone)]);
     }
-    let error = world.client.changes(Some("d-1".to_owned())).next().await.unwrap_err();
+    let error = world.client.changes(after("d-1")).next().await.unwrap_err();
     assert_eq!(error.kind(), Some(Kind::PositionGone));
     world.finished();
 }
@@ -261,7 +266,7 @@ async fn a_position_of_an_unreachable_node_fails_over_to_the_head_of_another() {
         node.expect((0..10).map(|_| Reply::problem(Kind::PositionGone)));
     }
     world.a.expect([Reply::open_stream(EVENTS, &["id: a-5\n\n", &event("a-6", "x")])]);
-    let mut changes = world.client.changes(Some("c-1".to_owned()));
+    let mut changes = world.client.changes(after("c-1"));
     let error = changes.next().await.unwrap_err();
     assert_eq!(moved(&error), (None, "http://a.test"));
     assert_eq!(changes.next().await.unwrap().position, "a-6");

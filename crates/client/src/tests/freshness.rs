@@ -6,18 +6,19 @@ use plimsoll_wire::problem::Kind;
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 
-use super::cursor;
 use super::feed::{EVENTS, event, portable, resumed_from};
 use super::node::{Node, Reply};
 use super::world::World;
-use crate::{Changes, CursorQuery, FeedStatus, FeedUpdate, FreshnessTracker};
+use super::{TIME, cursor};
+use crate::{Changes, ChangesQuery, CursorQuery, FeedStatus, FeedUpdate, FreshnessTracker};
 
 const RECENT: (&str, &str) = ("plimsoll-staleness-ms", "700");
+const STALE: (&str, &str) = ("plimsoll-freshness", "stale");
 const MISSING: (&str, &str) = ("plimsoll-regions-missing", "eu, us");
 
 pub(super) fn heartbeat(node: &str, state: &str) -> String {
-    let data =
-        json!({"heartbeat_ms": 4_000, "freshness": {"state": state, "staleness_ms": 700, "regions_missing": []}});
+    let freshness = json!({"state": state, "staleness_ms": 700, "regions_missing": []});
+    let data = json!({"time": TIME, "heartbeat_ms": 4_000, "elapsed_ms": 0, "freshness": freshness, "staleness_max_ms": 13_000});
     format!("id: {}\nevent: position\ndata: {data}\n\n", portable(node, 1))
 }
 
@@ -33,15 +34,14 @@ async fn update(changes: &mut Changes) -> String {
 async fn a_tracker_keeps_the_least_current_read_even_if_that_found_nothing() {
     for (headers, expected) in [
         (vec![RECENT], "current"),
-        (vec![RECENT, MISSING], "stale"),
-        (vec![("plimsoll-staleness-ms", "30000")], "stale"),
+        (vec![RECENT, MISSING, STALE], "stale"),
         (vec![("plimsoll-staleness-ms", "30000"), ("plimsoll-freshness", "current")], "current"),
-        (vec![("plimsoll-staleness-ms", "unknown")], "stale"),
+        (vec![("plimsoll-staleness-ms", "unknown"), STALE], "stale"),
         (vec![RECENT, MISSING, ("plimsoll-freshness", "cut_off")], "cut_off"),
         (vec![RECENT, ("plimsoll-freshness", "a_later_state")], "stale"),
     ] {
         let node = Node::new([
-            Reply::problem(Kind::NotReady).with_headers(&[MISSING]),
+            Reply::problem(Kind::NotReady).with_headers(&[RECENT, MISSING, STALE]),
             Reply::problem(Kind::NotProjected).with_headers(&headers),
             Reply::json(200, &cursor()).with_headers(&[RECENT]),
         ]);
@@ -67,7 +67,7 @@ async fn each_change_of_state_is_reported_once_among_the_changes() {
         Reply::Refuse,
         Reply::heartbeats(heartbeat("a", "current")),
     ]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     for expected in ["catching_up", "spec", "cut_off", "stale", "disconnected", "current"] {
         assert_eq!(update(&mut changes).await, expected);
     }
@@ -76,11 +76,11 @@ async fn each_change_of_state_is_reported_once_among_the_changes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reader_that_falls_behind_its_feed_is_stale_until_it_has_caught_up() {
-    let sent_at = |ms: u64| heartbeat("a", "current").replacen('{', &format!("{{\"elapsed_ms\":{ms},"), 1);
+    let sent_at = |ms: u64| heartbeat("a", "current").replace("\"elapsed_ms\":0", &format!("\"elapsed_ms\":{ms}"));
     let change = || event(&portable("a", 1), "spec");
     let events = [sent_at(0), change(), sent_at(4_000), change(), sent_at(20_000)];
     let node = Node::new([Reply::open_stream(EVENTS, &[&events.concat()])]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     assert_eq!(update(&mut changes).await, "current");
     tokio::time::sleep(Duration::from_secs(20)).await;
     for expected in ["stale", "spec", "spec", "current"] {
@@ -90,13 +90,9 @@ async fn a_reader_that_falls_behind_its_feed_is_stale_until_it_has_caught_up() {
 
 #[tokio::test(start_paused = true)]
 async fn the_staleness_of_the_node_and_the_silence_of_its_feed_add_up() {
-    let report = heartbeat("a", "current").replace("700", "11000").replacen(
-        '{',
-        "{\"staleness_max_ms\":13000,\"elapsed_ms\":0,",
-        1,
-    );
+    let report = heartbeat("a", "current").replace("700", "11000");
     let node = Node::new([Reply::open_stream(EVENTS, &[&report])]);
-    let mut changes = node.client().changes(None);
+    let mut changes = node.client().changes(ChangesQuery::default());
     assert_eq!(update(&mut changes).await, "current");
     let began = Instant::now();
     assert_eq!(update(&mut changes).await, "stale");
@@ -108,7 +104,7 @@ async fn a_silent_feed_moves_to_another_node_after_ten_seconds_even_if_the_calle
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::open_stream(EVENTS, &[&heartbeat("a", "current")])]);
     world.b.expect([Reply::heartbeats(heartbeat("b", "current"))]);
-    let mut changes = world.client.changes(None);
+    let mut changes = world.client.changes(ChangesQuery::default());
     assert_eq!(update(&mut changes).await, "current");
     let began = Instant::now();
     for _ in 0..30 {
@@ -118,21 +114,4 @@ async fn a_silent_feed_moves_to_another_node_after_ten_seconds_even_if_the_calle
     assert_eq!(update(&mut changes).await, "current");
     assert_eq!(began.elapsed().as_secs(), 10);
     assert_eq!(resumed_from(&world.b), [Some(portable("a", 1))]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_follower_of_an_older_node_learns_of_a_cut_from_reads() {
-    let page = || Reply::json(200, &json!({"items": [], "next": null}));
-    let node = Node::new([
-        Reply::open_stream(EVENTS, &["id: p-1\nevent: position\ndata: {}\n\n"]).with_headers(&[RECENT]),
-        page().with_headers(&[RECENT, MISSING]),
-        page().with_headers(&[RECENT]),
-        page().with_headers(&[RECENT]),
-    ]);
-    let mut changes = node.client().changes(None);
-    let began = Instant::now();
-    for (expected, second) in [("current", 0), ("stale", 16), ("current", 31), ("disconnected", 45)] {
-        assert_eq!(update(&mut changes).await, expected);
-        assert_eq!(began.elapsed().as_secs(), second);
-    }
 }

@@ -11,7 +11,7 @@ use super::feed::{EVENTS, event};
 use super::node::{Reply, problem};
 use super::world::World;
 use super::{accepted, cursor, if_match};
-use crate::{CursorQuery, EndpointOrder, Outcome, PostOptions, RetryPolicy};
+use crate::{ChangesQuery, CursorQuery, EndpointOrder, Outcome, PostOptions, RetryPolicy};
 
 const SOON: Duration = Duration::from_millis(1_200);
 
@@ -34,7 +34,7 @@ async fn a_feed_that_is_being_opened_skips_a_hung_node() {
     world.a.is_hung.store(true, SeqCst);
     world.b.expect([Reply::open_stream(EVENTS, &[&event("b-1", "x")])]);
     let began = Instant::now();
-    world.client.changes(None).next().await.unwrap();
+    world.client.changes(ChangesQuery::default()).next().await.unwrap();
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
 }
 

@@ -12,7 +12,7 @@ use super::feed::{EVENTS, event, portable, resumed_from};
 use super::freshness::heartbeat;
 use super::node::Reply;
 use super::world::World;
-use crate::{Changes, EndpointOrder, PostOptions};
+use crate::{Changes, ChangesQuery, EndpointOrder, PostOptions};
 
 #[tokio::test(start_paused = true)]
 async fn equally_near_endpoints_keep_their_order_from_the_first_call() {
@@ -60,7 +60,7 @@ async fn posts_and_feeds_fail_over_when_a_proxy_refuses() {
         let world = World::at_a(|builder| builder).await;
         world.a.expect([refusal]);
         world.b.expect([Reply::open_stream(EVENTS, &[&event("b-1", "x")])]);
-        world.client.changes(None).next().await.unwrap();
+        world.client.changes(ChangesQuery::default()).next().await.unwrap();
     }
 }
 
@@ -84,7 +84,7 @@ async fn idle(changes: &mut Changes, seconds: u64) {
 async fn failed_over(world: &World, first_event: String) -> Changes {
     world.a.is_down.store(true, SeqCst);
     world.b.expect([Reply::heartbeats(first_event)]);
-    let mut changes = world.client.changes(None);
+    let mut changes = world.client.changes(ChangesQuery::default());
     idle(&mut changes, 60).await;
     assert_eq!(changes.url(), Some("http://b.test"));
     world.a.is_down.store(false, SeqCst);

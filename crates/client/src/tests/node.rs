@@ -17,8 +17,8 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use plimsoll_wire::problem::{Kind, Problem};
-use serde_json::Value;
+use plimsoll_wire::problem::{Kind, Problem, ProblemDocument};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{Builder, Client, Connecting, Connection};
@@ -50,6 +50,12 @@ impl Reply {
         Self::Answer(problem(kind))
     }
 
+    /// The response to a read of an artifact that is retired.
+    pub(super) fn retired() -> Self {
+        let problem = Problem::new(Kind::NotProjected, "as scripted");
+        Self::json(404, &json!(ProblemDocument { problem, retired_version: Some(super::TOKEN.to_owned()) }))
+    }
+
     /// A problem with `Retry-After`.
     pub(super) fn retry_after(kind: Kind, seconds: u32) -> Self {
         let mut answer = problem(kind);
@@ -77,9 +83,10 @@ impl Reply {
         Self::Answer(answer(200, media_type, whole.chain(cut)))
     }
 
-    /// A change feed that sends `event` at once, and then every 4 s.
+    /// A change feed that sends `event` at once, and then every 4 s with the age of the stream.
     pub(super) fn heartbeats(event: String) -> Self {
-        let later = pieces(vec![event.clone(); 1_000]).then(|part| async {
+        let aged = |number: u64| event.replace("\"elapsed_ms\":0", &format!("\"elapsed_ms\":{}", number * 4_000));
+        let later = pieces((1..=1_000).map(aged).collect::<Vec<_>>()).then(|part| async {
             tokio::time::sleep(Duration::from_secs(4)).await;
             part
         });

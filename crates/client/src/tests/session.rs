@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use plimsoll_wire::http::v1::PostTransition;
+use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::problem::{Kind, Problem};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::node::{ReceivedRequest, Reply};
 use super::world::World;
-use super::{TIME, TOKEN, accepted, cursor, transition};
+use super::{TIME, TOKEN, accepted, cursor};
 use crate::endpoint_choice::EndpointIndex;
-use crate::{Builder, CursorQuery, CursorState, PageQuery, PostOptions};
+use crate::{Builder, CursorQuery, CursorState, HistoryQuery, PageQuery, PostOptions};
 
 const LATER_TOKEN: &str = "2026-04-22T18:04:12.000000001+00:00/00c0ffee00c0ffee/9f86d081884c7d65";
 
@@ -21,7 +21,7 @@ fn later() -> serde_json::Value {
 }
 
 fn projection() -> serde_json::Value {
-    json!({"artifact_id": "spec/login", "status": "s", "transition_id": "t-1", "produced_refs": [],
+    json!({"artifact_id": "spec/login", "status": "s", "since": TIME, "transition_id": "t-1", "produced_refs": [],
         "committed_version": TOKEN, "updated_at": TIME})
 }
 
@@ -32,10 +32,10 @@ async fn a_later_post_asks_to_be_stamped_after_the_earlier_one() {
     world.b.expect([Reply::json(201, &later())]);
     world.post(&PostOptions::default()).await.unwrap();
     assert_eq!(world.client.last_written("spec/login").unwrap().committed_version, TOKEN);
-    let second = PostTransition { transition_id: "t-2".to_owned(), ..transition() };
-    world.client.post_transition(&second, &PostOptions::default()).await.unwrap();
+    let second = NewTransition::new("spec/login", "t-2", "in_review");
+    world.client.post(&second, &PostOptions::default()).await.unwrap();
     let [at_a, at_b, _] = world.finished();
-    let sent = |seen: &ReceivedRequest| serde_json::from_slice::<PostTransition>(&seen.body).unwrap();
+    let sent = |seen: &ReceivedRequest| serde_json::from_slice::<NewTransition>(&seen.body).unwrap();
     assert_eq!(sent(&at_a[0]).committed_version, None);
     assert_eq!(sent(&at_b[0]).committed_version.as_deref(), Some(TOKEN));
     assert_eq!(at_a[1].body, at_b[0].body);
@@ -60,7 +60,7 @@ async fn a_read_after_failover_waits_for_the_last_write_of_the_client() {
     world.post(&PostOptions::default()).await.unwrap();
     world.read().await.unwrap();
     world.client.projection("spec/login").await.unwrap();
-    world.client.history("spec/login", &PageQuery::default()).await.unwrap();
+    world.client.history("spec/login", &HistoryQuery::default(), &PageQuery::default()).await.unwrap();
     let [_, at_b, _] = world.finished();
     let demanded = "/projections/spec%2Flogin/cursor?contains=t-1";
     let paths: Vec<&str> = at_b.iter().map(|seen| seen.path.as_str()).collect();

@@ -12,7 +12,7 @@ use super::batches::{NDJSON, body, line, ok, refused};
 use super::feed::{EVENTS, event};
 use super::node::{Node, ReceivedRequest, Reply};
 use super::world::World;
-use crate::{Client, Outcome, RetryPolicy};
+use crate::{ChangesQuery, Client, Outcome, RetryPolicy};
 
 /// A client whose tokens are 1, 2 and so on.
 fn counting(node: &Arc<Node>, retry: RetryPolicy) -> Client {
@@ -63,7 +63,7 @@ async fn the_feed_resumes_with_the_next_token() {
         expired(),
         expired(),
     ]);
-    let mut changes = counting(&node, RetryPolicy::default()).changes(None);
+    let mut changes = counting(&node, RetryPolicy::default()).changes(ChangesQuery::default());
     assert_eq!(changes.next().await.unwrap().position, "p-1");
     assert_eq!(changes.next().await.unwrap().position, "p-2");
     assert_eq!(changes.next().await.unwrap_err().kind(), Some(Kind::Unauthenticated));

@@ -52,7 +52,7 @@ impl World {
     }
 
     pub(super) async fn post(&self, options: &PostOptions) -> Result<Posted, Error> {
-        self.client.post_transition(&transition(), options).await
+        self.client.post(&transition(), options).await
     }
 
     pub(super) async fn read(&self) -> Result<CursorState, Error> {

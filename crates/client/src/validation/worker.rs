@@ -68,7 +68,7 @@ impl Client {
     /// Reports the results of an attempt for the projects of a monorepo, before it is finished or afterwards.
     ///
     /// # Errors
-    /// `lease-lost` for another secret, `upgrade-needed`, or the retries are exhausted. A file that cannot be parsed is no error here:
+    /// `lease-lost` for another secret, or the retries are exhausted. A file that cannot be parsed is no error here:
     /// see [`ResultsSummary::error`].
     pub async fn report_results(
         &self,

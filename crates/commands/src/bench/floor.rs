@@ -19,7 +19,7 @@ use axum::serve::ListenerExt as _;
 use tokio::net::TcpListener;
 
 use super::group_commit::{DiskFailed, GroupCommit};
-use super::wire::{Accepted, BatchBody, BatchLine, PostTransition};
+use super::wire::{Accepted, BatchBody, BatchLine, NewTransition};
 
 /// The largest batch taken.
 const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -76,7 +76,7 @@ async fn cursor() -> Response {
 }
 
 async fn transition(State(floor): State<Floor>, body: Bytes) -> Response {
-    let transition: PostTransition = match serde_json::from_slice(&body) {
+    let transition: NewTransition = match serde_json::from_slice(&body) {
         Ok(transition) => transition,
         Err(error) => return (StatusCode::BAD_REQUEST, error.to_string()).into_response(),
     };
@@ -95,7 +95,7 @@ async fn transition(State(floor): State<Floor>, body: Bytes) -> Response {
 async fn batch(State(floor): State<Floor>, body: Bytes) -> Response {
     let (mut answer, mut records) = (Vec::with_capacity(body.len()), 0);
     for line in body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-        let answered = serde_json::from_slice::<PostTransition>(line).and_then(|transition| {
+        let answered = serde_json::from_slice::<NewTransition>(line).and_then(|transition| {
             let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted(transition)), copies: Some(1) };
             serde_json::to_writer(&mut answer, &line)
         });
@@ -111,7 +111,7 @@ async fn batch(State(floor): State<Floor>, body: Bytes) -> Response {
     ([(CONTENT_TYPE, "application/x-ndjson")], answer).into_response()
 }
 
-fn accepted(transition: PostTransition) -> Accepted {
+fn accepted(transition: NewTransition) -> Accepted {
     Accepted {
         artifact_id: transition.artifact_id,
         transition_id: transition.transition_id,

@@ -11,7 +11,7 @@ use super::connection::{Connection, Exchange as _};
 use super::generator::cannot_begin;
 use super::target::Target;
 use super::template::{Names, Numbers, Template};
-use super::wire::{PostTransition, ProducedRef};
+use super::wire::{NewTransition, ProducedRef};
 use super::workload::batch_head;
 
 /// Transitions in one batch: some 300 kB, a moment's work.
@@ -122,7 +122,7 @@ impl Preparation {
     }
 
     /// The `n`th transition of an artifact: the even ones open a ref, the odd ones resolve it.
-    fn transition(&self, artifact: u32, n: u32) -> PostTransition {
+    fn transition(&self, artifact: u32, n: u32) -> NewTransition {
         let (target_repo, key) = ("acme/plimsoll-load-generator".to_owned(), n / 2);
         let idempotency_key = format!("prepared-{key}");
         let produced = if n.is_multiple_of(2) {
@@ -133,13 +133,9 @@ impl Preparation {
             let created_at = "2026-04-22T18:04:11Z".to_owned();
             ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at }
         };
-        PostTransition {
-            artifact_id: self.names.artifact_id(artifact),
-            transition_id: format!("prepared-{}-{artifact}-{n}", self.names.namespace),
-            status: if n.is_multiple_of(2) { "drafted" } else { "in_review" }.to_owned(),
-            produced_refs: vec![produced],
-            committed_version: None,
-        }
+        let id = format!("prepared-{}-{artifact}-{n}", self.names.namespace);
+        let status = if n.is_multiple_of(2) { "drafted" } else { "in_review" };
+        NewTransition::new(self.names.artifact_id(artifact), id, status).with_refs(vec![produced])
     }
 }
 
@@ -155,7 +151,7 @@ mod tests {
     use super::super::wire::{Accepted, BatchBody, BatchLine};
     use super::*;
 
-    type ReceivedPosts = Arc<Mutex<Vec<PostTransition>>>;
+    type ReceivedPosts = Arc<Mutex<Vec<NewTransition>>>;
 
     /// A server that projects what it was sent, and takes batches only.
     fn router(seen: &ReceivedPosts) -> Router {
@@ -167,7 +163,7 @@ mod tests {
         let batch = move |body: String| {
             let mut answer = String::new();
             for line in body.lines() {
-                let transition: PostTransition = serde_json::from_str(line).unwrap();
+                let transition: NewTransition = serde_json::from_str(line).unwrap();
                 let accepted = Accepted {
                     artifact_id: transition.artifact_id.clone(),
                     transition_id: transition.transition_id.clone(),
@@ -207,7 +203,7 @@ mod tests {
         let ids: BTreeSet<_> = seen.iter().map(|transition| &transition.transition_id).collect();
         let artifacts: BTreeSet<_> = seen.iter().map(|transition| &transition.artifact_id).collect();
         assert_eq!((seen.len(), ids.len(), artifacts.len()), (2_100, 2_100, 700));
-        let kinds: Vec<_> = seen[..3].iter().map(|transition| transition.status.as_str()).collect();
+        let kinds: Vec<_> = seen[..3].iter().filter_map(|transition| transition.status.as_deref()).collect();
         assert_eq!(kinds, ["drafted", "in_review", "drafted"]);
     }
 }

@@ -163,7 +163,7 @@ fn hex(mut value: u64, digits: &mut [u8]) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::wire::{PostTransition, ProducedRef};
+    use super::super::wire::{NewTransition, ProducedRef};
     use super::*;
 
     fn render(template: &Template, numbers: Numbers) -> String {
@@ -177,11 +177,11 @@ mod tests {
     fn a_post_is_a_transition_of_about_300_bytes() {
         let names = Names::new("load", 100_000, 0x0001_9db7_7b4e_4555, 0x00ab_cdef);
         let numbers = Numbers { artifact: 123, transition: 0x0003_0000_0002, key: 0x0003_0000_0001 };
-        let pending: PostTransition = serde_json::from_str(&render(&Template::pending(&names), numbers)).unwrap();
+        let pending: NewTransition = serde_json::from_str(&render(&Template::pending(&names), numbers)).unwrap();
         assert_eq!(pending.artifact_id, "bench/load/000123");
         assert_eq!(pending.artifact_id, names.artifact_id(123));
         assert_eq!(pending.transition_id, "9db77b4e-4555-7abc-8def-000300000002");
-        let resolved: PostTransition = serde_json::from_str(&render(&Template::resolved(&names), numbers)).unwrap();
+        let resolved: NewTransition = serde_json::from_str(&render(&Template::resolved(&names), numbers)).unwrap();
         let ProducedRef::Resolved { idempotency_key, number, url, .. } = &resolved.produced_refs[0] else {
             panic!("{resolved:?}")
         };

@@ -235,7 +235,7 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::super::wire::{PostTransition, ProducedRef};
+    use super::super::wire::{NewTransition, ProducedRef};
     use super::*;
 
     fn workloads(mix: Mix, artifacts: u32, connections: u32, seed: u64) -> Vec<Workload> {
@@ -262,7 +262,7 @@ mod tests {
 
     impl Contract {
         fn accept(&mut self, connection: u32, line: &str) {
-            let post: PostTransition = serde_json::from_str(line).unwrap();
+            let post: NewTransition = serde_json::from_str(line).unwrap();
             assert!(self.ids.insert(post.transition_id.clone()), "{} twice", post.transition_id);
             assert_eq!(*self.owners.entry(post.artifact_id.clone()).or_insert(connection), connection);
             for produced in post.produced_refs {

@@ -8,7 +8,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _};
 use parking_lot::Mutex;
 use plimsoll_client::wire::http::v1::{ClusterStatus, HistoryEntry, MemberState, NewTransition};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, PageQuery, PostOptions, RetryPolicy};
+use plimsoll_client::{Client, HistoryQuery, PageQuery, PostOptions, RetryPolicy};
 use plimsoll_node::trial::{Action, Choice, SAMPLE_ID, Side, Trial, TrialFailed};
 use tokio::time::{Instant, sleep};
 
@@ -188,7 +188,11 @@ impl Region {
     }
 
     async fn history(&self) -> Result<Vec<HistoryEntry>, Failure> {
-        match self.client.history(SAMPLE_ID, &PageQuery { limit: Some(HISTORY_ITEMS), page: None }).await {
+        match self
+            .client
+            .history(SAMPLE_ID, &HistoryQuery::default(), &PageQuery { limit: Some(HISTORY_ITEMS), page: None })
+            .await
+        {
             Ok(page) => Ok(page.items),
             Err(error) if error.kind() == Some(Kind::NotProjected) => Ok(Vec::new()),
             Err(error) => Err(Failure::request(format!("read the sample spec in {}", self.name))(error)),

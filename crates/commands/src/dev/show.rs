@@ -19,7 +19,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use plimsoll_client::wire::http::v1::{NewTransition, PostTransition, ProducedRef};
+use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_client::{CursorQuery, CursorState, PostOptions, Posted};
 use serde_json::{Value, json};
 
@@ -176,7 +176,7 @@ impl<'a> Stage<'a> {
         self.say(&json!({"imported": counts, "equal": equal.value()}), text)
     }
 
-    async fn show_one_node(&mut self, opened: &PostTransition) -> Result<(), Failure> {
+    async fn show_one_node(&mut self, opened: &NewTransition) -> Result<(), Failure> {
         self.heading("1. Post a transition at one node, and read its cursor at any node.")?;
         self.post(&format!("POST /projections/transitions: {ARTIFACT} is in review"), opened).await?;
         if self.tour == Tour::Full {
@@ -188,41 +188,33 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    async fn show_retry_and_refusal(&mut self, opened: &PostTransition) -> Result<(), Failure> {
+    async fn show_retry_and_refusal(&mut self, opened: &NewTransition) -> Result<(), Failure> {
         self.post("the same again, as after a lost response: nothing changes", opened).await?;
-        let unknown = PostTransition {
-            transition_id: format!("{}-unknown", opened.transition_id),
-            produced_refs: vec![ProducedRef::Resolved {
-                target_repo: "acme/web".to_owned(),
-                idempotency_key: "nobody-opened-this".to_owned(),
-                number: 96,
-                url: "https://forge.example/acme/web/pull/96".to_owned(),
-                created_at: "2026-04-22T18:04:11Z".to_owned(),
-            }],
-            ..opened.clone()
-        };
+        let mut unknown = opened.clone().with_refs(vec![ProducedRef::Resolved {
+            target_repo: "acme/web".to_owned(),
+            idempotency_key: "nobody-opened-this".to_owned(),
+            number: 96,
+            url: "https://forge.example/acme/web/pull/96".to_owned(),
+            created_at: "2026-04-22T18:04:11Z".to_owned(),
+        }]);
+        unknown.transition_id.push_str("-unknown");
         self.post("a pull request that no transition has announced", &unknown).await
     }
 
     /// A transition that this store has not seen: a kept data directory has seen those of earlier shows.
-    async fn opening(&self) -> Result<PostTransition, Failure> {
+    async fn opening(&self) -> Result<NewTransition, Failure> {
         let before = cursor(self.first(), &CursorQuery::default()).await?;
         let after = before.as_ref().and_then(|cursor| cursor["committed_version"].as_str()).map(str::to_owned);
         let show = after.as_deref().map_or("first", |token| token.get(..29).unwrap_or(token));
-        Ok(PostTransition {
-            artifact_id: ARTIFACT.to_owned(),
-            transition_id: format!("show-{show}"),
-            status: "in_review".to_owned(),
-            produced_refs: vec![ProducedRef::Pending {
-                target_repo: "acme/web".to_owned(),
-                idempotency_key: format!("open-{show}"),
-            }],
-            committed_version: after,
-        })
+        let pending =
+            ProducedRef::Pending { target_repo: "acme/web".to_owned(), idempotency_key: format!("open-{show}") };
+        let mut transition = NewTransition::new(ARTIFACT, format!("show-{show}"), "in_review").with_refs(vec![pending]);
+        transition.committed_version = after;
+        Ok(transition)
     }
 
-    async fn post(&mut self, title: &str, transition: &PostTransition) -> Result<(), Failure> {
-        match self.first().client.post_transition(transition, &PostOptions::default()).await {
+    async fn post(&mut self, title: &str, transition: &NewTransition) -> Result<(), Failure> {
+        match self.first().client.post(transition, &PostOptions::default()).await {
             Ok(Posted::Accepted(body)) => self.print_response(title, 201, &json!(body)),
             Ok(Posted::Repeated(body)) => self.print_response(title, 200, &json!(body)),
             Err(error) => match error.problem() {
@@ -357,7 +349,7 @@ mod tests {
     use super::*;
 
     fn artifact(line: &Bytes) -> String {
-        serde_json::from_slice::<PostTransition>(line).unwrap().artifact_id
+        serde_json::from_slice::<NewTransition>(line).unwrap().artifact_id
     }
 
     #[test]

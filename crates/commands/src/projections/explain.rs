@@ -30,7 +30,7 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
     };
     let conflicts = client.conflicts(artifact_id).await.map_err(asked())?;
     let projection = client.projection(artifact_id).await.map_err(asked())?;
-    let since = projection.since.filter(|_| projection.transition_id == explanation.status_by.transition_id);
+    let since = (projection.transition_id == explanation.status_by.transition_id).then_some(projection.since);
     let value = json!({"explanation": explanation, "since": since, "conflicts": conflicts.items});
     printer.answer(&value, || text(&explanation, since.as_deref(), &conflicts))
 }
@@ -140,7 +140,10 @@ fn conflict_line(conflict: &Conflict) -> String {
         }
         Conflict::IdUsedTwice { lost, lost_by } => format!(
             "the id {} was used twice; discarded: {} of {}, from {}",
-            lost.transition_id, lost.status, lost.artifact_id, lost_by.stamp
+            lost.transition_id,
+            lost.status.as_deref().unwrap_or("a callback"),
+            lost.artifact_id,
+            lost_by.stamp
         ),
     }
 }

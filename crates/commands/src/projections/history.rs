@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
-use plimsoll_client::{Client, PageQuery, UnixNanos};
+use plimsoll_client::{Client, HistoryQuery, PageQuery, UnixNanos};
 use plimsoll_domain::changelog::{Change, ChangedRef, changes};
 use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
 use plimsoll_domain::ledger::directives::PullRequestUrl;
@@ -40,14 +40,9 @@ pub(crate) async fn history(
 async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &mut Printer) -> Result<(), Failure> {
     let HistoryArguments { artifact_id, pages, .. } = arguments;
     let notices = printer.notices();
+    let shown = HistoryQuery { retired: arguments.retired, undone: arguments.undone, hidden: false };
     let fetch = async |query: &PageQuery| {
-        let page = if arguments.retired {
-            client.history_even_if_retired(artifact_id, query).await
-        } else if arguments.undone {
-            client.history_with_undone(artifact_id, query).await
-        } else {
-            client.history(artifact_id, query).await
-        };
+        let page = client.history(artifact_id, &shown, query).await;
         let tried = format!("read the history of {artifact_id:?}");
         let page = match page {
             Ok(page) => page,

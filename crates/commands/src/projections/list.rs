@@ -42,7 +42,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let unknown = RefCell::new(UnknownPast::default());
     let warnings = RefCell::new(Vec::new());
     let fetch_page = async |page: &_| {
-        let mut page = reader.list_matching(&query, page).await.map_err(Failure::request("list the artifacts"))?;
+        let mut page = reader.list(&query, page).await.map_err(Failure::request("list the artifacts"))?;
         filter_warnings::refuse_mistakes(&page.warnings, arguments)?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
         warnings.borrow_mut().append(&mut page.warnings);
@@ -80,7 +80,7 @@ fn header(shown: &[AttributeName]) -> Vec<String> {
 }
 
 fn row(summary: &ProjectionSummary, shown: &[AttributeName], columns_max: usize) -> Vec<String> {
-    let since = to_the_second(summary.since.as_ref().unwrap_or(&summary.updated_at));
+    let since = to_the_second(&summary.since);
     let mut cells = vec![summary.status.clone(), since, summary.artifact_id.clone()];
     for name in shown {
         let value = summary.attributes.get(name.as_str()).map(value_text);
@@ -92,7 +92,7 @@ fn row(summary: &ProjectionSummary, shown: &[AttributeName], columns_max: usize)
 
 /// A failure is ignored, because the list is right without this remark.
 async fn name_other_spellings(client: &Client, arguments: &ListArguments, status: &str, printer: &mut Printer) {
-    let Ok(groups) = client.status_groups_matching(&arguments.query()).await else {
+    let Ok(groups) = client.status_groups(&arguments.query()).await else {
         return;
     };
     let group = status_group(status);
@@ -106,7 +106,7 @@ async fn name_other_spellings(client: &Client, arguments: &ListArguments, status
 }
 
 async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let groups = client.status_groups_matching(&arguments.query()).await;
+    let groups = client.status_groups(&arguments.query()).await;
     let mut groups = groups.map_err(Failure::request("count the artifacts"))?;
     // The client asks for the counts of all groups.
     let is_among = |spellings: &[String], group: &str| spellings.iter().any(|spelling| status_group(spelling) == group);
@@ -127,7 +127,7 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
 }
 
 async fn warnings_of_list(client: &Client, arguments: &ListArguments) -> Result<Vec<FilterWarning>, Failure> {
-    let page = client.list_matching(&arguments.query(), &PageQuery { limit: Some(1), page: None }).await;
+    let page = client.list(&arguments.query(), &PageQuery { limit: Some(1), page: None }).await;
     Ok(page.map_err(Failure::request("count the artifacts"))?.warnings)
 }
 

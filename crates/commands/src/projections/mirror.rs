@@ -18,7 +18,9 @@ use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::wire::http::v1::ProjectionSummary;
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{ChangeEvent, Changes, Client, Error, FreshnessTracker, PageQuery, is_portable};
+use plimsoll_client::{
+    ChangeEvent, Changes, ChangesQuery, Client, Error, FreshnessTracker, ListQuery, PageQuery, is_portable,
+};
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -149,7 +151,7 @@ impl Mirror<'_> {
     async fn catch_up(&mut self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let tracker = FreshnessTracker::default();
         let client = &client.with_freshness_tracker(&tracker);
-        let mut changes = client.changes(None);
+        let mut changes = client.changes(ChangesQuery::default());
         changes.begin().await.map_err(Failure::request("list the artifacts"))?;
         let changed = self.compare(client, &changes).await?;
         self.scrubber.scrub_if_due(&mut self.database)?;
@@ -174,7 +176,7 @@ impl Mirror<'_> {
         let position = self.database.position()?.filter(|_| !self.needs_comparing);
         self.needs_comparing = position.is_none();
         let mut was_portable = position.as_deref().is_some_and(is_portable);
-        let mut changes = client.changes(position);
+        let mut changes = client.changes(ChangesQuery { position, ..ChangesQuery::default() });
         warnings.begin(&mut changes).await.map_err(failed())?;
         let mut artifacts = BTreeSet::new();
         loop {
@@ -273,7 +275,11 @@ impl Mirror<'_> {
         let (mut changed, mut after) = (0, String::new());
         let mut query = PageQuery { limit: Some(ARTIFACTS_AT_ONCE), page: None };
         loop {
-            let page = source.client.list(None, &query).await.map_err(Failure::request("list the artifacts"))?;
+            let page = source
+                .client
+                .list(&ListQuery::default(), &query)
+                .await
+                .map_err(Failure::request("list the artifacts"))?;
             let last = page.items.last().map(|last| last.artifact_id.clone());
             let up_to = page.next.as_ref().map(|_| last.as_deref().unwrap_or(&after));
             let mut known = self.database.tokens(&after, up_to)?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_client::wire::http::v1::{ProducedRef, Projection, RefName, WriteSelection};
-use plimsoll_client::{Client, CursorQuery, CursorState, PageQuery, UnixNanos, WriteOrder};
+use plimsoll_client::{Client, CursorQuery, CursorState, HistoryQuery, PageQuery, UnixNanos, WriteOrder};
 use serde_json::{Value, json};
 
 use super::arguments::CursorArguments;
@@ -55,7 +55,7 @@ async fn print_artifact(client: &Client, artifact_id: &str, printer: &mut Printe
 /// The author of the status, if it can be read.
 async fn author(client: &Client, projection: &Projection) -> Option<String> {
     let query = PageQuery { limit: Some(AUTHOR_ROWS), page: None };
-    let history = client.history(&projection.artifact_id, &query).await.ok()?;
+    let history = client.history(&projection.artifact_id, &HistoryQuery::default(), &query).await.ok()?;
     history.items.into_iter().find(|entry| entry.transition_id == projection.transition_id)?.author
 }
 
@@ -89,7 +89,7 @@ fn projection_text(projection: &Projection, author: Option<&String>, as_of: Opti
         ("status", Some(&projection.status)),
         ("transition", Some(&projection.transition_id)),
         ("author", author),
-        ("since", projection.since.as_ref().or(projection.occurred_at.as_ref())),
+        ("since", Some(&projection.since)),
         ("version", as_of.is_none().then_some(&projection.committed_version)),
         ("updated", as_of.is_none().then_some(&projection.updated_at)),
     ];

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_client::wire::http::v1::{Attributes, HistoryEntry, ProducedRef, RefName, Retirement, Said};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
+use plimsoll_client::{Client, Error, HistoryQuery, PageQuery, UnixNanos};
 use plimsoll_domain::projection::{RefMark, comparable_url};
 
 use super::history::happened_at;
@@ -46,7 +46,10 @@ impl State {
         let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
         let mut fold: Option<Fold> = None;
         loop {
-            let page = match client.hidden_history(artifact_id, &query).await {
+            let page = match client
+                .history(artifact_id, &HistoryQuery { hidden: true, ..HistoryQuery::default() }, &query)
+                .await
+            {
                 Ok(page) => page,
                 Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Self::Unknown),
                 Err(error) => return Err(Failure::request(format!("read the history of {artifact_id:?}"))(error)),
@@ -165,7 +168,14 @@ pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, e
 }
 
 async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
-    let page = client.history_even_if_retired(artifact_id, &PageQuery { limit: Some(1), page: None }).await.ok();
+    let page = client
+        .history(
+            artifact_id,
+            &HistoryQuery { retired: true, ..HistoryQuery::default() },
+            &PageQuery { limit: Some(1), page: None },
+        )
+        .await
+        .ok();
     let deletion = page.and_then(|page| page.retirement).map(|retirement| when_and_who(&retirement));
     match (deletion, is_undone(client, artifact_id).await) {
         (Some(deletion), true) => Some(format!(
@@ -182,7 +192,9 @@ async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
 
 /// Whether an artifact that looks deleted has undone transitions.
 pub(super) async fn is_undone(client: &Client, artifact_id: &str) -> bool {
-    let page = client.history_with_undone(artifact_id, &PageQuery::default()).await;
+    let page = client
+        .history(artifact_id, &HistoryQuery { undone: true, ..HistoryQuery::default() }, &PageQuery::default())
+        .await;
     page.is_ok_and(|page| page.items.iter().any(|entry| entry.amendments.undone.is_some()))
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use plimsoll_client::wire::http::v1::{Accepted, NewTransition, Projection};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, FreshnessTracker, PageQuery, PostOptions, UnixNanos};
+use plimsoll_client::{Client, Error, FreshnessTracker, HistoryQuery, PageQuery, PostOptions, UnixNanos};
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName};
 use serde_json::json;
@@ -129,7 +129,7 @@ async fn print_result(
     let mut value = json!(after);
     value["posted"] = posted.into();
     printer.answer(&value, || {
-        let since = to_the_second(after.since.as_ref().unwrap_or(&after.updated_at));
+        let since = to_the_second(&after.since);
         format!("{id}: {} since {since}{}", after.status, if posted == 0 { " (unchanged)" } else { "" })
     })?;
     if plan::changes_a_value(arguments, &after) {
@@ -161,13 +161,12 @@ async fn confirm(client: &Client, stored: &mut Projection) -> Result<bool, Error
 
 /// When the transition that gives the status happened. Its `since` can be much earlier, even before a retirement that would hide a link.
 async fn time_of_winner(client: &Client, stored: &Projection) -> Result<Option<UnixNanos>, Error> {
-    let Some(since) = &stored.since else { return Ok(None) };
     let mut query = PageQuery::default();
     loop {
-        let page = client.history(&stored.artifact_id, &query).await?;
+        let page = client.history(&stored.artifact_id, &HistoryQuery::default(), &query).await?;
         let winner = page.items.iter().find(|entry| entry.transition_id == stored.transition_id);
         if winner.is_some() || page.next.is_none() {
-            return Ok(UnixNanos::from_rfc3339(winner.map_or(since.as_str(), happened_at)));
+            return Ok(UnixNanos::from_rfc3339(winner.map_or(stored.since.as_str(), happened_at)));
         }
         query.page = page.next;
     }

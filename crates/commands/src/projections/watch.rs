@@ -1,6 +1,6 @@
 //! `plimsoll artifacts watch`.
 
-use plimsoll_client::{Cause, Client, Error};
+use plimsoll_client::{Cause, ChangesQuery, Client, Error};
 use serde_json::json;
 
 use super::read::attribute_text;
@@ -16,7 +16,7 @@ pub(crate) async fn watch(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let mut has_position = from.is_some();
-    let mut changes = client.changes_with_prefix(prefix, from);
+    let mut changes = client.changes(ChangesQuery { prefix: prefix.to_owned(), position: from });
     let mut warnings = FeedWarnings::new(printer.notices());
     let mut last_trouble = String::new();
     loop {

@@ -106,7 +106,7 @@ impl Goal {
         });
         match (next, step, self) {
             (Some(next), ..) if next.name.is_some() => next.message.clone(),
-            (Some(next), ..) => next.reason().to_owned(),
+            (Some(next), ..) => next.reason.clone(),
             (None, Some(step), Self::Green(_)) => format!("{} is {}", step.message, step.state.replace('_', " ")),
             (None, Some(step), Self::Released | Self::Running(_)) => step.message.clone(),
             (None, None, _) if is_withdrawn(answer) => why_withdrawn(answer).to_owned(),

@@ -39,7 +39,7 @@ pub(super) fn shortfall(artifact: &WhereArtifact, rows: &[WhereRef], goal: &Goal
 /// The doubts of the artifact, and of all its pull requests that count.
 pub(super) fn doubt(answer: &Whereabouts, goal: &Goal) -> Option<String> {
     let of_row = |row: &WhereRef| goal.doubt(&as_change(row)).map(|doubt| format!("{}: {doubt}", row.name));
-    let mut doubts: Vec<_> = answer.refs().iter().filter(|row| row.counts).filter_map(of_row).collect();
+    let mut doubts: Vec<_> = answer.refs.iter().filter(|row| row.counts).filter_map(of_row).collect();
     if answer.artifact.as_ref().is_some_and(|artifact| artifact.status == REMOVED) {
         doubts.push("its document was removed or moved, and may have more pull requests under a new name".to_owned());
     }

@@ -42,7 +42,7 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     let conflicts: Conflicts = api.get(api_url(id).path("/conflicts")).await?;
     // The picture ends at the present, also beside an older page of the history.
     let latest = history::latest_statuses(context, api_url(id).path("/transitions"), HISTORY_ROWS).await?;
-    let since = artifact.since.as_ref().unwrap_or(&artifact.updated_at);
+    let since = &artifact.since;
     let lead = html! {
         (status::chip(&artifact.status)) " for " (context.lasting(since)) " " span.soft.nowrap { "since " (date(since)) }
     };
@@ -268,7 +268,8 @@ pub(super) fn outcome(conflict: &Conflict) -> Markup {
             html! { (disputed(stands)) " came later, and replaces " (disputed(lost)) "." }
         }
         Conflict::IdUsedTwice { lost, .. } => html! {
-            "The later one with the id " code { (lost.transition_id) } " was dropped. Its status was " q { bdi { (lost.status) } } "."
+            "The later one with the id " code { (lost.transition_id) } " was dropped."
+            @if let Some(status) = &lost.status { " Its status was " q { bdi { (status) } } "." }
         },
     }
 }

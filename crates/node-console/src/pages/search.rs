@@ -39,7 +39,7 @@ pub(super) async fn page(context: &Context, text: &str) -> Read<Option<Page>> {
                 ol.rows.close {
                     @for document in documents.iter().take(ROWS) {
                         li {
-                            span.what { (parts::wrapping(&document.status)) } " " (context.when(document.since.as_deref(), None))
+                            span.what { (parts::wrapping(&document.status)) } " " (context.when(Some(&document.since), None))
                             p.fact { (parts::named_artifact(&document.artifact_id, document.title.as_deref())) }
                         }
                     }

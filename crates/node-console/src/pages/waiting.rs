@@ -75,7 +75,7 @@ pub(super) fn explanation(context: &Context, found: &Whereabouts, stage: Stage) 
     };
     // The rows below it already say what each environment runs, and that a pull request is open.
     let is_news = stage != Stage::Running && awaited.is_none_or(|step| step.state() != StepState::Open);
-    html! { div.fact { p.lead { b { (headline) } } @if is_news { p { (builds::with_age(context, &words::sentence(waiting.reason()))) } } } }
+    html! { div.fact { p.lead { b { (headline) } } @if is_news { p { (builds::with_age(context, &words::sentence(&waiting.reason))) } } } }
 }
 
 /// The names of the environments that run the change, and of those that do not.

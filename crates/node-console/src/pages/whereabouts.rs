@@ -37,7 +37,7 @@ async fn answer(context: &Context, text: &str, found: &Whereabouts) -> Read<Page
         Some(artifact) if !is_one_change => {
             let main = html! {
                 @if let Some(stale) = &found.stale_history { (notice(context, stale)) }
-                (spec::rows(context, artifact, found.refs()))
+                (spec::rows(context, artifact, &found.refs))
             };
             Ok(Page::new(artifact.title.as_deref().unwrap_or(&artifact.artifact_id), main))
         }

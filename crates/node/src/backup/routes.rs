@@ -10,12 +10,12 @@ use axum::body::Body;
 use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
-use http::{HeaderMap, StatusCode, header};
+use http::{StatusCode, header};
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::tokens::{TokenEntry, TokenId};
+use plimsoll_domain::tokens::TokenId;
 use plimsoll_node_kernel::http::access::Caller;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
@@ -36,7 +36,7 @@ use tokio::time::timeout;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{empty_ledger, last_backup, tokens};
+use super::{empty_ledger, last_backup};
 use crate::ledger::errors::{not_found, submit_error};
 use crate::ledger::requests::ledger_of;
 use crate::packages::errors::blob_error;
@@ -109,7 +109,7 @@ problems! {
 /// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or lacks the ledger of its cluster,
 /// answers 503.
 #[utoipa::path(get, path = "/backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
-async fn get_backup_point(app: App, _: BackupReader, _: NoQuery, headers: HeaderMap) -> Result<Response, ApiError> {
+async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Response, ApiError> {
     if app.is_drill {
         let detail =
             "this node was restored for a drill: its backup would have old data, and be the one that a restore takes";
@@ -125,7 +125,6 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery, headers: Header
     let missing = app.cluster.as_ref().and_then(|cluster| cluster.freshness().regions_missing.into_iter().next());
     let warning =
         warning.or_else(|| missing.map(|region| format!("the node receives nothing from the region {region}")));
-    let warnings = warning.into_iter().chain(tokens::omission(&app, &headers).map(str::to_owned));
     let facts = app.projections.fingerprint()?;
     Ok(json(&BackupPoint {
         time: time.to_text(),
@@ -137,7 +136,7 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery, headers: Header
         ledger,
         tenants,
         tokens: app.managed_tokens.read().set.len() as u64,
-        warning: warnings.reduce(|one, other| format!("{one}; {other}")),
+        warning,
     }))
 }
 
@@ -248,19 +247,10 @@ async fn get_backup_facts(
         OfBackup,
     ),
 )]
-async fn get_backup_tokens(
-    app: App,
-    _: BackupReader,
-    Query(AfterCursor { after }): Query<AfterCursor>,
-    headers: HeaderMap,
-) -> Response {
+async fn get_backup_tokens(app: App, _: BackupReader, Query(AfterCursor { after }): Query<AfterCursor>) -> Response {
     let known = app.managed_tokens.read();
     let rest = known.set.after(Some(TokenId::new(after)));
-    let Tokens(entries) = if tokens::knows_prefixes(&headers) {
-        Tokens::page_of(rest.cloned())
-    } else {
-        Tokens::page_of(rest.filter_map(TokenEntry::for_earlier_release))
-    };
+    let Tokens(entries) = Tokens::page_of(rest.cloned());
     let cursor = entries.last().map_or(after, |entry| entry.id.number());
     page_of(cursor, entries.iter().map(encode_token_entry))
 }
@@ -394,9 +384,6 @@ async fn post_backup_completed(
     let BackupCompleted { time } = from_json(&read_whole(room, &head.headers, body).await?)?;
     let time = UnixNanos::from_rfc3339(&time).ok_or_else(|| invalid("time", "must be the time of a point"))?;
     last_backup::write(&app.projections, time.min(app.clock.time())).await?;
-    if let Some(omission) = tokens::omission(&app, &head.headers) {
-        tracing::warn!("a backup is incomplete: {omission}");
-    }
     Ok(StatusCode::NO_CONTENT)
 }
 

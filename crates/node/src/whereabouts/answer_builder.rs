@@ -66,7 +66,7 @@ impl AnswerBuilder {
         };
         let message = format!("{}: {reason}", name.unwrap_or(what));
         let name = name.map(str::to_owned);
-        self.needs.push((need, WaitingFor { kind: kind.to_string(), name, message, reason: Some(reason.to_owned()) }));
+        self.needs.push((need, WaitingFor { kind: kind.to_string(), name, message, reason: reason.to_owned() }));
     }
 
     /// The answer; `None` if it has no step.

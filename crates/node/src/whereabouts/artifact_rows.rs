@@ -85,7 +85,7 @@ pub(super) async fn add(
         waiting_for,
         doubt: None,
     });
-    answer.refs = Some(rows);
+    answer.refs = rows;
     Ok(())
 }
 

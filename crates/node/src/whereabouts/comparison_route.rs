@@ -97,7 +97,7 @@ pub(super) async fn get_comparison(
             Differences::new(history, found)
         }
     };
-    if resumed.and_then(|resumed| resumed.digest).is_some_and(|digest| digest != differences.digest) {
+    if resumed.is_some_and(|resumed| resumed.digest != differences.digest) {
         return Err(list_has_changed());
     }
     let objected = Sides { comparer: &comparer, environments: &search.environments }.objections_to(&sides)?;
@@ -143,14 +143,17 @@ struct Resumption {
     /// The commits of the sides at the first page.
     commits: [String; 2],
     start: usize,
-    /// Pages of 0.1.5 lack it.
-    digest: Option<String>,
+    digest: String,
 }
 
 impl Resumption {
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(' ').map(str::to_owned);
-        Some(Self { commits: [parts.next()?, parts.next()?], start: parts.next()?.parse().ok()?, digest: parts.next() })
+        Some(Self {
+            commits: [parts.next()?, parts.next()?],
+            start: parts.next()?.parse().ok()?,
+            digest: parts.next()?,
+        })
     }
 
     fn sides_in(&self, history: &History) -> Option<[Vertex; 2]> {

@@ -89,7 +89,7 @@ async fn get_where(app: App, State(state): State<Arc<WhereState>>, head: Parts) 
     }
     found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
     found.cut_off = !matches!(consensus.state(), LedgerState::Ready | LedgerState::None);
-    let of_rows = found.refs.iter_mut().flatten().flat_map(|row| &mut row.steps);
+    let of_rows = found.refs.iter_mut().flat_map(|row| &mut row.steps);
     for step in found.steps.iter_mut().chain(of_rows).filter(|step| found.cut_off && step.kind() != StepKind::Tracked) {
         step.staleness_ms = found.staleness_ms;
     }

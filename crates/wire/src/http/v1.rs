@@ -44,11 +44,9 @@ pub use compaction::{ClusterCompaction, MemberCompaction};
 pub use comparison::{ComparedChange, Comparison, ComparisonSide};
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
-    DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
+    DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PutDirective, PutPullRequestState,
 };
-pub use environments::{
-    Deployment, DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage, PutEnvironment,
-};
+pub use environments::{Deployment, DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage};
 pub use freshness::{FeedHeartbeat, Freshness};
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
 pub use listing::{
@@ -61,8 +59,7 @@ pub use overview::{
 pub use packages::{
     CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
-    PackageStatus, PostPackage, PostPackageFile, PostUpload, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX, SmallPackageFile,
-    Upload,
+    PackageStatus, PostPackage, PostUpload, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX, SmallPackageFile, Upload,
 };
 pub use projects::{AttemptResults, BuildResults, ProjectVerdict, ProjectVerdictPage, ResultsSummary};
 pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
@@ -91,29 +88,6 @@ pub use writes::{
     Amendment, Amendments, EraseRequest, FieldChange, LoggedWrite, Remainder, RepairExample, RepairStep, UndoRequest,
     UnknownPast, WriteFeedPage, WritePage, WriteSelection,
 };
-
-/// A transition with a status, and without a time. `NewTransition` can express every post.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PostTransition {
-    /// The id of the artifact: 1 to 256 bytes of UTF-8, no control characters.
-    #[schema(min_length = 1, max_length = 256, example = "spec-login-flow")]
-    pub artifact_id: String,
-    /// The id of this transition within the tenant: 1 to 128 bytes of printable ASCII; a UUID is recommended. A retry has the same id and
-    /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was deleted.
-    #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
-    pub transition_id: String,
-    /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses.
-    #[schema(min_length = 1, max_length = 64, example = "in_review")]
-    pub status: String,
-    /// The pull requests and issues that this transition opens or resolves: at most 256.
-    #[schema(max_items = 256)]
-    pub produced_refs: Vec<ProducedRef>,
-    /// The last version that the client has seen, if any. The new version will be later than this one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(min_length = 69, max_length = 69)]
-    pub committed_version: Option<String>,
-}
 
 /// A pull request or issue that a transition opens in `target_repo`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
@@ -192,10 +166,8 @@ pub struct Projection {
     #[schema(format = DateTime)]
     pub occurred_at: Option<String>,
     /// Since when it has this status: the earliest of the `since`, the `occurred_at` and the first acceptance of that transition.
-    /// Releases before 0.1.6 leave it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, format = DateTime)]
-    pub since: Option<String>,
+    #[schema(format = DateTime)]
+    pub since: String,
     /// Its title, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -230,7 +202,7 @@ pub struct Said {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub occurred_at: Option<String>,
-    /// The name of the API token that first posted it. Absent for posts to earlier releases, and for readers without an API token.
+    /// The name of the API token that first posted it. Absent if none was recorded, and for readers without an API token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
 }
@@ -253,7 +225,7 @@ pub enum Conflict {
     /// A transition id was used with two contents: the earlier one counts (rule 6). This node received both.
     IdUsedTwice {
         /// The discarded content. For a callback, `status` is `(callback)`.
-        lost: PostTransition,
+        lost: NewTransition,
         /// The transition with the value that counts.
         lost_by: Said,
     },
@@ -390,11 +362,11 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub status: Option<String>,
-    /// The group of that status, as in the list. Releases before 0.1.7 leave it out.
+    /// The group of that status, as in the list. Absent if it was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub group: Option<String>,
-    /// Since when it has that status, as in the list. Releases before 0.1.7 leave it out.
+    /// Since when it has that status, as in the list. Absent if it was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, format = DateTime)]
     pub since: Option<String>,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use plimsoll_client::wire::http::v1::{ClusterStatus, FreshnessState, LedgerState, NodeState};
-use plimsoll_client::{Client, FeedStatus};
+use plimsoll_client::{ChangesQuery, Client, FeedStatus};
 use tokio::time::{Instant, sleep};
 
 use crate::dev::nodes::REGIONS;
@@ -76,7 +76,7 @@ async fn untold_readers(clients: &[Client], running: &[ClusterStatus]) -> Option
         let mut missing =
             Vec::from_iter(REGIONS.into_iter().filter(|name| *name != node.region && !is_reachable(name)));
         missing.sort_unstable();
-        let mut feed = client.changes(None);
+        let mut feed = client.changes(ChangesQuery::default());
         let is_told = match feed.begin().await.map(|()| feed.status()) {
             Ok(FeedStatus::Connected(freshness)) if missing.is_empty() => freshness.state() == FreshnessState::Current,
             Ok(FeedStatus::Connected(freshness)) => freshness.regions_missing == missing,

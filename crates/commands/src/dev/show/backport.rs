@@ -1,6 +1,7 @@
 //! More history for the console's page of environments: a change is reverted, and a fix is deployed as a backport.
 
-use plimsoll_client::wire::http::v1::PutEnvironment;
+use plimsoll_client::Recording;
+use plimsoll_client::wire::http::v1::DeploymentReport;
 
 use super::validation::validate_head;
 use crate::dev::nodes::Site;
@@ -25,7 +26,8 @@ pub(super) async fn deploy(site: &Site, repository: &Repository) -> anyhow::Resu
     repository.merge("Show prices with tax in the cart", CODE_DIGITS).await?;
     // The nodes do not poll. The new head makes each fetch, which also brings the branch of the backport.
     validate_head(site, repository).await?;
-    let put = PutEnvironment { commit: Some(format!("acme/web@{backport}")), ..PutEnvironment::default() };
-    site.client.put_environment("eu-production", &put, None).await?;
+    let mut report = DeploymentReport::default();
+    report.commit = Some(format!("acme/web@{backport}"));
+    site.client.report_deployment("eu-production", &report, Recording::Now).await?;
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::Context as _;
-use plimsoll_client::wire::http::v1::PostTransition;
+use plimsoll_client::wire::http::v1::NewTransition;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -57,7 +57,7 @@ impl Stage<'_> {
 fn write_history(folder: &Path) -> io::Result<()> {
     let mut files: BTreeMap<String, String> = BTreeMap::new();
     for line in TRACE.lines() {
-        let transition: PostTransition = serde_json::from_str(line)?;
+        let transition: NewTransition = serde_json::from_str(line)?;
         if files.len() < FILES || files.contains_key(&transition.artifact_id) {
             *files.entry(transition.artifact_id).or_default() += &format!("{line}\n");
         }

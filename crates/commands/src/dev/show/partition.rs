@@ -1,7 +1,7 @@
 //! A node is cut off from the others: both sides go on, and are equal again afterwards.
 
 use plimsoll_client::PostOptions;
-use plimsoll_client::wire::http::v1::PostTransition;
+use plimsoll_client::wire::http::v1::NewTransition;
 
 use super::super::nodes::Site;
 use super::{ARTIFACT, Row, Stage, row, together};
@@ -44,13 +44,7 @@ impl Stage<'_> {
 }
 
 async fn post(site: &Site, (transition_id, status): &(String, &str)) -> Result<(), Failure> {
-    let transition = PostTransition {
-        artifact_id: ARTIFACT.to_owned(),
-        transition_id: transition_id.clone(),
-        status: (*status).to_owned(),
-        produced_refs: Vec::new(),
-        committed_version: None,
-    };
-    let posted = site.client.post_transition(&transition, &PostOptions::default()).await;
+    let transition = NewTransition::new(ARTIFACT, transition_id, *status);
+    let posted = site.client.post(&transition, &PostOptions::default()).await;
     posted.map(drop).map_err(Failure::request(format!("post {transition_id:?}")))
 }

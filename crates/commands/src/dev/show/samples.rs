@@ -1,6 +1,6 @@
 //! Data that the tour does not print, and that the console shows: directives with revisions, and a conflict.
 
-use plimsoll_client::wire::http::v1::{PostTransition, ProducedRef, PutDirective};
+use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef, PutDirective, PutPullRequestState};
 use plimsoll_client::{Client, Consistency, Error, PostOptions, Posted, VersionPrecondition};
 
 const REPOSITORY: &str = "acme/auth";
@@ -68,7 +68,8 @@ async fn put(client: &Client, id: &str, goal: String, pull_request: Option<(u64,
         .put_directive(id, &directive, known.map_or(VersionPrecondition::Absent, VersionPrecondition::Version))
         .await?;
     if let Some((number, state)) = pull_request {
-        client.report_pull_request(&url(number), state).await?;
+        let report = PutPullRequestState { pr_url: url(number), pr_state: state.to_owned(), merge_commit: None };
+        client.put_pull_request_state(&report).await?;
     }
     Ok(())
 }
@@ -78,14 +79,9 @@ pub(super) async fn open_pull_request(client: &Client, number: u64) -> Result<()
     let (target_repo, idempotency_key) = (REPOSITORY.to_owned(), "remember-device".to_owned());
     let pending = ProducedRef::Pending { target_repo: target_repo.clone(), idempotency_key: idempotency_key.clone() };
     let post = async |status: &str, produced| {
-        let transition = PostTransition {
-            artifact_id: CONTESTED.to_owned(),
-            transition_id: format!("{CONTESTED}-{number}-{status}"),
-            status: status.to_owned(),
-            produced_refs: vec![produced],
-            committed_version: None,
-        };
-        client.post_transition(&transition, &PostOptions::default()).await
+        let transition =
+            NewTransition::new(CONTESTED, format!("{CONTESTED}-{number}-{status}"), status).with_refs(vec![produced]);
+        client.post(&transition, &PostOptions::default()).await
     };
     // If it is repeated, an earlier demo has resolved the ref too, with its own time.
     if let Posted::Accepted(opened) = post("draft", pending).await? {

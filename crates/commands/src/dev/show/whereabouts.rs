@@ -4,9 +4,9 @@ use std::{fs, io};
 
 use anyhow::{Context as _, anyhow, ensure};
 use plimsoll_client::wire::http::v1::{
-    PostTransition, ProducedRef, PutDirective, PutEnvironment, RequestState, Whereabouts,
+    DeploymentReport, NewTransition, ProducedRef, PutDirective, PutPullRequestState, RequestState, Whereabouts,
 };
-use plimsoll_client::{Consistency, PostOptions, VersionPrecondition};
+use plimsoll_client::{Consistency, PostOptions, Recording, VersionPrecondition, WhereQuery};
 use serde_json::json;
 use tokio::time::{Duration, Instant, sleep};
 
@@ -76,7 +76,7 @@ impl Stage<'_> {
     ) -> Result<Whereabouts, Failure> {
         let begun = Instant::now();
         loop {
-            let answer = self.last().client.whereabouts(name, consistency).await;
+            let answer = self.last().client.whereabouts(&WhereQuery::new(name), consistency).await;
             let answer = answer.map_err(Failure::request(format!("find {name}")))?;
             if is_wanted(&answer) {
                 return Ok(answer);
@@ -97,9 +97,10 @@ impl Stage<'_> {
 async fn open(asking: &Site, opening: &Site, number: u64) -> anyhow::Result<()> {
     let green =
         asking.client.validation_queue(QUEUE, Consistency::Latest).await?.last_green.context("no commit is green")?;
-    let put = PutEnvironment { commit: Some(format!("acme/web@{}", green.commit)), ..PutEnvironment::default() };
+    let mut report = DeploymentReport::default();
+    report.commit = Some(format!("acme/web@{}", green.commit));
     for environment in ["eu-production", "us-production"] {
-        asking.client.put_environment(environment, &put, None).await?;
+        asking.client.report_deployment(environment, &report, Recording::Now).await?;
     }
     let url = url_of(number);
     let directive = PutDirective {
@@ -115,24 +116,20 @@ async fn open(asking: &Site, opening: &Site, number: u64) -> anyhow::Result<()> 
     let pending = ProducedRef::Pending { target_repo: target_repo.clone(), idempotency_key: idempotency_key.clone() };
     let resolved = ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at };
     for (status, produced) in [("in_review", pending), ("approved", resolved)] {
-        let transition = PostTransition {
-            artifact_id: ARTIFACT.to_owned(),
-            transition_id: format!("fix-{number}-{status}"),
-            status: status.to_owned(),
-            produced_refs: vec![produced],
-            committed_version: None,
-        };
-        opening.client.post_transition(&transition, &PostOptions::default()).await?;
+        let transition =
+            NewTransition::new(ARTIFACT, format!("fix-{number}-{status}"), status).with_refs(vec![produced]);
+        opening.client.post(&transition, &PostOptions::default()).await?;
     }
     // So that the node has the directive before it is cut off.
-    opening.client.whereabouts(ARTIFACT, Consistency::Latest).await?;
+    opening.client.whereabouts(&WhereQuery::new(ARTIFACT), Consistency::Latest).await?;
     Ok(())
 }
 
 /// Merges, validates and packages the fix, and deploys it to one of the two environments. Returns its commit.
 async fn deliver(deploying: &Site, building: &Site, repository: &Repository, number: u64) -> anyhow::Result<String> {
     repository.merge(CHANGE, 6).await?;
-    building.client.report_pull_request(&url_of(number), "merged").await?;
+    let merged = PutPullRequestState { pr_url: url_of(number), pr_state: "merged".to_owned(), merge_commit: None };
+    building.client.put_pull_request_state(&merged).await?;
     let request = validate_head(building, repository).await?;
     ensure!(request.state() == RequestState::Succeeded, "{} is {}", request.id, request.state);
     let folder = tempfile::tempdir()?;
@@ -141,9 +138,9 @@ async fn deliver(deploying: &Site, building: &Site, repository: &Repository, num
     let arguments = PushArguments::of(&site, "plimsoll dev", &format!("acme/web@{}", request.commit));
     let pushed =
         push_folder(&building.client, &arguments, &mut Printer::new(Format::Text, io::sink(), io::sink())).await;
-    let manifest_digest = pushed.map_err(|failure| anyhow!(failure.summary()))?.package.manifest_digest;
-    let put = PutEnvironment { manifest_digest, ..PutEnvironment::default() };
-    deploying.client.put_environment("eu-production", &put, None).await?;
+    let mut report = DeploymentReport::default();
+    report.manifest_digest = pushed.map_err(|failure| anyhow!(failure.summary()))?.package.manifest_digest;
+    deploying.client.report_deployment("eu-production", &report, Recording::Now).await?;
     Ok(request.commit)
 }
 

@@ -422,7 +422,7 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
         committed_version,
         updated_at,
         occurred_at,
-        since.as_ref().or(occurred_at.as_ref()),
+        since,
         title,
         url
     ])?;

@@ -5,7 +5,7 @@
 //! decides.
 
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Cause, Changes, Client, Error, PageQuery};
+use plimsoll_client::{Cause, Changes, ChangesQuery, Client, Error, ListQuery, PageQuery};
 
 use super::database::Database;
 use crate::failure::Failure;
@@ -131,7 +131,8 @@ impl Candidate<'_> {
         let reader = self.changes.reader();
         let mut query = PageQuery::default();
         loop {
-            let page = reader.list(None, &query).await.map_err(Failure::request("list the artifacts"))?;
+            let page =
+                reader.list(&ListQuery::default(), &query).await.map_err(Failure::request("list the artifacts"))?;
             let is_shared = database.has_any_version(&page.items)?;
             if is_shared || page.next.is_none() {
                 return Ok(is_shared);
@@ -146,7 +147,7 @@ impl Candidate<'_> {
         let position = position.and_then(|position| position.split('.').next()).map(str::to_owned);
         let followed = self.client.narrowed(|url| Some(url) == self.changes.url());
         let Some((position, client)) = position.zip(followed) else { return Ok(false) };
-        match client.changes(Some(position)).begin().await {
+        match client.changes(ChangesQuery { position: Some(position), ..ChangesQuery::default() }).begin().await {
             Ok(()) => Ok(true),
             Err(error) if has_gap(&error) => Ok(false),
             Err(error) => Err(Failure::request("list the artifacts")(error)),

@@ -76,7 +76,7 @@ fn with_values(arguments: &SetArguments, stored: Option<&Projection>, values: Va
     let mut post = with_given_values(arguments, stored);
     if values == Values::All {
         let repeated = stored.filter(|stored| arguments.at.is_none() && post.status.as_ref() == Some(&stored.status));
-        post.since = repeated.and_then(|stored| stored.since.clone());
+        post.since = repeated.map(|stored| stored.since.clone());
         return post;
     }
     post.restored_refs.retain(|name| stored.is_some_and(|stored| stored.removed_refs.contains(name)));

@@ -9,7 +9,7 @@ use plimsoll_client::wire::http::v1::{
     BatchBody, BatchLine, HistoryEntry, LoggedWrite, NewTransition, ProducedRef, RefName, Retirement, WriteSelection,
 };
 use plimsoll_client::wire::problem::{Kind, Problem};
-use plimsoll_client::{Client, Error, PageQuery, UnixNanos, WriteOrder};
+use plimsoll_client::{Client, Error, HistoryQuery, PageQuery, UnixNanos, WriteOrder};
 use plimsoll_conventions::tracking::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };
@@ -51,7 +51,11 @@ impl Store<'_> {
         let read = async |artifact: &str| {
             let (mut entries, mut query) = (Vec::new(), PageQuery { limit: Some(PAGE_ITEMS), page: None });
             loop {
-                let page = match self.client.hidden_history(artifact, &query).await {
+                let page = match self
+                    .client
+                    .history(artifact, &HistoryQuery { hidden: true, ..HistoryQuery::default() }, &query)
+                    .await
+                {
                     Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(None),
                     page => page?,
                 };
@@ -88,7 +92,10 @@ impl Store<'_> {
     pub(super) async fn read_undone(&mut self, transitions: BTreeSet<(&str, &str)>) -> Result<(), Failure> {
         let read = async |artifact: &str| {
             let fetch = async |query: &_| {
-                self.client.history_with_undone(artifact, query).await.map(|page| (page.items, page.next))
+                self.client
+                    .history(artifact, &HistoryQuery { undone: true, ..HistoryQuery::default() }, query)
+                    .await
+                    .map(|page| (page.items, page.next))
             };
             match all_items(Some(PAGE_ITEMS), fetch).await {
                 // A reader without an API token sees no undone transitions.
@@ -125,7 +132,11 @@ impl Store<'_> {
     async fn history(&self, artifact: &str) -> Result<Stored, Error> {
         let (mut entries, mut query) = (Vec::new(), PageQuery { limit: Some(PAGE_ITEMS), page: None });
         loop {
-            let page = match self.client.history_even_if_retired(artifact, &query).await {
+            let page = match self
+                .client
+                .history(artifact, &HistoryQuery { retired: true, ..HistoryQuery::default() }, &query)
+                .await
+            {
                 Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Stored::default()),
                 page => page?,
             };

@@ -22,7 +22,7 @@ pub(super) fn table(
     groups: &StatusGroups,
     items: &[ProjectionSummary],
 ) -> Markup {
-    let age = |item: &ProjectionSummary| context.since(since(item));
+    let age = |item: &ProjectionSummary| context.since(&item.since);
     // "Earlier" needs something later above it.
     let has_periods =
         selection.order == Order::NewestFirst && items.first().is_some_and(|first| age(first) < words::WEEK);
@@ -88,7 +88,7 @@ fn attribute_head(selection: &Selection<'_>, groups: &StatusGroups, name: &str) 
 /// With `longest`, the row has a bar that compares its age with that.
 fn row(context: &Context, selection: &Selection<'_>, item: &ProjectionSummary, longest: Option<Duration>) -> Markup {
     let id = &item.artifact_id;
-    let url = item.url.as_ref().filter(|_| item.group.as_deref() != Some(REMOVED));
+    let url = item.url.as_ref().filter(|_| item.group != REMOVED);
     let narrowed = |filter: &str| selection.link_with(|_| true, Some(Test::Attribute.of(filter)));
     html! {
         tr data-key={ "id " (id) } {
@@ -101,18 +101,14 @@ fn row(context: &Context, selection: &Selection<'_>, item: &ProjectionSummary, l
             }
             td.is { div { span { (status::chip(&item.status)) } (status::progress(&item.status)) } }
             td.since {
-                @if let Some(longest) = longest { (parts::share(context.since(since(item)).as_secs(), longest.as_secs())) }
-                (context.lasting(since(item)))
+                @if let Some(longest) = longest { (parts::share(context.since(&item.since).as_secs(), longest.as_secs())) }
+                (context.lasting(&item.since))
             }
             td.source {
                 @if let Some(url) = url { a href=(url) aria-label={ "Open the document " (id) } title="Open the document" { (parts::icon("out")) } }
             }
         }
     }
-}
-
-fn since(item: &ProjectionSummary) -> &str {
-    item.since.as_ref().unwrap_or(&item.updated_at)
 }
 
 fn period_of(age: Duration) -> &'static str {

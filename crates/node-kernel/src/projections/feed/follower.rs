@@ -279,11 +279,11 @@ impl Follower {
             self.heartbeat = self.heartbeat.min(Instant::now() + current_for.max(HEARTBEAT_PAUSE_MIN));
         }
         let heartbeat = v1::FeedHeartbeat {
-            time: Some(self.source.app.clock.time().to_text()),
-            heartbeat_ms: Some(millis_rounded_up(HEARTBEAT)),
-            elapsed_ms: Some(millis_rounded_up(self.lag.opened_at.elapsed())),
-            freshness: Some(self.lag.freshness(&node)),
-            staleness_max_ms: Some(millis_rounded_up(node.staleness_max)),
+            time: self.source.app.clock.time().to_text(),
+            heartbeat_ms: millis_rounded_up(HEARTBEAT),
+            elapsed_ms: millis_rounded_up(self.lag.opened_at.elapsed()),
+            freshness: self.lag.freshness(&node),
+            staleness_max_ms: millis_rounded_up(node.staleness_max),
             cluster_id: Some(cluster_id(&self.source.app).to_string()),
         };
         self.reader.position_event(&self.source.app, &heartbeat, text);

@@ -5,15 +5,12 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _};
+use futures_util::StreamExt as _;
 use http::{HeaderMap, HeaderName};
 use plimsoll_store::error::ReadError;
-use plimsoll_wire::http::v1;
 
 use super::filters::Prefix;
 use crate::http::app::{App, stopped};
-use crate::http::client_release;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, any_text};
 use crate::http::prefix_access::Reader;
@@ -28,10 +25,6 @@ use crate::projections::feed::reader_progress::ReaderProgress;
 use crate::projections::plane::ProjectionPlane;
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
-
-/// The Rust client before 0.1.8 ends a feed at a longer line. Only an artifact beyond its limits has one.
-const FIRST_PATCH_WITH_ATTRIBUTES: u32 = 8;
-const EARLIER_LINE_BYTES_MAX: usize = 64 << 10;
 
 parameters! {
     pub(super) struct Resumption in Query {
@@ -95,27 +88,7 @@ pub(super) async fn get_changes(
     let filter = Filter::new(caller.tenant, &readable.below(&prefix));
     let follower = Follower::new(&plane.feed, filter, progress.bound_to(&app, binding), permit);
     let blocks = follower.blocks().take_until(revoked).take_until(async move { stopped(&mut stopping).await });
-    let needs_short_lines = client_release::is_before(FIRST_PATCH_WITH_ATTRIBUTES, &headers);
-    let blocks = blocks.map_ok(move |block| if needs_short_lines { with_short_lines(block) } else { block });
     Ok(event_stream(Body::from_stream(blocks)))
-}
-
-/// Leaves out the attributes of each event that an earlier client would refuse as too long. It would ignore them anyway.
-fn with_short_lines(block: Bytes) -> Bytes {
-    if block.len() < EARLIER_LINE_BYTES_MAX {
-        return block;
-    }
-    let shortened = |line: &[u8]| {
-        let data = line.strip_prefix(b"data: ").filter(|_| line.len() >= EARLIER_LINE_BYTES_MAX)?;
-        let mut change: v1::Change = serde_json::from_slice(data).ok()?;
-        change.attributes.clear();
-        Some(format!("data: {}\n", serde_json::to_string(&change).ok()?))
-    };
-    let mut text = Vec::new();
-    for line in block.split_inclusive(|byte| *byte == b'\n') {
-        text.extend_from_slice(shortened(line).as_ref().map_or(line, String::as_bytes));
-    }
-    text.into()
 }
 
 fn position(headers: &HeaderMap, query: &Resumption) -> Result<Option<BoundPosition>, ApiError> {

@@ -8,7 +8,7 @@ use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_domain::projection::{DecidedRef, Decider, Fact, FactKey, Resolution, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, PostTransition, ProducedRef};
+use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, NewTransition, ProducedRef};
 use plimsoll_wire::record::v1::StoredFact;
 use tokio::task::yield_now;
 
@@ -162,13 +162,9 @@ fn disputes(decided: &DecidedRef, caller: &Caller) -> Vec<Conflict> {
     decided.disputed.iter().map(conflict).collect()
 }
 
-fn content(transition: &Transition) -> PostTransition {
-    PostTransition {
-        artifact_id: transition.artifact.to_string(),
-        transition_id: transition.id.to_string(),
-        // Released clients need a status here.
-        status: transition.status.as_ref().map_or("(callback)", Status::as_str).to_owned(),
-        produced_refs: produced_refs(transition.refs()),
-        committed_version: None,
-    }
+fn content(transition: &Transition) -> NewTransition {
+    // Clients of 0.1.9 need a status here, and refuse all further fields.
+    let status = transition.status.as_ref().map_or("(callback)", Status::as_str);
+    NewTransition::new(transition.artifact.as_str(), transition.id.as_str(), status)
+        .with_refs(produced_refs(transition.refs()))
 }

@@ -42,7 +42,7 @@ type CountParameters = ((Filters, Prefix), PastTime);
 /// Count the artifacts by status
 ///
 /// The groups of the statuses that artifacts have now, and the folders below the prefix. A group joins the spellings of one status, such as
-/// `Accepted`, `accepted.` and `Accepted (2024-03-01)`. Its rules may change in later releases. Deleted artifacts do not count.
+/// `Accepted`, `accepted.` and `Accepted (2024-03-01)`. Its rules may change. Deleted artifacts do not count.
 #[utoipa::path(
     get,
     path = "/status-groups",

@@ -210,8 +210,8 @@ fn summary(summary: Summary) -> ProjectionSummary {
     let token = summary.token.to_text();
     ProjectionSummary {
         artifact_id: summary.artifact.into(),
-        group: Some(status_group(summary.winner.status.as_str())),
-        since: Some(summary.winner.since().to_text()),
+        group: status_group(summary.winner.status.as_str()),
+        since: summary.winner.since().to_text(),
         status: summary.winner.status.into(),
         attributes: summary.metadata.attributes_json(),
         title: summary.metadata.title.map(String::from),

@@ -104,7 +104,7 @@ fn body(artifact: ArtifactId, whole: Whole) -> v1::Projection {
     let token = whole.token.to_text();
     v1::Projection {
         artifact_id: artifact.into(),
-        since: Some(whole.winner.since().to_text()),
+        since: whole.winner.since().to_text(),
         status: whole.winner.status.into(),
         transition_id: whole.winner.transition.into(),
         occurred_at: whole.winner.place.occurred_at().map(UnixNanos::to_text),

@@ -119,13 +119,13 @@ pub(super) async fn get_file(reading: Reading, FilePath { id }: FilePath, _: NoQ
 #[derive(utoipa::ToSchema)]
 #[expect(dead_code, reason = "it describes a form, which is read as it comes")]
 pub(crate) struct FileForm {
-    /// Its path in the package, as in `PostPackageFile`. The default is the name of the file.
+    /// Its path in the package, as in `NewPackageFile`. The default is the name of the file.
     relative_path: Option<String>,
     /// The media type. The default is that of the part `file`.
     media_type: Option<String>,
-    /// The expected digest of the bytes, as in `PostPackageFile`.
+    /// The expected digest of the bytes, as in `NewPackageFile`.
     content_address: Option<String>,
-    /// Whether the file is executable after a pull: `true` or `false`, as in `PostPackageFile`.
+    /// Whether the file is executable after a pull: `true` or `false`, as in `NewPackageFile`.
     executable: Option<bool>,
     /// The data. It has to be the last part.
     #[schema(value_type = String, format = Binary)]
@@ -307,7 +307,7 @@ async fn receive_file(
 
 /// Add many files whose bytes are already stored
 ///
-/// The body is NDJSON with one `PostPackageFile` a line, and the response is NDJSON with one `PackageFileLine` a line, in the same order.
+/// The body is NDJSON with one `NewPackageFile` a line, and the response is NDJSON with one `PackageFileLine` a line, in the same order.
 /// Upload the files whose line has the problem `bytes-not-here`. An invalid line does not affect the others; empty lines are skipped.
 #[utoipa::path(
     post,
@@ -318,7 +318,7 @@ async fn receive_file(
             description = "Identifies each line, by its number, for 7 days: a repeated request, at any node, gets the first responses and \
                 changes nothing."),
     ),
-    request_body(content = String, content_type = "application/x-ndjson", description = "Lines with one `PostPackageFile` each, as JSON. \
+    request_body(content = String, content_type = "application/x-ndjson", description = "Lines with one `NewPackageFile` each, as JSON. \
         At most 4 MiB."),
     responses(
         (status = 200, description = "Lines with one `PackageFileLine` each, as JSON.", body = String, content_type = "application/x-ndjson"),

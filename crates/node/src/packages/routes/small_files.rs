@@ -42,7 +42,7 @@ use crate::packages::state::Packages;
                 changes nothing."),
     ),
     request_body(content = String, content_type = "application/x-ndjson", description = "Lines with one `SmallPackageFile` each: \
-        `{\"file\": …, \"content\": …}`, with a `PostPackageFile`, and up to 64 KiB of data in Base64. At most 256 files and 4 MiB."),
+        `{\"file\": …, \"content\": …}`, with a `NewPackageFile`, and up to 64 KiB of data in Base64. At most 256 files and 4 MiB."),
     responses(
         (status = 200, description = "Lines with one `PackageFileLine` each, as JSON.", body = String, content_type = "application/x-ndjson"),
         OfPackageWrite,

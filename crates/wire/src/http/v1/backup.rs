@@ -24,7 +24,7 @@ pub struct BackupPoint {
     pub ledger: String,
     /// The tenants that have events.
     pub tenants: Vec<BackupTenant>,
-    /// The number of managed API tokens, including revoked ones. Earlier releases omit it.
+    /// The number of managed API tokens, including revoked ones.
     #[serde(default)]
     pub tokens: u64,
     /// Why the backup may lack some data of the cluster, if it may.

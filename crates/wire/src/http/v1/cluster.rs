@@ -36,7 +36,7 @@ pub struct ClusterStatus {
     /// Its address for other nodes; `null` for a single node.
     #[schema(required = true)]
     pub peer: Option<String>,
-    /// The version of its software, with the commit if the build knows it: `0.1.5+8ca6af44`.
+    /// The version of its software, with the commit if the build knows it: `1.2.3+8ca6af44`.
     pub version: String,
     /// The state of the ledger on this node; omitted if the node does not take part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -61,7 +61,7 @@ pub struct ClusterStatus {
     /// At least this many files of packages have fewer copies on living members than `blob_copies`.
     #[serde(default)]
     pub files_short_of_copies: u64,
-    /// How far this node can be downgraded. Releases before 0.1.9 omit it.
+    /// How far this node can be downgraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_release: Option<OldestRelease>,
 }
@@ -163,7 +163,7 @@ pub struct ClusterMember {
     pub http: String,
     /// Its address for other nodes: host and port.
     pub peer: String,
-    /// The version of its software, with the commit if the build knows it: `0.1.5+8ca6af44`.
+    /// The version of its software, with the commit if the build knows it: `1.2.3+8ca6af44`.
     pub version: String,
     /// Whether this node is connected to it.
     pub connected: bool,

@@ -215,21 +215,9 @@ pub struct LinePart {
     pub changed: bool,
 }
 
-/// The state of a pull request: a [`PutPullRequestState`] without a merge commit.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PullRequestReport {
-    /// Its URL.
-    pub pr_url: String,
-    /// `open`, `closed` or `merged`.
-    #[schema(value_type = PullRequestState)]
-    pub pr_state: String,
-}
-
 /// The state of a pull request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = PullRequestReport)]
 pub struct PutPullRequestState {
     /// Its URL.
     #[schema(max_length = 2048, example = "https://forge.example/acme/web/pull/7")]
@@ -245,5 +233,5 @@ pub struct PutPullRequestState {
 
 typed_fields! {
     DirectiveRevision.pr_state: PullRequestState;
-    PullRequestReport.pr_state: PullRequestState;
+    PutPullRequestState.pr_state: PullRequestState;
 }

@@ -5,28 +5,10 @@ use utoipa::ToSchema;
 
 use super::states::{DeploymentSource, typed_fields};
 
-/// What runs in an environment from now on: the fields of a [`DeploymentReport`] that all releases know.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PutEnvironment {
-    /// See [`DeploymentReport::package_id`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub package_id: Option<String>,
-    /// See [`DeploymentReport::manifest_digest`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub manifest_digest: Option<String>,
-    /// See [`DeploymentReport::commit`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub commit: Option<String>,
-    /// See [`DeploymentReport::url`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub url: Option<String>,
-}
-
 /// What was deployed to an environment. Give exactly one of `package_id`, `manifest_digest`, `commit` and `image`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = PutEnvironment, example = json!({"commit": "acme/web@4f1c2e9", "url": "https://eu.acme.example"}))]
+#[schema(example = json!({"commit": "acme/web@4f1c2e9", "url": "https://eu.acme.example"}))]
 #[non_exhaustive]
 pub struct DeploymentReport {
     /// The id of a finalized package.
@@ -62,15 +44,10 @@ pub struct DeploymentReceipt {
     #[serde(flatten)]
     pub environment: Environment,
     /// `false` if the report was late, and has only gone into the history.
-    #[serde(default = "current_at_older_nodes")]
     pub current: bool,
     /// Why the deployment cannot be linked to a followed repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
-}
-
-const fn current_at_older_nodes() -> bool {
-    true
 }
 
 /// A place where software runs.
@@ -110,7 +87,7 @@ pub struct Deployment {
     pub deployed_at: String,
     /// The name of the API token that reported it, or of its source.
     pub deployed_by: String,
-    /// `job`, `url`, `github` or `gitlab`. Older nodes leave it out.
+    /// `job`, `url`, `github` or `gitlab`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<DeploymentSource>)]
     pub source: Option<String>,

@@ -22,36 +22,26 @@ pub struct Freshness {
     #[schema(nullable = false)]
     pub no_contact_ms: Option<u64>,
     /// The regions that are not missing, but have a member from which the node has received no data lately, sorted by name. The node's
-    /// own region may be one of them. Absent if there are none, and before release 0.1.8.
+    /// own region may be one of them. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub regions_degraded: Vec<String>,
 }
 
-/// The data of a `position` event in the change feed. Releases before 0.1.7 send an empty object.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+/// The data of a `position` event in the change feed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FeedHeartbeat {
-    /// The time at the node, RFC 3339. A page dates its edits by it. Nodes before 0.1.9 do not send it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub time: Option<String>,
+    /// The time at the node, RFC 3339. A page dates its edits by it.
+    pub time: String,
     /// The longest time until the next `position` event, in milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub heartbeat_ms: Option<u64>,
+    pub heartbeat_ms: u64,
     /// The age of the stream when the node sent this event, in milliseconds. With it a reader can tell how long the event was delayed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub elapsed_ms: Option<u64>,
+    pub elapsed_ms: u64,
     /// How current a reader is that has applied all events up to this one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub freshness: Option<Freshness>,
+    pub freshness: Freshness,
     /// The staleness beyond which a reader is not current, in milliseconds. A reader adds the time since this event to `staleness_ms`.
-    /// Absent before release 0.1.8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub staleness_max_ms: Option<u64>,
-    /// The id of the node's cluster. It changes with a restore, and when a single node starts on an empty data directory. Absent before
-    /// release 0.2.0.
+    pub staleness_max_ms: u64,
+    /// The id of the node's cluster. It changes with a restore, and when a single node starts on an empty data directory. During an upgrade, a
+    /// node that still runs the previous release leaves it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub cluster_id: Option<String>,

@@ -15,15 +15,11 @@ pub struct ProjectionSummary {
     pub artifact_id: String,
     /// Its status.
     pub status: String,
-    /// The group of the status, such as `accepted` for `Accepted (2024-03-01)`. Releases before 0.1.6 leave it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub group: Option<String>,
+    /// The group of the status, such as `accepted` for `Accepted (2024-03-01)`.
+    pub group: String,
     /// Since when it has this status: the earliest of the `since`, the `occurred_at` and the first acceptance of that transition.
-    /// Releases before 0.1.6 leave it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, format = DateTime)]
-    pub since: Option<String>,
+    #[schema(format = DateTime)]
+    pub since: String,
     /// Its title, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

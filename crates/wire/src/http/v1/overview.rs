@@ -115,8 +115,8 @@ pub struct EventOrigin {
     pub sequence: u64,
     /// The name of the API token in the configuration.
     pub actor: String,
-    /// The region of the node that accepted it. `null` for a single node, for the event that finalizes a package, and for events of
-    /// earlier versions.
+    /// The region of the node that accepted it. `null` for a single node, for the event that finalizes a package, and if none was
+    /// recorded.
     #[schema(required = true)]
     pub region: Option<String>,
 }

@@ -145,7 +145,6 @@ const fn is_unset(flag: &bool) -> bool {
 /// A new file whose bytes the tenant has already stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(as = PostPackageFile)]
 pub struct NewPackageFile {
     /// Its path in the package: at most 1,024 bytes of UTF-8 in normal form C, with `/` between its parts. Parts cannot be empty, `.` or
     /// `..`, and backslashes and control characters are not allowed.
@@ -187,25 +186,6 @@ impl SmallPackageFile {
     }
 }
 
-impl From<PostPackageFile> for NewPackageFile {
-    fn from(file: PostPackageFile) -> Self {
-        let PostPackageFile { relative_path, media_type, content_address } = file;
-        Self { relative_path, media_type, content_address, executable: false }
-    }
-}
-
-/// A file to be added that is no program: see [`NewPackageFile`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PostPackageFile {
-    /// Its path in the package.
-    pub relative_path: String,
-    /// The media type.
-    pub media_type: String,
-    /// The BLAKE3 hash of the file: `blake3:` and 64 hex digits.
-    pub content_address: String,
-}
-
 /// A new upload.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -242,7 +222,7 @@ pub struct CompleteUpload {
     /// The package for the file.
     #[schema(example = "7c1e9a530d2f6f6f")]
     pub package_id: String,
-    /// Its path in the package: see `PostPackageFile`.
+    /// Its path in the package: see `NewPackageFile`.
     #[schema(min_length = 1, max_length = 1024, example = "disk.img")]
     pub relative_path: String,
     /// The media type.

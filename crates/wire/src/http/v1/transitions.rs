@@ -10,7 +10,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::attributes::{AttributeChange, Attributes, IntoAttribute, RefName, read_posted};
-use super::{Amendments, PostTransition, ProducedRef};
+use super::{Amendments, ProducedRef};
 
 /// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title, a URL or attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -157,13 +157,6 @@ impl NewTransition {
     }
 }
 
-impl From<PostTransition> for NewTransition {
-    fn from(post: PostTransition) -> Self {
-        let PostTransition { artifact_id, transition_id, status, produced_refs, committed_version } = post;
-        Self { produced_refs, committed_version, ..Self::new(artifact_id, transition_id, status) }
-    }
-}
-
 impl From<NewTransition> for Draft {
     fn from(post: NewTransition) -> Self {
         Self {
@@ -181,12 +174,6 @@ impl From<NewTransition> for Draft {
             restored_refs: post.restored_refs.into_iter().map(RefName::into_parts).collect(),
             limits: if post.exceed_limits { Limits::OfMergedState } else { Limits::Usual },
         }
-    }
-}
-
-impl From<PostTransition> for Draft {
-    fn from(post: PostTransition) -> Self {
-        NewTransition::from(post).into()
     }
 }
 
@@ -227,7 +214,7 @@ pub struct HistoryEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, format = DateTime)]
     pub since: Option<String>,
-    /// The name of the API token that first posted it. Absent for posts to earlier releases, and for readers without an API token.
+    /// The name of the API token that first posted it. Absent if none was recorded, and for readers without an API token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
     /// Present, and `true`, if it was posted without a status.
@@ -302,7 +289,7 @@ pub struct Retirement {
     pub retired_at: String,
     /// The time and the node of the deletion.
     pub stamp: String,
-    /// The name of the API token that deleted it. Absent for deletions by earlier releases.
+    /// The name of the API token that deleted it. Absent if none was recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
     /// Present, and `true`, if a later transition has brought the artifact back.

@@ -238,7 +238,7 @@ pub struct ValidationWhy {
     /// `cancelled`, `given_up`, `never_ingested`, `not_on_branch`, `waiting_for_report` or `no_project_verdict`.
     #[schema(value_type = CommitState)]
     pub reason: String,
-    /// The head of the branch. Older nodes do not send it.
+    /// The head of the branch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub head: Option<String>,
     /// One sentence for people.

@@ -38,10 +38,7 @@ pub struct Whereabouts {
     #[schema(nullable = false)]
     pub artifact: Option<WhereArtifact>,
     /// Up to 100 rows for `artifact`: its pending refs, then its pull requests, then its issues. It is empty without `artifact`.
-    /// Releases up to 0.1.6 leave it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub refs: Option<Vec<WhereRef>>,
+    pub refs: Vec<WhereRef>,
 }
 
 /// The artifact that was asked for.
@@ -230,10 +227,9 @@ pub struct WaitingFor {
     /// What it waits for, and why, for people.
     #[schema(example = "us-production: it runs 9a0b7c1, 3 commits older")]
     pub message: String,
-    /// Why it waits: `message` without what it waits for. Older nodes do not send it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Why it waits: `message` without what it waits for.
     #[schema(example = "it runs 9a0b7c1, 3 commits older")]
-    pub reason: Option<String>,
+    pub reason: String,
 }
 
 /// One of several things that match.
@@ -258,16 +254,10 @@ typed_fields! {
 }
 
 impl Whereabouts {
-    /// The field `refs`, which is empty if the node has left it out.
-    #[must_use]
-    pub fn refs(&self) -> &[WhereRef] {
-        self.refs.as_deref().unwrap_or_default()
-    }
-
     /// The row of an artifact that has one pull request and no other ref. `steps` then describes that pull request.
     #[must_use]
     pub fn only_pull_request(&self) -> Option<&WhereRef> {
-        match self.refs() {
+        match &self.refs[..] {
             [only] if only.kind() == RefKind::PullRequest && self.matches.is_empty() => Some(only),
             _ => None,
         }
@@ -275,7 +265,7 @@ impl Whereabouts {
 
     /// The steps of the releases that have the change, without pre-releases and without releases whose line has reverted it since.
     ///
-    /// Nodes of all versions list the tag that reverts a release right after that release. Of `v2.0` (released), `v2.0.1` (reverted)
+    /// Nodes list the tag that reverts a release right after that release. Of `v2.0` (released), `v2.0.1` (reverted)
     /// and `v1.1` (released), only `v1.1` lasts.
     pub fn lasting_releases(&self) -> impl Iterator<Item = &WhereStep> {
         let tags = self.steps.iter().filter(|step| step.kind() == StepKind::Released);
@@ -290,14 +280,6 @@ impl WhereStep {
     #[must_use]
     pub fn state(&self) -> StepState {
         if self.kind() == StepKind::Tracked { StepState::Other } else { StepState::of(&self.state) }
-    }
-}
-
-impl WaitingFor {
-    /// The field `reason`, or else the whole message.
-    #[must_use]
-    pub fn reason(&self) -> &str {
-        self.reason.as_deref().unwrap_or(&self.message)
     }
 }
 

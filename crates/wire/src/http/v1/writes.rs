@@ -20,7 +20,7 @@ pub struct LoggedWrite {
     /// The transition; `null` for a deletion.
     #[schema(required = true)]
     pub transition_id: Option<String>,
-    /// The name of the API token that first sent it. Absent for writes to earlier releases, and for readers without an API token.
+    /// The name of the API token that first sent it. Absent if none was recorded, and for readers without an API token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub author: Option<String>,

@@ -185,18 +185,16 @@ async fn a_removed_ref_stays_among_the_refs_until_a_later_transition_restores_it
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_earlier_client_gets_the_event_of_a_huge_artifact_without_its_attributes() {
+async fn the_event_of_a_huge_artifact_has_its_attributes() {
     let node = Node::for_paused_clock();
     for first in (0..20).step_by(4) {
         let attributes = many(first..first + 4, &json!("v".repeat(4_000)));
         accept(&node, &first.to_string(), json!({"status": "s", "attributes": attributes, "exceed_limits": true}))
             .await;
     }
-    for (agent, has_attributes) in [("plimsoll-client/0.1.7", false), ("plimsoll-client/0.1.8", true)] {
-        let call = changes().header("last-event-id", "0000000000000007-0000000000000009-0").header("user-agent", agent);
-        let mut feed = Events::open(&node, call).await;
-        feed.heartbeat().await;
-        let event = feed.next().await.unwrap();
-        assert_eq!((event.contains("spec"), event.contains("attributes")), (true, has_attributes));
-    }
+    let call = changes().header("last-event-id", "0000000000000007-0000000000000009-0");
+    let mut feed = Events::open(&node, call).await;
+    feed.heartbeat().await;
+    let event = feed.next().await.unwrap();
+    assert!(event.contains("spec") && event.contains("attributes"));
 }
