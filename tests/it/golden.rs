@@ -311,8 +311,6 @@ fn golden_frames_of_a_feed() {
     let step = (plimsoll_domain::skew::Skew(-7_200_000_000_000), std::time::Duration::from_millis(1_500));
     let time = peer::Time { now: stamp(4).time, step: Some(step), right_for: Some(std::time::Duration::from_secs(90)) };
     expect_frame(16, "time", &time, &peer::encode_time(time), peer::decode_time);
-    let condition = peer::Condition { refuses_posts: Some(peer::PostsRefused::StampsAhead), is_out_of_ledger: true };
-    expect_frame(18, "condition", &condition, &peer::encode_condition(condition), peer::decode_condition);
     let nodes = vec![NodeId::new(7), NodeId::new(u64::MAX)];
     expect_frame(21, "nodes", &nodes, &peer::encode_nodes(&nodes), peer::decode_nodes);
     let upstream = peer::Upstream { sequence: 70_000, clock: stamp(4).time.get() };
@@ -358,7 +356,6 @@ fn golden_frames_of_agreed_purges() {
     for (name, standing) in [("standing", standing), ("standing-forgetting", purging)] {
         expect_frame(3, name, &standing, &peer::encode_standing(standing), peer::decode_standing);
     }
-    expect("tests/golden/peer/v3/promise-none.hex", &hex(&peer::encode_no_promise()));
     let keys = vec![FactKey::new([7; FactKey::BYTES]), FactKey::new([0xff; FactKey::BYTES])];
     expect_frame(3, "ask-held", &keys, &peer::encode_ask_held(&keys), peer::decode_ask_held);
     let held = vec![true, false];

@@ -57,7 +57,7 @@ use self::transfer_tasks::TransferTasks;
 use crate::context::Context;
 
 pub use self::bucket::Bucket;
-pub(crate) use self::links::request_windows;
+pub(crate) use self::links::REQUEST_WINDOW;
 pub(crate) use self::peer_requests::{copy, has, hashes, send, store};
 pub use self::receiving::Receiving;
 

@@ -16,7 +16,7 @@ use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::v1::{Member, RosterEntry, decode_kept};
+use plimsoll_wire::peer::v1::{Member, decode_kept};
 use tokio::sync::mpsc;
 
 use crate::blobs::BlobStore;
@@ -24,20 +24,20 @@ use crate::clock::NodeClock;
 use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
 use crate::context::{Context, Origin};
 use crate::managed_tokens::{TokenStore, replication};
-use crate::members::clock_fence;
 use crate::members::init::{self, Formed, InitError};
 use crate::members::leaving::{self, LeaveError};
 use crate::members::ledger_links::LedgerLinks;
 use crate::members::own_settings::OwnSettings;
 use crate::members::proxy::{self, ProxiedRequest};
 use crate::members::roster_sync::ROSTER_NOTE;
+use crate::members::{clock_fence, versions};
 use crate::net::cluster_key::ClusterKeys;
 use crate::net::security::{Network, Security};
 use crate::net::tls::TlsError;
 use crate::projection::acknowledging::{self, Ack, Awaiting};
 use crate::projection::read_repair::{self, Asked};
+use crate::projection::second_copy;
 use crate::projection::tokens_elsewhere::{self, TokenThere};
-use crate::projection::{earlier_releases, horizon, second_copy};
 use crate::start;
 
 pub use crate::error::ClusterError;
@@ -115,40 +115,14 @@ impl Cluster {
     /// # Errors
     /// The stored roster cannot be read.
     pub fn has_members(projections: &Projections) -> Result<bool, ClusterError> {
-        Self::has_stored_member(projections, |entry| !entry.gone)
-    }
-
-    /// Like [`Cluster::has_member_before`], by the roster that a store had when its node last ran in the cluster.
-    ///
-    /// # Errors
-    /// The stored roster cannot be read.
-    pub fn had_member_before(projections: &Projections, protocol: u16) -> Result<bool, ClusterError> {
-        let is_needed_already = protocol <= projections.readers().protocol;
-        Self::has_stored_member(projections, |entry| {
-            !is_needed_already && earlier_releases::is_member_before(entry, protocol)
-        })
-    }
-
-    fn has_stored_member(
-        projections: &Projections,
-        wanted: impl Fn(&RosterEntry) -> bool,
-    ) -> Result<bool, ClusterError> {
         let Some(note) = projections.note(ROSTER_NOTE)? else { return Ok(false) };
         let kept = decode_kept(Frames::only(&note)?)?;
-        Ok(!kept.has_left && kept.roster.iter().any(wanted))
+        Ok(!kept.has_left && kept.roster.iter().any(|entry| !entry.gone))
     }
 
     /// Whether a member speaks only versions of the protocol before this one.
     pub fn has_member_before(&self, protocol: u16) -> bool {
-        earlier_releases::has_any_before(&self.context, protocol)
-    }
-
-    /// The other members of which that is true.
-    pub fn members_before(&self, protocol: u16) -> Vec<NodeId> {
-        self.context.roster.view(|peers| {
-            let earlier = peers.iter().filter(|(_, peer)| earlier_releases::is_member_before(&peer.entry, protocol));
-            earlier.map(|(node, _)| *node).collect()
-        })
+        versions::common(&self.context) < protocol
     }
 
     /// Starts or ends a test partition between this node and all its peers.
@@ -229,9 +203,9 @@ impl Cluster {
         tokens_elsewhere::tokens(&self.context, tenant, artifact).await
     }
 
-    /// Whether this node may purge retired artifacts now.
+    /// Whether this node may purge retired artifacts now. It has to have caught up, and its clock has to be right.
     pub fn may_purge(&self) -> bool {
-        horizon::may_purge(&self.context)
+        self.context.lifecycle.is_ready() && self.context.projections.fence().is_none()
     }
 
     /// Hands this node's data and vote over to other members, and leaves. It can come back only as a new node.

@@ -189,6 +189,7 @@ impl Context {
         Greeting {
             hello: self.hello(),
             identity: Arc::clone(&self.identity),
+            horizon: self.projections.horizon(),
             calls_seed,
             is_pinged: false,
             has_outvoted: self.refusals.has_outvoted_all() && !self.lifecycle.has_left(),
@@ -244,13 +245,11 @@ impl Context {
         question: &[u8],
         decode: impl Fn(&[u8]) -> Result<Answer, FrameError>,
     ) -> Vec<(NodeId, Region, Result<Answer, LinkError>)> {
-        let horizon = self.projections.horizon();
         let members: Vec<(NodeId, Region, Option<Link>)> = self.roster.view(|peers| {
             let members = peers.values().filter(|peer| !peer.entry.gone);
             let member = |peer: &Peer| {
                 let member = &peer.entry.member;
-                let link = peer.link.as_ref().map(|link| link.with_horizon(horizon));
-                (member.node, member.region.clone(), link)
+                (member.node, member.region.clone(), peer.link.clone())
             };
             members.map(member).collect()
         });

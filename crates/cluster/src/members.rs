@@ -29,3 +29,4 @@ pub(crate) mod roster_sync;
 pub(crate) mod seed_survey;
 mod seeding;
 pub(crate) mod standing;
+pub(crate) mod versions;

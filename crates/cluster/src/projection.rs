@@ -10,7 +10,6 @@ pub mod bookmarks;
 pub mod catching_up;
 pub mod compaction;
 pub(crate) mod data_of_departed;
-pub(crate) mod earlier_releases;
 pub(crate) mod feed_choice;
 pub(crate) mod feed_in;
 pub(crate) mod feed_out;

@@ -17,7 +17,6 @@ use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::v1::encode_no_promise;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
@@ -27,9 +26,9 @@ use crate::blobs;
 use crate::context::{Context, is_set};
 use crate::members::duplicate_nodes::superseded;
 use crate::members::ledger_links::ECHO_BYTES;
-use crate::members::{clock_readings, cluster_id, condition, proxy};
+use crate::members::{clock_readings, cluster_id, proxy};
 use crate::net::endpoint::Endpoint;
-use crate::net::link::{Body, HORIZON_HEADER, whole};
+use crate::net::link::{Body, whole};
 use crate::net::transport::{Listener, Stream};
 use crate::projection::{feed_out, horizon};
 
@@ -98,10 +97,9 @@ pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>,
             async move { Ok::<_, Infallible>(answer(context, caller, request).await) }
         })
     };
-    let (stream_window, connection_window) = blobs::request_windows(&context);
     let serving = http2::Builder::new(TokioExecutor::new())
-        .initial_stream_window_size(stream_window)
-        .initial_connection_window_size(connection_window)
+        .initial_stream_window_size(blobs::REQUEST_WINDOW)
+        .initial_connection_window_size(blobs::REQUEST_WINDOW)
         .max_concurrent_streams(REQUESTS_MAX)
         .max_header_list_size(8 << 10)
         // The header would read the system's clock, which makes simulations nondeterministic.
@@ -163,10 +161,6 @@ async fn route(
     request: Request<Incoming>,
 ) -> Result<Body, Refused> {
     let (head, body) = request.into_parts();
-    let their_horizon = head.headers.get(HORIZON_HEADER).and_then(|value| value.to_str().ok());
-    if endpoint.transfers_facts() && !horizon::is_common(context, their_horizon) {
-        return Err(Refused::Status(StatusCode::PRECONDITION_FAILED));
-    }
     if endpoint != Endpoint::Hello
         && let Some(claim) = cluster_id::claim_in(&head.headers)
     {
@@ -181,23 +175,21 @@ async fn route(
         Endpoint::Absent => Ok(members::absent(context)),
         Endpoint::Swim => members::swim(context, peer, body).await,
         Endpoint::Time => Ok(whole(clock_readings::answer(context))),
-        Endpoint::Condition => Ok(whole(condition::answer(context))),
         Endpoint::Report => members::report(context, body).await,
         Endpoint::Init => members::init(context, body).await,
         Endpoint::GetTokens => members::get_tokens(context, body).await,
         Endpoint::PutTokens => members::put_tokens(context, body).await,
 
         Endpoint::Feed => facts::follow(Arc::clone(context), peer, body).await,
-        Endpoint::Differ => facts::differ(context, peer, body).await,
-        Endpoint::Refs => facts::refs(context, peer, body).await,
+        Endpoint::Differ => facts::differ(context, body).await,
+        Endpoint::Refs => facts::refs(context, body).await,
         Endpoint::Fetch => facts::fetch(context, peer, body).await,
         Endpoint::Tip => Ok(whole(feed_out::tip(context)?)),
         Endpoint::Token => facts::token(context, body).await,
         Endpoint::Held => facts::held(context, body).await,
         Endpoint::Covered => facts::covered(context, body).await,
         Endpoint::Compaction => facts::compact(context, peer, body).await,
-        Endpoint::Horizon => Ok(whole(horizon::answer(context, peer).await?)),
-        Endpoint::Promise => Ok(whole(encode_no_promise())),
+        Endpoint::Horizon => Ok(whole(horizon::answer(context))),
 
         Endpoint::Ledger => ledger::answer_rpc(context, peer, body).await,
         Endpoint::LedgerTo(target) => ledger::relay_rpc(context, (peer, target), body).await,

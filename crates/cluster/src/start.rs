@@ -37,7 +37,7 @@ use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
 use crate::options::{Bootstrap, ClusterOptions};
-use crate::projection::{anti_entropy, data_of_departed, earlier_releases, joining, promises, unacknowledged_feed};
+use crate::projection::{anti_entropy, data_of_departed, joining, promises, unacknowledged_feed};
 use crate::server;
 
 /// Stores the new generation before any task talks to a peer.
@@ -106,7 +106,7 @@ pub(crate) async fn start(
         small_files: DiskTurns::default(),
     });
     resume(&context, kept.joined, kept.has_left)?;
-    earlier_releases::inform_store(&context);
+    context.projections.finish_agreed_purge().await?;
     let snapshot = Snapshot::of(&context);
     roster_sync::store(&context).await?;
     let tasks = spawn_tasks(&context, listener, inputs, snapshot);

@@ -16,10 +16,10 @@ use tokio::sync::watch;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
-use crate::members::{condition, ledger_members, probing, removals};
+use crate::members::{condition, ledger_members, probing, removals, versions};
 use crate::projection::acknowledging::{self, Ack};
+use crate::projection::joining;
 use crate::projection::second_copy;
-use crate::projection::{earlier_releases, joining};
 
 pub use crate::context::contact::{Contact, Contacts};
 pub use crate::counters::{Count, Counters};
@@ -189,9 +189,9 @@ impl Cluster {
         removals::advice(&self.context)
     }
 
-    /// Why this node must not serve, if its release cannot read the data of its cluster.
+    /// Why this node must not serve, if its release is too old for its cluster.
     pub fn outdated(&self) -> Option<String> {
-        earlier_releases::outdated(&self.context)
+        versions::outdated(&self.context)
     }
 
     /// Why a seed refuses this node, if one does. Another seed may have admitted it.

@@ -30,6 +30,10 @@ use crate::net::transport::{Connecting, Connector, Listener, Stream};
 use crate::projection::acknowledging::Ack;
 use crate::start::ClusterTasks;
 
+fn author() -> Author {
+    Author::parse("ci").unwrap()
+}
+
 /// In-memory connections, by address.
 #[derive(Clone, Default)]
 pub(crate) struct Net {
@@ -256,13 +260,10 @@ impl Member {
         // It takes none before its clock is compared.
         until("the clocks are compared", || self.projections.fence() != Some(Fence::Uncompared)).await;
         self.cluster.clock_checked().await;
-        let author =
-            (!self.cluster.has_member_before(plimsoll_wire::peer::HAS_PLACES)).then(|| Author::parse("ci").unwrap());
         let post = Post {
             submission,
             expectation: Expectation::Any,
-            author,
-            common_protocol: plimsoll_wire::peer::NEWEST,
+            author: author(),
             id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         self.projections.submit(&tenant(), post).await
@@ -343,7 +344,6 @@ mod departures;
 mod identities;
 mod meeting;
 mod order;
-mod purging;
 mod quiet;
 mod regions;
 mod releases;

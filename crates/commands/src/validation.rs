@@ -148,7 +148,7 @@ async fn report(client: &Client, arguments: &ReportArguments, printer: &mut Prin
     }
     let unreadable = why.request.as_ref().and_then(|request| request.results.as_ref()?.error.as_ref());
     let warning = unreadable.map(|cause| format!("the results cannot be read: {cause}"));
-    warn(&printer.notices(), why.warning.as_deref().or(warning.as_deref()));
+    warn(&printer.notices(), warning.as_deref());
     printer.answer(&why, || why.message.as_str())
 }
 

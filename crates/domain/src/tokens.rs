@@ -69,11 +69,6 @@ impl TokenEntry {
         self.token.as_ref().is_some_and(|token| token.limits.is_limited())
     }
 
-    /// What a release without prefixes may know. Of a limited token that is only its revocation, so that it cannot get wider rights.
-    pub fn for_earlier_release(&self) -> Option<Self> {
-        if self.is_limited() { self.is_revoked.then(|| Self::revoked(self.id)) } else { Some(self.clone()) }
-    }
-
     fn bucket(&self) -> usize {
         usize::from(self.id.number().to_le_bytes()[0]) % BUCKETS
     }

@@ -25,14 +25,14 @@ use plimsoll_node_kernel::http::rate_limits::RateLimits;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_node_kernel::http::server::{self, Server};
 use plimsoll_node_kernel::metrics::Metrics;
-use plimsoll_node_kernel::projections::plane::{FACT_PROTOCOLS, ProjectionSettings};
+use plimsoll_node_kernel::projections::plane::ProjectionSettings;
 use plimsoll_node_kernel::tasks::connections::ServerTask;
 pub use plimsoll_node_kernel::tasks::error::StopError;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_node_kernel::tasks::writer::WriterTask;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::directory::Directory;
-use plimsoll_store::format::FormatError;
+use plimsoll_store::format::{self, FormatError};
 use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
@@ -108,7 +108,7 @@ async fn start(mut options: NodeOptions, mut platform: Platform) -> Result<Runni
     }
 
     let reloader = start_reloader(&app, &mut supervisor, &options);
-    let settings = product_settings(&app, &mut options, &mut platform)?;
+    let settings = product_settings(&app, &mut options, &mut platform);
     let products = Arc::new(Products::start(&app, &mut supervisor, settings).map_err(FormatError::Read)?);
 
     let api = routes::api(ROUTES.mount(&app, &products), &app, &products, &options.http.cors_origins, random.draw());
@@ -217,7 +217,7 @@ fn start_reloader(app: &App, supervisor: &mut Supervisor, options: &NodeOptions)
 }
 
 /// Takes the options of the products, and the parts of the platform that only they use.
-fn product_settings(app: &App, options: &mut NodeOptions, platform: &mut Platform) -> Result<Settings, StartError> {
+fn product_settings(app: &App, options: &mut NodeOptions, platform: &mut Platform) -> Settings {
     let products = take(&mut options.products);
     let projections = app.projections.clone();
     let free_bytes = Arc::clone(&app.free_bytes);
@@ -226,11 +226,10 @@ fn product_settings(app: &App, options: &mut NodeOptions, platform: &mut Platfor
         move || Some(free_bytes()?.saturating_sub(reserve_bytes).saturating_sub(projections.room_needed()));
     products.mirror_room.measure_with(Arc::new(spare_bytes));
     let bucket = |storage| Bucket::new(storage, products.packages.bucket.folder(), platform.seed);
-    Ok(Settings {
+    Settings {
         projections: ProjectionSettings {
             ack_timeout: options.projections.ack_timeout,
             retention: options.projections.retention,
-            lacked_protocols: lacked_protocols(app)?,
             has_small_batches: options.projections.has_small_batches,
         },
         blobs: platform.blobs.take(),
@@ -243,17 +242,7 @@ fn product_settings(app: &App, options: &mut NodeOptions, platform: &mut Platfor
         },
         connector: if app.runs_only_projections { None } else { platform.outbound.take() },
         options: products,
-    })
-}
-
-fn lacked_protocols(app: &App) -> Result<Vec<u16>, StartError> {
-    let mut lacked = Vec::new();
-    for version in FACT_PROTOCOLS {
-        if app.lacks_peer_port && Cluster::had_member_before(&app.projections, version)? {
-            lacked.push(version);
-        }
     }
-    Ok(lacked)
 }
 
 /// Opens the store of projections, and starts its writer.
@@ -263,6 +252,7 @@ fn open_store(
     random: &SplitMix64,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
+    format::label_current(&*platform.engine, fresh)?;
     if platform.is_restored {
         Projections::set_restored(&*platform.engine, fresh)?;
     }

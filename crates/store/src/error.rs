@@ -99,13 +99,6 @@ pub enum WriteError {
     /// A time in a post lies in the future. Nothing was stored, no clock has moved. For `clock_lag`, see `Options`.
     #[error("{field} is {time}, and this node's clock shows {now}: it is {drift}")]
     AheadOfClock { field: &'static str, time: UnixNanos, now: UnixNanos, drift: DriftExceeded, clock_lag: Duration },
-    /// A member with an earlier release would merge the post differently. Nothing was stored.
-    #[error("{feature} needs all members to be upgraded, and some have an earlier release")]
-    UpgradeNeeded {
-        feature: &'static str,
-        /// The version of the protocol that has brought it.
-        protocol: u16,
-    },
     /// The stamp of a replica's fact lies in the future. Nothing was stored, no clock has moved.
     #[error("the timestamp is {0}")]
     FromTheFuture(#[from] DriftExceeded),

@@ -159,13 +159,12 @@ fn post(draft: Draft) -> Post {
         submission: Submission::parse(draft).unwrap(),
         expectation: Expectation::Any,
         author: author(),
-        common_protocol: plimsoll_wire::peer::NEWEST,
         id_scope: plimsoll_domain::projection::IdScope::Tenant,
     }
 }
 
-fn author() -> Option<Author> {
-    Some(Author::parse("ci").unwrap())
+fn author() -> Author {
+    Author::parse("ci").unwrap()
 }
 
 fn draft(artifact: &str, id: &str, status: &str) -> Draft {

@@ -3,30 +3,12 @@
 //! A frame is its length in four bytes, big-endian, then one format byte (the body is bincode 2), one schema byte (the version of its
 //! type), and the body. A length beyond [`FRAME_BYTES_MAX`] is refused before anything is kept for it.
 //!
-//! A node speaks all versions from [`OLDEST`] on, so that a cluster is upgraded node by node:
+//! A node also speaks the version of the previous release, so that a cluster is upgraded node by node:
 //!
-//! | version | what changed |
-//! |---|---|
-//! | 4 | the first that was released |
-//! | 5 | a member lends a connection to one that cannot call it; a full roster is a reason to refuse; clusters have an id |
-//! | 6 | the ledger, and the bytes of packages |
-//! | 7 | more commands and events of the ledger: see [`ledger::known_since`] |
-//! | 8 | each node purges retired artifacts by itself, and none asks for a `promise` |
-//! | 9 | validation queues: their commands and events, and the renewal of leases |
-//! | 10 | the commands and events of environments, and of the commits that merge pull requests |
-//! | 11 | the event that begins an epoch |
-//! | 12 | reports from outside: deployments with a time, and the results of checks |
-//! | 13 | the results of builds for the projects of a monorepo |
-//! | 14 | facts of [version 3](crate::record::v3), and the question `covered` |
-//! | 15 | promises in feeds, and the question `tip` |
-//! | 16 | the questions `time` and `echo`, and requests that members pass on |
-//! | 17 | the descriptions of merges, and objections to deployments |
-//! | 18 | a leader hands over its lead, and a seat is told that its disk was rolled back |
-//! | 19 | facts of [version 4](crate::record::v4) |
-//! | 20 | the request `copy` for [`blobs`], up to 1,024 requests at once, and the requests of [`management`] |
-//! | 21 | the requests `roster-changes` and `connected`, rare heartbeats for learners, and positions that abbreviate departed members |
-//! | 22 | facts of [version 5](crate::record::v5) |
-//! | 23 | facts of [version 6](crate::record::v6), the requests [`compaction`] and [`membership`], and tokens with prefixes |
+//! | version | release | what changed |
+//! |---|---|---|
+//! | 23 | 0.1.9 | |
+//! | 24 | 0.2.0 | members accept positions that are bound to what their reader can see |
 
 pub mod blobs;
 pub mod compaction;
@@ -41,96 +23,15 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 /// The oldest version of the protocol that is spoken.
-pub const OLDEST: u16 = 4;
+pub const OLDEST: u16 = 23;
 
-pub const NEWEST: u16 = 23;
+/// The release that brought [`OLDEST`]. Older nodes have to be upgraded through it.
+pub const OLDEST_RELEASE: &str = "0.1.9";
 
-/// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
-pub const LENDS: u16 = 5;
+pub const NEWEST: u16 = 24;
 
-/// From this version on nodes compare their cluster ids.
-pub const HAS_CLUSTER_ID: u16 = 5;
-
-/// From this version on nodes speak of the ledger: see [`ledger`].
-pub const HAS_LEDGER: u16 = 6;
-
-/// From this version on nodes know the commands and events that came after the first ledger: see [`ledger::known_since`].
-pub const EXTENDS_LEDGER: u16 = 7;
-
-/// From this version on nodes purge retired artifacts by themselves, and keep the tombstones.
-pub const PURGES_ALONE: u16 = 8;
-
-/// From this version on nodes know validation queues.
-pub const HAS_VALIDATION: u16 = 9;
-
-/// From this version on nodes know environments, and the commits that merge pull requests.
-pub const HAS_ENVIRONMENTS: u16 = 10;
-
-/// From this version on nodes know epochs, and so numbers with gaps.
-pub const HAS_EPOCHS: u16 = 11;
-
-/// From this version on nodes know deployments with a time, and the results of checks.
-pub const HAS_REPORTS: u16 = 12;
-
-/// From this version on nodes know the results of builds for projects.
-pub const HAS_PROJECTS: u16 = 13;
-
-/// From this version on nodes know `occurred_at`, callbacks and authors.
-pub const HAS_PLACES: u16 = 14;
-
-/// From this version on nodes make [`v1::Promise`]s, and take each other's positions from readers.
-pub const HAS_PROMISES: u16 = 15;
-
-/// From this version on nodes answer the question `time`.
-pub const TELLS_TIME: u16 = 16;
-
-/// From this version on nodes pass on requests for each other, and answer the question `echo`.
-pub const PASSES_ON: u16 = 16;
-
-/// From this version on nodes know the descriptions of merges, and objections to deployments.
-pub const HAS_DESCRIPTIONS: u16 = 17;
-
-/// From this version on nodes know the ledger's questions `MayLead`, `HandOver` and `RolledBack`.
-pub const HANDS_OVER: u16 = 18;
-
-/// From this version on nodes answer the question `condition`.
-pub const TELLS_CONDITION: u16 = 18;
-
-/// From this version on nodes know the command that requires a check again.
-pub const REQUIRES_AGAIN: u16 = 18;
-
-/// From this version on nodes know the titles and URLs of artifacts.
-pub const HAS_TITLES: u16 = 19;
-
-/// From this version on nodes know the request `copy`, and take hundreds of small blobs at once.
-pub const PACES_COPIES: u16 = 20;
-
-/// From this version on nodes know managed tokens, and the other requests of [`management`].
-pub const MANAGES_TOKENS: u16 = 20;
-
-/// From this version on nodes answer the request `roster-changes`.
-pub const TAKES_ROSTER_CHANGES: u16 = 21;
-
-/// From this version on nodes answer the request `connected`.
-pub const TELLS_CONNECTIONS: u16 = 21;
-
-/// From this version on a learner of the ledger needs only one heartbeat a second.
-pub const PACES_LEARNERS: u16 = 21;
-
-/// From this version on nodes understand positions with a digest in place of the departed members.
-pub const ABBREVIATES_DEPARTED: u16 = 21;
-
-/// From this version on nodes read facts with attributes, marks of refs, or a `since`.
-pub const HAS_ATTRIBUTES: u16 = 22;
-
-/// From this version on nodes read facts that are undone or erased, or whose id another artifact has too.
-pub const HAS_AMENDMENTS: u16 = 23;
-
-/// The first version with tokens that are limited to prefixes.
-pub const HAS_PREFIXES: u16 = 23;
-
-/// From this version on nodes answer the requests of [`membership`], and report their missing files.
-pub const TELLS_MEMBERSHIP: u16 = 23;
+/// From this version on nodes accept a position that ends with digests of its reader's tenant and prefixes.
+pub const BINDS_POSITIONS: u16 = 24;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -129,7 +129,7 @@ impl Follower<'_> {
         self.with(|followed| followed.connect(store, &shown));
         let mut connection = self.connect(node, Some(position), LAST_CONNECTION).await?;
         while let Some(event) = connection.next().await {
-            // During an upgrade, positions do not say where the feed ends.
+            // The positions of a node alone do not say where the feed ends.
             event.facts_ahead()?;
             self.apply(store, &event);
             if event.facts_ahead() == Some(0) {

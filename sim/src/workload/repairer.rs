@@ -17,7 +17,6 @@ use self::script::{Action, Draft, Step};
 use super::inspector::Inspector;
 use super::{Clients, now};
 use crate::client::{Answer, Asking, ask, encoded};
-use crate::faults::Fault;
 use crate::history::git_log::true_time;
 use crate::history::repairs::{Command, Log, Logged, ROOT, Selection, Verb, WriteId};
 use crate::history::{Outcome, Try, stamp_of};
@@ -80,11 +79,6 @@ impl Repairer<'_> {
 
     async fn post(&self, draft: Draft) {
         let Self { clients, name } = self;
-        // While a member has an earlier release, only one of the two posts is kept.
-        let is_outdating = |fault: &Fault<_>| matches!(fault, Fault::Version { newest: Some(_), .. });
-        if draft.is_second_use && clients.plan.faults.iter().any(|event| is_outdating(&event.fault)) {
-            return;
-        }
         let Draft { id, content, .. } = draft;
         // An undo can take it out of the lists, as a deletion does.
         clients.history.followers().deleted.insert(id.artifact.clone());

@@ -51,26 +51,25 @@ fn after_a_partition_all_nodes_agree_on_where_each_change_is() {
     panic!("no answer has the steps {missing:?}");
 }
 
-/// A simulated node of an earlier protocol can read all records, so no invariant would notice attributes that it gets too early.
+/// A simulated node of the previous version can parse all positions, so no invariant would notice that they are bound too early.
 #[test]
-fn attributes_wait_until_the_last_member_is_upgraded() {
+fn positions_are_bound_once_the_last_member_is_upgraded() {
     let folder = tempfile::TempDir::new().unwrap();
     let [file, trace] = ["upgrade.toml", "trace"].map(|name| folder.path().join(name).display().to_string());
     let scenario = "name = 'upgrade'\nlasting = '12s'\nregion = [{ name = 'eu', nodes = 3 }]\n\
-                    links.within.latency = '10ms'\nworkload = { reads = 0, watches = 0, directives = 0 }\n\
-                    [[fault]]\nat = '0s'\nversion = 'n3'\nnewest = 21\n\
+                    links.within.latency = '10ms'\nworkload = { reads = 0, directives = 0 }\n\
+                    [[fault]]\nat = '0s'\nversion = 'n3'\nnewest = 'previous'\n\
                     [[fault]]\nat = '5s'\nrolling = 'n3'\nevery = '1s'\nnewest = 'all'";
     std::fs::write(&file, scenario).unwrap();
     let output = simulate(&["run", &file, "--trace", &trace]);
     assert!(output.status.success(), "{}", text(&output));
     let trace = std::fs::read_to_string(trace).unwrap();
     let (before, after) = trace.split_once("n3 speaks all versions").unwrap();
-    let has_answer = |part: &str, outcome: &str| {
-        part.lines().any(|line| line.contains("has_attributes=true") && line.contains(outcome))
+    let is_last_position_bound = |part: &str| {
+        let read = part.lines().rfind(|line| line.contains("the follower reads")).unwrap();
+        read.split_once("position=\"").unwrap().1.split('"').next().unwrap().contains('.')
     };
-    assert!(has_answer(before, "503 upgrade-needed"));
-    assert!(!has_answer(before, "Stands"));
-    assert!(has_answer(after, "Stands"));
+    assert_eq!([before, after].map(is_last_position_bound), [false, true]);
 }
 
 /// The invariants would also hold if all repairs were refused.

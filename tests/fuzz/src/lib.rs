@@ -174,9 +174,8 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, peer::decode_tip, |tip| peer::encode_tip(*tip));
     reads_back(frame, peer::decode_time, |time| peer::encode_time(*time));
     reads_back(frame, peer::decode_nodes, |nodes| peer::encode_nodes(nodes));
-    reads_back(frame, peer::decode_condition, |condition| peer::encode_condition(*condition));
     reads_back(frame, management::AskReport::decode, Frame::encode);
-    reads_back(frame, management::Report::decode, Frame::encode);
+    reads_back(frame, <(management::Report, management::Files)>::decode, Frame::encode);
     reads_back(frame, management::AskTokens::decode, Frame::encode);
     reads_back(frame, management::Tokens::decode, management::Tokens::encode);
     reads_back(frame, management::InitRequest::decode, Frame::encode);

@@ -194,20 +194,12 @@ fn no_member_and_no_restore_widens_a_limited_token() {
     let Some(old) = old_binary() else { return };
     assert!(second.stop().success());
     let second = member(&old, 1);
-    until("the old member is known", || create(&first, "--prefix api/").remarks.contains("upgrade-needed"));
-    let post = transition("web/a", "t-1", "draft", &[]);
-    assert_eq!(first.post_with(&post, &[("authorization", &format!("Bearer {token}"))]).problem(), "upgrade-needed");
-    let plain = run_as(OPERATOR, &first.url, "tokens create plain --tenant acme --scope read").json();
-    until("it gets other tokens", || status_of(&second, plain["secret"].as_str().unwrap(), "/projections") == 200);
-    until("it has fetched all tokens", || status_of(&second, &token, "/projections") != 503);
-    assert_eq!(status_of(&second, &token, "/projections"), 401);
-    assert_ne!(restore(&old, "backup", "refused").code, 0);
+    until("the previous release has it", || is_limited(&second));
     let by_old = with(&old, &["backup", text(&path("old-backup"))]);
-    assert!(by_old.code == 0 && by_old.remarks.contains("leaves out the API tokens with prefixes"), "{by_old:?}");
-    assert_eq!(restore(&old, "old-backup", "old-restored").code, 0);
-    let restored = start(&old, &path("old-restored"), &[]);
-    assert_eq!(
-        [&token, plain["secret"].as_str().unwrap()].map(|token| status_of(&restored, token, "/projections")),
-        [401, 200]
-    );
+    assert_eq!(by_old.code, 0, "{by_old:?}");
+    for (program, backup, data) in [(&*old, "backup", "restored-by-old"), (binary(), "old-backup", "restored-from-old")]
+    {
+        assert_eq!(restore(program, backup, data).code, 0);
+        assert!(is_limited(&start(program, &path(data), &[])));
+    }
 }

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::environments::{self, EnvironmentName, Objection, Ob
 use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_domain::ledger::{CommandBody, Decision, Row, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::ledger::{Question, decode_question, encode_question, known_since};
+use plimsoll_wire::peer::ledger::{Question, decode_question, encode_question};
 use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
 use super::ledger::command;
@@ -34,7 +34,6 @@ fn golden_commands_events_and_rows_of_descriptions_and_objections() {
     let mut state = State::default();
     let mut commands = Vec::new();
     for (number, (name, body)) in (1..).zip(story()) {
-        assert_eq!(known_since(&body), 17, "{name}");
         commands.push(command(number, body));
         let Ok(Decision::Event(event)) = decide(&state, commands.last().unwrap(), NOW) else { panic!("no {name}") };
         state.fold(&event);

@@ -10,7 +10,7 @@ use plimsoll_domain::ledger::{
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
-    Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question, known_since,
+    Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question,
 };
 use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
@@ -70,7 +70,6 @@ fn golden_commands_events_and_rows_of_environments() {
     submit(2, packages::Command::Finalize { package: PACKAGE, provenance, version: Version::new(1), manifest }.into());
     let mut commands = Vec::new();
     for (number, (name, body)) in (3..).zip(story()) {
-        assert_eq!(known_since(&body), 10, "{name}");
         commands.push(command(number, body.clone()));
         let event = submit(number, body);
         expect_record(&format!("where-event-{name}"), &event, &encode_event(&RecordedEvent::from(&event)), |bytes| {

@@ -5,7 +5,7 @@ use plimsoll_domain::ledger::{Actor, Digest};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::tokens::{ManagedToken, TokenEntry, TokenId, TokenSet};
 use plimsoll_wire::peer::management::{
-    AskReport, AskTokens, Frame, InitLedger, InitPromise, InitRequest, InitStage, Report, Tokens,
+    AskTokens, Files, Frame, InitLedger, InitPromise, InitRequest, InitStage, Report, Tokens,
 };
 use plimsoll_wire::record::token::{decode_token_entry, encode_token_entry};
 
@@ -47,7 +47,6 @@ fn golden_managed_tokens() {
     for (name, entry) in ["api-token", "api-token-revoked", "api-token-revoked-in-advance"].iter().zip(entries()) {
         expect_record(name, &entry, &encode_token_entry(&entry), |bytes| decode_token_entry(bytes).unwrap());
     }
-    check("ask-tokens", &AskTokens { summary: token_set().summary(), after: Some(TokenId::new(7)) });
     let page = Tokens(entries().into());
     expect_frame(20, "tokens", &page, &page.encode(), Tokens::decode);
 }
@@ -63,20 +62,20 @@ fn golden_tokens_with_prefixes() {
     });
     let page = Tokens(vec![limited, unlimited]);
     expect_frame(23, "tokens-limited", &page, &page.encode(), Tokens::decode);
-    let ask = (AskTokens { summary: token_set().summary(), after: None }, 23);
-    expect_frame(23, "ask-tokens", &ask, &ask.0.encode_for(23), AskTokens::decode_with_version);
+    let ask = AskTokens { summary: token_set().summary(), after: None };
+    expect_frame(23, "ask-tokens", &ask, &ask.encode(), AskTokens::decode);
 }
 
 #[test]
 fn golden_frames_of_reports() {
-    check("ask-report", &AskReport { settings: u64::MAX / 3 });
     let report = Report {
         condition: peer::Condition { refuses_posts: Some(peer::PostsRefused::Disk), is_out_of_ledger: true },
         tokens: token_set().summary().total(),
         settings: vec![("retention_s".to_owned(), 70_000), ("tokens".to_owned(), u64::MAX)],
         failed_reloads: vec!["cluster_key_file".to_owned()],
     };
-    check("report", &report);
+    let report = (report, Files::Missing(0));
+    expect_frame(23, "report", &report, &report.encode(), Frame::decode);
 }
 
 #[test]

@@ -22,10 +22,8 @@ fn golden_frames_of_membership() {
 
 #[test]
 fn golden_reports_with_files() {
-    let ask = AskReport { settings: 7 };
-    expect_frame(23, "ask-report", &(ask, 23), &ask.encode_for(23), AskReport::decode_with_version);
+    expect("ask-report", &AskReport { settings: 7 });
     for (name, files) in [("report-files-missing", Files::Missing(3)), ("report-files-not-kept", Files::NotKept)] {
-        let frame = Report::default().encode_for(files, 23);
-        expect_frame(23, name, &(Report::default(), files), &frame, Report::decode_with_files);
+        expect(name, &(Report::default(), files));
     }
 }

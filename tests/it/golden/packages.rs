@@ -6,9 +6,8 @@ use plimsoll_domain::ledger::packages::{
 };
 use plimsoll_domain::ledger::{Decision, Digest, Event, Refusal, Row, Sequence, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::EXTENDS_LEDGER;
 use plimsoll_wire::peer::ledger::{
-    Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question, known_since,
+    Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question,
 };
 use plimsoll_wire::record::ledger as record;
 use plimsoll_wire::record::ledger::RecordedEvent;
@@ -49,10 +48,9 @@ fn fold_at(state: &mut State, body: Packages, now: u64) -> Event {
 /// The event of a command, and the command itself, as they are written since this version.
 fn expect_new(name: &str, state: &mut State, body: &Packages) {
     let asked = command(1, body.clone());
-    assert_eq!(known_since(&asked.body), EXTENDS_LEDGER);
     let question = Question::Commands { ledger: LedgerId::new(7), commands: vec![asked] };
     let bytes = encode_question(&question);
-    expect_frame(EXTENDS_LEDGER, &format!("ledger-asks-{name}"), &question, &bytes, decode_question);
+    expect_frame(7, &format!("ledger-asks-{name}"), &question, &bytes, decode_question);
     let event = fold(state, body.clone());
     let recorded = RecordedEvent::from(&event);
     assert_eq!(recorded.event().unwrap(), event, "{name}");
@@ -78,9 +76,9 @@ fn golden_endings() {
     expect_new("package-deleted", &mut state, &Packages::Delete(PACKAGE));
     expect_row("package-deleted", &state, |row| matches!(row, Row::DeletedPackage(_)));
     let held = Answer::Decided(vec![Decided::Refused { refusal: Refusal::Held, index: 9 }]);
-    expect_frame(EXTENDS_LEDGER, "ledger-answers-refused-held", &held, &encode_answer(&held), decode_answer);
+    expect_frame(7, "ledger-answers-refused-held", &held, &encode_answer(&held), decode_answer);
     let unreadable = Answer::Decided(vec![Decided::Unreadable]);
-    expect_frame(EXTENDS_LEDGER, "ledger-answers-unreadable", &unreadable, &encode_answer(&unreadable), decode_answer);
+    expect_frame(7, "ledger-answers-unreadable", &unreadable, &encode_answer(&unreadable), decode_answer);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Row, Sequence, St
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
     Question, decode_backlog_bounds, decode_kept_command, decode_question, encode_backlog_bounds, encode_kept_command,
-    encode_question, known_since,
+    encode_question,
 };
 use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
@@ -71,7 +71,6 @@ fn golden_commands_events_and_rows_of_reports() {
     for (number, row) in (1..).zip(state.rows().filter(|row| !matches!(row, Row::StreamHead(_) | Row::Answer(..)))) {
         expect_record(&format!("report-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
     }
-    assert!(commands.iter().all(|command| known_since(&command.body) == 12));
     let question = Question::Commands { ledger: LedgerId::new(7), commands };
     expect_frame(12, "ledger-asks-report-commands", &question, &encode_question(&question), decode_question);
 }
@@ -80,7 +79,6 @@ fn golden_commands_events_and_rows_of_reports() {
 fn golden_command_that_requires_a_check_again() {
     let commit = CommitId::parse(&"a".repeat(40)).unwrap();
     let require = command(1, of_queue(Action::Require { commit, check: Label::new("api.yml") }));
-    assert_eq!(known_since(&require.body), 18);
     let question = Question::Commands { ledger: LedgerId::new(7), commands: vec![require] };
     expect_frame(18, "ledger-asks-require", &question, &encode_question(&question), decode_question);
 }
@@ -118,7 +116,6 @@ fn golden_command_event_and_rows_of_an_announcement() {
     for (number, row) in (1..).zip(state.rows().filter(|row| !matches!(row, Row::StreamHead(_) | Row::Answer(..)))) {
         expect_record(&format!("announcement-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
     }
-    assert_eq!(known_since(&advance(1, 7).body), 12);
     let question = Question::Commands { ledger: LedgerId::new(7), commands: vec![advance(1, 7)] };
     expect_frame(12, "ledger-asks-announcement", &question, &encode_question(&question), decode_question);
 }

@@ -1,105 +1,55 @@
-//! A rolling upgrade under load, from the program in `PLIMSOLL_TEST_OLD_BINARY`: 0.1.3 or later.
+//! A rolling upgrade under load, from the program in `PLIMSOLL_TEST_OLD_BINARY`, which is the previous release.
 //!
 //! Without that variable both versions are today's, so it only tests a rolling restart.
 
-use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::history::History;
-use plimsoll_tests::node::{Answer, Start, binary, old_binary};
+use plimsoll_tests::node::{binary, old_binary};
 use plimsoll_tests::trunk::QUEUE;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::builds::Builds;
 use super::ledger::{Written, all_vote, form, leader};
 use super::load::{Load, PAUSE, under_load};
 use super::pushes::{self, Pushes};
 use super::{cluster, comes_to_rest};
-use crate::order::on_day;
 
 /// Each of the two others wins about half of them.
 const ELECTIONS_MAX: usize = 30;
 
-/// The releases before 0.1.5 all report 0.1.0.
-const WITHOUT_TIMES: &[&str] = &["0.1.0"];
-const WITHOUT_ATTRIBUTES: &[&str] = &["0.1.0", "0.1.5", "0.1.6", "0.1.7"];
-const WITHOUT_REPAIRS: &[&str] = &["0.1.0", "0.1.5", "0.1.6", "0.1.7", "0.1.8"];
+/// Posts with attributes and a time at a node, and undoes that at the next one. All members have to follow, whichever program they run.
+fn check_posts_and_repairs(cluster: &Cluster, number: u8, id: &str) {
+    let post = json!({
+        "artifact_id": "owned", "transition_id": id, "status": "draft", "produced_refs": [],
+        "occurred_at": "2026-01-01T00:00:00Z", "attributes": {"owner": id},
+    });
+    until("it accepts the post", || cluster.post(number, &post).status < 300);
+    let owner = |number| {
+        let answer = cluster.network.as_client(|| cluster.client(number, BOUND).get("/projections/owned")).unwrap();
+        answer.json()["attributes"]["owner"].clone()
+    };
+    until("all members have the attribute", || cluster.numbers().all(|number| owner(number) == id));
 
-fn is_among(program: &Path, releases: &[&str]) -> bool {
-    let version = Command::new(program).arg("--version").output().unwrap().stdout;
-    String::from_utf8_lossy(&version).split_whitespace().any(|word| releases.contains(&word))
+    let body = json!({"selection": {"transition_id": id}}).to_string();
+    let client = cluster.client(number % 3 + 1, BOUND);
+    let undo = || client.send("POST", "/writes/undo", &[("content-type", "application/json")], body.as_bytes());
+    assert_eq!(cluster.network.as_client(undo).unwrap().json()["changed"], 1);
+    until("all members have the undo", || cluster.numbers().all(|number| owner(number) != id));
 }
 
-/// A post for each of the fields that came with attributes.
-fn posts_with_new_fields() -> [Value; 3] {
-    let fields = [
-        ("attributes", json!({"owner": "ann"})),
-        ("removed_refs", json!([{"target_repo": "acme/web", "idempotency_key": "k"}])),
-        ("since", json!("2026-01-01T00:00:00Z")),
-    ];
-    fields.map(|(field, value)| {
-        json!({"artifact_id": "owned", "transition_id": field, "status": "draft", "produced_refs": [], field: value})
-    })
-}
-
-fn check_attributes_are_refused(cluster: &Cluster, old: &Path, upgraded: &BTreeSet<u8>) {
-    if !is_among(old, WITHOUT_ATTRIBUTES) {
-        return;
+/// All members go back, one at a time, and have the same data as before.
+fn check_the_way_back(cluster: &Cluster, old: &Path) {
+    for number in cluster.numbers() {
+        let before = cluster.list(number, "/projections");
+        cluster.stop(number);
+        cluster.start_program(old, number, cluster.certificates(number));
+        cluster.met();
+        all_vote(cluster);
+        until("it has the same data", || cluster.list(number, "/projections") == before);
+        check_posts_and_repairs(cluster, number, &format!("back-{number}"));
     }
-    for &number in upgraded {
-        for post in posts_with_new_fields() {
-            assert_eq!(cluster.post(number, &post).problem(), "upgrade-needed", "node {number}: {post}");
-        }
-    }
-}
-
-fn check_attributes_work(cluster: &Cluster) {
-    for (number, post) in cluster.numbers().zip(posts_with_new_fields()) {
-        assert_eq!(cluster.post(number, &post).status, 201, "node {number}: {post}");
-    }
-    let has_owner = |number| cluster.get(number, "/projections/owned")["attributes"]["owner"] == "ann";
-    until("all members have the attribute", || cluster.numbers().all(has_owner));
-}
-
-fn undo(cluster: &Cluster, number: u8) -> Answer {
-    let body = json!({"selection": {"transition_id": "attributes"}}).to_string();
-    let client = cluster.client(number, BOUND);
-    let send = || client.send("POST", "/writes/undo", &[("content-type", "application/json")], body.as_bytes());
-    cluster.network.as_client(send).unwrap()
-}
-
-fn check_repairs_are_refused(cluster: &Cluster, old: &Path, upgraded: &BTreeSet<u8>) {
-    for &number in upgraded.iter().filter(|_| is_among(old, WITHOUT_REPAIRS)) {
-        assert_eq!(undo(cluster, number).problem(), "upgrade-needed", "node {number}");
-    }
-}
-
-/// The log and the past leave the way back open. The first undo closes it.
-fn check_the_way_back_to_0_1_8(cluster: &Cluster, old: &Path) {
-    assert_ne!(cluster.get(1, "/writes")["items"], json!([]));
-    assert_ne!(cluster.get(1, "/projections?as_of=2100-01-01T00:00:00Z")["items"], json!([]));
-    let before = cluster.list(1, "/projections");
-    cluster.stop(1);
-    cluster.start_program(old, 1, cluster.certificates(1));
-    cluster.met();
-    assert_eq!(cluster.list(1, "/projections"), before);
-    check_repairs_are_refused(cluster, old, &[2, 3].into());
-    cluster.stop(1);
-    cluster.start(1);
-    cluster.met();
-
-    check_repairs_work(cluster);
-    cluster.stop(1);
-    let refusal = Start::of_program(old, &cluster.data(1)).start().expect_err("the format is newer");
-    assert!(refusal.contains("format 8"), "{refusal}");
-}
-
-fn check_repairs_work(cluster: &Cluster) {
-    assert_eq!(undo(cluster, 2).json()["changed"], 1);
-    let is_undone = |number| cluster.get(number, "/projections/owned")["attributes"].is_null();
-    until("all members have the undo", || cluster.numbers().all(is_undone));
 }
 
 /// Restarts one leader after another, until one is wanted.
@@ -138,31 +88,17 @@ fn replacing_the_program_node_by_node_loses_nothing() {
         written.more(writes);
         load.more(cluster.running().collect::<Vec<_>>(), 2 * writes);
     };
-    let timed = on_day(1, "draft");
     let upgrade = |load: &Load<'_>| {
-        let mut upgraded = BTreeSet::new();
         for &(number, is_rollback) in steps {
             all_vote(&cluster);
             serves(load);
-            if number == 3 && is_among(&old, WITHOUT_TIMES) {
-                assert_eq!(cluster.post(2, &timed).problem(), "upgrade-needed");
-            }
-            check_attributes_are_refused(&cluster, &old, &upgraded);
             cluster.stop(number);
-            upgraded.remove(&number);
             serves(load);
-            check_attributes_are_refused(&cluster, &old, &upgraded);
-            check_repairs_are_refused(&cluster, &old, &upgraded);
-            // 0.1.3 can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
-            let has_stopped_todays = is_rollback || old == binary();
-            if has_stopped_todays {
-                all_vote(&cluster);
-            }
+            all_vote(&cluster);
             if is_rollback {
                 start_old(number);
             } else {
                 cluster.start(number);
-                upgraded.insert(number);
             }
             // Now only node 2 has today's program. The lead goes from the old one to it, and back.
             if is_rollback {
@@ -183,11 +119,8 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     pushes.check(&cluster);
     builds.check(&cluster);
     assert!(cluster.get(1, &format!("{QUEUE}?project=cart"))["warning"].is_null(), "results count after the upgrade");
-    assert_eq!(cluster.post(2, &timed).status, 201, "times count after the upgrade");
-    check_attributes_work(&cluster);
-    if is_among(&old, &["0.1.8"]) {
-        check_the_way_back_to_0_1_8(&cluster, &old);
-    } else {
-        check_repairs_work(&cluster);
+    check_posts_and_repairs(&cluster, 2, "upgraded");
+    if old != binary() {
+        check_the_way_back(&cluster, &old);
     }
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::PACES_COPIES;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
@@ -15,8 +14,7 @@ use super::send_window::{self, SendWindow};
 use crate::context::Context;
 use crate::members::link_pool::LinkPool;
 use crate::members::roster::Peer;
-use crate::net::link::{CONNECTION_WINDOW, Greeting, Link, LinkError, STREAM_WINDOW};
-use crate::projection::earlier_releases::has_any_before;
+use crate::net::link::{Greeting, Link, LinkError};
 
 /// After a failed attempt, transfers use the shared connection for this long.
 const RETRY: Duration = Duration::from_secs(10);
@@ -24,21 +22,17 @@ const RETRY: Duration = Duration::from_secs(10);
 /// After this long without a file, a window starts again from its smallest size: the link may have changed.
 const WINDOW_IDLE_MAX: Duration = Duration::from_secs(10);
 
-/// The flow-control windows of a stream and of a connection, for the requests of a member that connects now.
+/// The flow-control window of a stream and of a connection, for the requests of a member.
 ///
-/// Only files make long requests. A [`SendWindow`] limits them, so HTTP/2 need not, unless the member may be of a release without one.
-pub(crate) fn request_windows(context: &Context) -> (u32, u32) {
-    // HTTP/2 renews a window only when half of it is used.
-    let wide = u32::try_from(2 * send_window::BYTES_MAX).expect("the window is far below 4 GiB");
-    if has_any_before(context, PACES_COPIES) { (STREAM_WINDOW, CONNECTION_WINDOW) } else { (wide, wide) }
-}
+/// Only files make long requests. A [`SendWindow`] limits them, so HTTP/2 need not. It renews a window only when half of it is used.
+#[expect(clippy::cast_possible_truncation, reason = "the window is far below 4 GiB")]
+pub(crate) const REQUEST_WINDOW: u32 = 2 * send_window::BYTES_MAX as u32;
 
 pub(super) struct BlobLinks {
     context: Arc<Context>,
     pool: LinkPool,
-    /// Held while a connection to a member is made, so that transfers that begin together share it. The value is whether
-    /// the connection has narrow [`request_windows`]: it is replaced once all members are upgraded.
-    connecting: Mutex<BTreeMap<NodeId, Arc<AsyncMutex<bool>>>>,
+    /// Held while a connection to a member is made, so that transfers that begin together share it.
+    connecting: Mutex<BTreeMap<NodeId, Arc<AsyncMutex<()>>>>,
     windows: Mutex<BTreeMap<NodeId, Arc<SendWindow>>>,
 }
 
@@ -80,18 +74,15 @@ impl BlobLinks {
             return Err(LinkError::Ended);
         }
         let connecting = Arc::clone(self.connecting.lock().entry(node).or_default());
-        let mut is_narrow = connecting.lock().await;
-        let has_earlier_member = has_any_before(&self.context, PACES_COPIES);
-        let is_outdated = *is_narrow && !has_earlier_member;
+        let _turn = connecting.lock().await;
         let known = self.context.roster.peer(node, |peer| (peer.entry.member.peer.clone(), peer.link.clone()));
         let (address, shared) = known.ok_or(LinkError::Ended)?;
         let shared = shared.filter(Link::is_connected).map(|link| BlobLink { link, is_dedicated: false });
         match self.pool.with_slot(node, |slot| (slot.link.clone(), slot.may_connect())) {
-            (Some(link), _) if link.is_open() && !is_outdated => return Ok(BlobLink { link, is_dedicated: true }),
+            (Some(link), _) if link.is_open() => return Ok(BlobLink { link, is_dedicated: true }),
             (None, false) => return shared.ok_or(LinkError::Ended),
             _ => {}
         }
-        *is_narrow = has_earlier_member;
         let greeting = || Greeting { is_pinged: true, ..self.context.greeting(false) };
         match self.pool.connect(&self.context.dialer, node, &address, greeting).await {
             Ok(link) => Ok(BlobLink { link, is_dedicated: true }),

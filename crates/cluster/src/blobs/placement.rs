@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::ledger::Digest;
-use plimsoll_wire::peer::HAS_LEDGER;
 use plimsoll_wire::peer::management::Files;
 
 use crate::context::Context;
@@ -31,11 +30,11 @@ pub(super) fn count_with_dead(context: &Context) -> usize {
 
 /// Whether no other member could ever take a copy. If there is one, its death does not make a single copy enough.
 pub(super) fn is_alone(context: &Context) -> bool {
-    context.roster.count_members(|peer| peer.entry.member.versions.newest >= HAS_LEDGER) == 1
+    context.roster.count_members(|_| true) == 1
 }
 
 fn keeps_blobs(peer: &Peer) -> bool {
-    peer.entry.member.versions.newest >= HAS_LEDGER && peer.files != Files::NotKept
+    peer.files != Files::NotKept
 }
 
 /// The [`keepers`] in their order for a blob, owners first.

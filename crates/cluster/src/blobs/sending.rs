@@ -15,7 +15,6 @@ use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
-use plimsoll_wire::peer::PACES_COPIES;
 use plimsoll_wire::peer::blobs::{
     BlobCopy, BlobPart, CopyProgress, OfferedBlob, PARTS_MAX, decode_copy_progress, decode_kept_since,
     encode_blob_copy, encode_offered_blob,
@@ -69,8 +68,9 @@ impl BlobStore {
         node: NodeId,
         copy: &BlobCopy,
     ) -> Result<Sequence, LinkError> {
-        let is_current = cluster.links.link(node).await?.link.version() >= PACES_COPIES;
-        let is_small = is_current && copy.parts.is_empty() && copy.blob.size <= SMALL_FILE_BYTES_MAX;
+        // A member that cannot be reached must not take a slot from the others.
+        cluster.links.link(node).await?;
+        let is_small = copy.parts.is_empty() && copy.blob.size <= SMALL_FILE_BYTES_MAX;
         let slot = if is_small {
             let bytes = u32::try_from(copy.blob.size).expect("the blob is small");
             cluster.small_replicas.acquire_many(bytes.max(SMALL_WEIGHT_MIN)).await
@@ -85,11 +85,8 @@ impl BlobStore {
             let in_flight = timeout(PIECE_TIME_MAX, window.reserve(copy.blob.size)).await.map_err(|_| TIMEOUT)?;
             let pieces = self.read_small(&copy.blob).await?;
             keep(&connection.link, &copy.blob, stream::iter(pieces)).await.inspect(|_| in_flight.acknowledge())
-        } else if connection.link.version() >= PACES_COPIES {
-            self.stream_copy(&connection.link, &window, copy).await
         } else {
-            let pieces = self.read_range(&copy.blob, (0, copy.blob.size)).await?;
-            keep(&connection.link, &copy.blob, pieces).await
+            self.stream_copy(&connection.link, &window, copy).await
         };
         sent.inspect_err(|error| connection.on_error(error))
     }
@@ -184,7 +181,7 @@ async fn follow_progress(
     }
 }
 
-/// Sends a blob with the request `keep`, which is answered only at its end.
+/// Sends a small blob with the request `keep`, which is answered only at its end.
 async fn keep(
     link: &Link,
     blob: &OfferedBlob,

@@ -17,7 +17,6 @@ use plimsoll_domain::ledger::{
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{LedgerError, TenantState};
-use plimsoll_wire::peer::HAS_EPOCHS;
 use plimsoll_wire::peer::ledger::Decided;
 use plimsoll_wire::record::BODY_BYTES_MAX;
 use plimsoll_wire::record::ledger::{Entry, RecordedEvent, TextPart, encode_entry};
@@ -169,9 +168,9 @@ impl Decider<'_> {
         batch
     }
 
-    /// The id of the ledger, if it was restored or recovered from an earlier one, and all members know epochs.
+    /// The id of the ledger, if it was restored or recovered from an earlier one.
     fn continued_ledger(&self) -> Result<Option<LedgerId>, LedgerError> {
-        if self.shared.ledger().former()?.is_empty() || self.shared.peers.common_version() < HAS_EPOCHS {
+        if self.shared.ledger().former()?.is_empty() {
             return Ok(None);
         }
         Ok(self.shared.seat.get().map(|seat| seat.id.ledger))

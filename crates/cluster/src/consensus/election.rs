@@ -4,13 +4,11 @@
 //! A leader that has lost its quorum keeps its role but almost stops sending heartbeats, so that the followers that still hear it can
 //! elect a successor.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_wire::peer::PACES_LEARNERS;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::learners::LEARNER_HEARTBEAT;
@@ -69,7 +67,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         shared.contact.observe_role(&seat);
         if seat.is_leader() {
             (timer_started, attempts) = (Instant::now(), 0);
-            pace_learners(&shared, &seat);
+            shared.learners.set(seat.learners());
             // A leader steps down by falling almost silent, so that its followers elect another one.
             let interval = if shared.should_step_down(&seat) { PROBE_INTERVAL } else { shared.timing().heartbeat };
             // A leader with a full disk or a wrong clock does not even probe: it must not regain followers.
@@ -117,12 +115,6 @@ pub(super) async fn run(shared: Arc<Shared>) {
         }
         (timer_started, jitter) = (Instant::now(), shared.random.draw());
     }
-}
-
-fn pace_learners(shared: &Shared, leader: &Seat) {
-    // A learner of an earlier release would take rare heartbeats for the loss of its leader.
-    let may_pace = shared.peers.common_version() >= PACES_LEARNERS;
-    shared.learners.set(if may_pace { leader.learners() } else { BTreeSet::new() });
 }
 
 /// Whether this node has voted for another candidate, or has heard a leader, since a time. A pre-vote waits for silent voters, so the

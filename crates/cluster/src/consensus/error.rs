@@ -50,10 +50,8 @@ pub enum FormError {
     /// This node already has a ledger.
     #[error("there is a ledger already, {0}")]
     There(LedgerId),
-    /// A member has not agreed: it is unreachable, runs an older version or no ledger, or has another ledger.
-    #[error(
-        "member {0} has not agreed: it cannot be reached, has an older version, runs with --only projections, or has another ledger"
-    )]
+    /// A member has not agreed: it is unreachable, runs no ledger, or has another ledger.
+    #[error("member {0} has not agreed: it cannot be reached, runs with --only projections, or has another ledger")]
     NotAgreed(NodeId),
     /// The ledger exists, but accepts no writes yet. It becomes writable by itself once its voters have joined.
     #[error(

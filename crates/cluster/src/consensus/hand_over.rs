@@ -4,7 +4,6 @@
 use std::sync::atomic::Ordering;
 
 use plimsoll_domain::id::{NodeId, SeatId};
-use plimsoll_wire::peer::HANDS_OVER;
 use tokio::time::{sleep, timeout};
 
 use super::peer_status;
@@ -14,9 +13,6 @@ use super::shared::Shared;
 /// Returns once another node leads, or after two election timeouts. From then on this node does not lead, unless no other can.
 pub(super) async fn run(shared: &Shared) {
     let Some(seat) = shared.seat.get().filter(|seat| !seat.other_voters().is_empty()) else { return };
-    if !is_supported(shared) {
-        return;
-    }
     if !seat.is_leader() {
         return shared.decline_lead();
     }
@@ -33,7 +29,7 @@ pub(super) async fn after_damage(shared: &Shared) {
         shared.clock.ticker().tick(shared.timing().election).await;
         let is_damaged = shared.ledger().is_on_damaged_disk();
         let Some(seat) = shared.seat.get().filter(|seat| is_damaged && seat.is_leader()) else { continue };
-        let successor = if is_supported(shared) { successor(shared, &seat).await } else { None };
+        let successor = successor(shared, &seat).await;
         shared.lacks_successor.store(successor.is_none(), Ordering::Relaxed);
         let Some(successor) = successor else { continue };
         // A transfer cannot be taken back. If it fails, this node has to stay out of the way until the others have held an election.
@@ -43,11 +39,6 @@ pub(super) async fn after_damage(shared: &Shared) {
             sleep(shared.timing().heartbeat).await;
         }
     }
-}
-
-/// An older voter refuses all candidates for a while after it has heard from the leader.
-fn is_supported(shared: &Shared) -> bool {
-    shared.peers.common_version() >= HANDS_OVER
 }
 
 /// Of the voters that are fit to lead, the one with the most of the log.

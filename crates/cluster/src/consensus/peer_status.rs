@@ -8,7 +8,6 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::ledger::FOLD_VERSION;
-use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::{Answer, Question};
 use plimsoll_wire::record::ledger::{FormerLedger, LogPlace, StoredSeat};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -123,21 +122,13 @@ pub(super) async fn poll_until(
     statuses
 }
 
-/// Returns the nodes that answer in time, and are fit to lead the ledger. Older nodes cannot say that, so any seat in it counts.
+/// Returns the nodes that answer in time, and are fit to lead the ledger.
 pub(super) async fn fit_to_lead(
     shared: &Shared,
     ledger: LedgerId,
     nodes: impl IntoIterator<Item = NodeId>,
     limit: Duration,
 ) -> BTreeSet<NodeId> {
-    if shared.peers.common_version() < HANDS_OVER {
-        return poll(shared, nodes, limit)
-            .await
-            .iter()
-            .filter(|peer| peer.is_in(ledger))
-            .map(|peer| peer.node)
-            .collect();
-    }
     let voters = fellow_voters(shared);
     let ask = async |node| {
         let answer = timeout(limit, send(shared, &voters, node, Question::MayLead(ledger))).await;

@@ -22,7 +22,7 @@ pub trait Peers: Send + Sync + 'static {
         true
     }
 
-    /// The newest protocol version that all members with ledger support speak.
+    /// The newest protocol version that all members speak.
     fn common_version(&self) -> u16 {
         NEWEST
     }

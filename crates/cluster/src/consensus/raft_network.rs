@@ -17,7 +17,6 @@ use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::LedgerDisk;
-use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
 use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::timeout;
@@ -215,7 +214,7 @@ impl RaftNetworkV2<Types> for Client {
         _: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let is_successor = *request.to_node_id() == self.to.seat.number();
-        if !is_successor || self.network.peers.common_version() < HANDS_OVER {
+        if !is_successor {
             return Ok(Ok(()));
         }
         let ballot = ballot_of(request.from_leader());

@@ -15,7 +15,6 @@ use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::Question;
 use plimsoll_wire::record::ledger::{Ballot, LogPlace, StoredSeat};
 use tokio::time::timeout;
@@ -57,10 +56,6 @@ pub(super) fn witnessed(shared: &Shared, seat: SeatId) -> u64 {
 
 /// Tells a seat that it was rolled back. The caller does not count it until it has a new seat.
 pub(super) async fn tell(peers: &dyn Peers, node: NodeId, seat: StoredSeat) {
-    if peers.common_version() < HANDS_OVER {
-        tracing::error!(%node, "a member runs on an older copy of its ledger: restart that member with --restored");
-        return;
-    }
     tracing::debug!(%node, seat = %seat.seat, "a member runs on an older copy of its ledger");
     drop(timeout(RPC_TIMEOUT, peers.ask(node, Question::RolledBack(seat))).await);
 }

@@ -6,7 +6,6 @@ use futures_util::future::join_all;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::{Command, FOLD_VERSION, Sequence};
 use plimsoll_store::ledger::{Ledger, LedgerError};
-use plimsoll_wire::peer::EXTENDS_LEDGER;
 use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
 use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::Instant;
@@ -98,13 +97,7 @@ async fn decide_forwarded(shared: &Shared, sender: NodeId, commands: Vec<Command
     let now = Instant::now();
     let deadline = now + shared.timing().commit + shared.timing().heartbeat;
     let deciding = commands.into_iter().map(|command| shared.to_decide.submit(command, sender, now, deadline));
-    let mut decided = join_all(deciding).await;
-    // Older members cannot decode `Unreadable`.
-    if shared.peers.common_version() < EXTENDS_LEDGER {
-        let unreadable = decided.iter_mut().filter(|decided| **decided == Decided::Unreadable);
-        unreadable.for_each(|decided| *decided = Decided::NotTaken);
-    }
-    decided
+    join_all(deciding).await
 }
 
 /// The status also answers a pre-vote, so it names the leader only if that is known to be alive, or is being elected.

@@ -12,7 +12,6 @@ use tokio::sync::{Mutex, RwLock, watch};
 #[derive(Default)]
 pub(crate) struct Lifecycle {
     has_contact: AtomicBool,
-    missed_purge: AtomicBool,
     ready: watch::Sender<bool>,
     has_joined: AtomicBool,
     is_leaving: AtomicBool,
@@ -35,16 +34,6 @@ impl Lifecycle {
     /// Called by `admission`, and by `start` for a node that knows members or has no seeds.
     pub(crate) fn set_contacted(&self) {
         self.has_contact.store(true, SeqCst);
-    }
-
-    /// Whether the node missed a purge of protocol 7 or older, and has no peer to exchange facts with.
-    pub(crate) fn missed_purge(&self) -> bool {
-        self.missed_purge.load(SeqCst)
-    }
-
-    /// Called by `horizon`.
-    pub(crate) fn set_missed_purge(&self, missed: bool) {
-        self.missed_purge.store(missed, SeqCst);
     }
 
     /// Whether the node has caught up with its peers since it started. Never goes back.

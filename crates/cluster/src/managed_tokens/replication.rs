@@ -8,9 +8,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::tokens::TokenEntry;
-use plimsoll_wire::peer::management::{AskTokens, Tokens};
+use plimsoll_wire::peer::management::{AskTokens, Frame as _, Tokens};
 use plimsoll_wire::peer::v1::Member;
-use plimsoll_wire::peer::{HAS_PREFIXES, MANAGES_TOKENS};
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
@@ -24,26 +23,16 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The timeout for one page.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Answers `get-tokens` for a peer that speaks this version.
-pub(crate) fn page(context: &Context, AskTokens { summary, after }: AskTokens, version: u16) -> Tokens {
-    let known = context.tokens.read();
-    let differing = known.set.differing(summary, after);
-    if version < HAS_PREFIXES {
-        Tokens::page_of(differing.filter_map(TokenEntry::for_earlier_release))
-    } else {
-        Tokens::page_of(differing.cloned())
-    }
+/// Answers `get-tokens`.
+pub(crate) fn page(context: &Context, AskTokens { summary, after }: AskTokens) -> Tokens {
+    Tokens::page_of(context.tokens.read().set.differing(summary, after).cloned())
 }
 
 /// Returns once this node has all tokens and revocations of a peer.
 pub(crate) async fn fetch(context: &Context, link: &Link) -> Result<(), LinkError> {
-    if link.version() < MANAGES_TOKENS {
-        return Ok(());
-    }
     let mut ask = AskTokens { summary: context.tokens.read().set.summary(), after: None };
     loop {
-        let page =
-            link.ask_for(Endpoint::GetTokens, ask.encode_for(link.version()), ANSWER_TIME_MAX, Tokens::decode).await?;
+        let page = link.ask_for(Endpoint::GetTokens, ask.encode(), ANSWER_TIME_MAX, Tokens::decode).await?;
         let is_last = !page.is_full();
         let Tokens(entries) = page;
         ask.after = entries.last().map(|entry| entry.id);

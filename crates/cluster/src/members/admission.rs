@@ -1,7 +1,6 @@
 //! The checks of the handshake. Both ends of a new connection run them on the other's `Hello`.
 
 use plimsoll_domain::id::{ClusterId, NodeId};
-use plimsoll_wire::peer::HAS_CLUSTER_ID;
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, RosterEntry, Versions};
 
 use crate::context::Context;
@@ -13,7 +12,6 @@ use crate::members::rivals::Lineage;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::standing::Standing;
 use crate::net::link::LinkError;
-use crate::projection::earlier_releases;
 
 /// Checks a peer's name, id and protocol versions. Returns the version to speak.
 pub(crate) async fn admit(context: &Context, hello: &Hello) -> Result<u16, HelloRefusal> {
@@ -26,7 +24,6 @@ pub(crate) async fn admit(context: &Context, hello: &Hello) -> Result<u16, Hello
 pub(crate) async fn accept_called(context: &Context, hello: Hello) -> Result<NodeId, LinkError> {
     let node = hello.member.node;
     admit(context, &hello).await.map_err(LinkError::Unwelcome)?;
-    check_cluster_without_id(context, &hello).map_err(LinkError::Unwelcome)?;
     removals::check(context, &hello).map_err(|Disputed| LinkError::Disputed)?;
     make_room(context, node).map_err(LinkError::Unwelcome)?;
     // Only this direction shows that the peer admits this node.
@@ -49,17 +46,13 @@ fn check_hello(context: &Context, hello: &Hello) -> Result<u16, HelloRefusal> {
         return Err(HelloRefusal::SameNode);
     }
     context.roster.admits(hello.member.node)?;
-    let versions = earlier_releases::accepted_versions(context);
+    let versions = context.options.versions;
     let Versions { oldest, newest } = versions;
     versions.common(hello.member.versions).ok_or(HelloRefusal::NoCommonVersion { oldest, newest })
 }
 
 /// Adds an admitted peer, and the members that it knows, to the roster.
 pub(crate) fn record_peer(context: &Context, hello: Hello) {
-    // Protocol 4 has no header that says whether the peer is settled.
-    if is_settled_without_id(context, &hello) {
-        context.identity.settle();
-    }
     let Hello { member, roster, .. } = hello;
     context.lifecycle.set_contacted();
     context.rivals.forget(&member.peer);
@@ -79,54 +72,25 @@ pub(crate) fn make_room(context: &Context, newcomer: NodeId) -> Result<(), Hello
 }
 
 /// Decides the cluster id of this node and a caller, or refuses the caller: see [`super::cluster_id`].
-pub(crate) fn agree_on_cluster(
-    context: &Context,
-    hello: &Hello,
-    claim: Option<Claim>,
-) -> Result<ClusterId, HelloRefusal> {
+pub(crate) fn agree_on_cluster(context: &Context, hello: &Hello, theirs: Claim) -> Result<ClusterId, HelloRefusal> {
     let here = context.node();
     let caller = hello.member.node;
     let is_known = context.roster.peer(caller, |_| ()).is_some();
     // An unsettled caller knows this node if it was a member before, and rejoins with a new id.
-    let is_rejoining =
-        claim.is_some_and(|theirs| !theirs.is_settled) && hello.roster.iter().any(|entry| entry.member.node == here);
+    let is_rejoining = !theirs.is_settled && hello.roster.iter().any(|entry| entry.member.node == here);
     let seeds = &context.seeds.addresses;
     let may_join_caller = seeds.is_empty() || seeds.contains(&hello.member.peer);
     let is_open = may_join_caller && context.projections.fingerprint().is_ok_and(|facts| facts.count == 0);
     // The decision is the common id, and whether the caller makes this node settled.
-    let decided = context.identity.decide(|own| match claim {
-        Some(theirs) if is_known || is_rejoining => Some((own.join(theirs), theirs.is_settled)),
-        Some(theirs) => common(theirs, own, is_open).map(|id| (id, theirs.is_settled)),
-        // Protocol 4: `record_peer` infers whether the caller is settled.
-        None => (!is_stranger(context, hello, own)).then_some((own.id, false)),
+    let decided = context.identity.decide(|own| {
+        let id = if is_known || is_rejoining { Some(own.join(theirs)) } else { common(theirs, own, is_open) };
+        id.map(|id| (id, theirs.is_settled))
     });
-    if decided.is_none()
-        && let Some(theirs) = claim.filter(|theirs| theirs.is_settled)
-    {
+    if decided.is_none() && theirs.is_settled {
         context.rivals.note(context.identity.claim().into(), &hello.member.peer, theirs.into());
         context.seeds.record_stranger(&hello.member);
     }
     decided.ok_or_else(|| other_cluster(context))
-}
-
-/// Refuses a called node of protocol 4, which has no cluster id, if it seems to belong to another cluster.
-fn check_cluster_without_id(context: &Context, hello: &Hello) -> Result<(), HelloRefusal> {
-    let has_id = hello.member.versions.newest >= HAS_CLUSTER_ID;
-    if has_id || !is_stranger(context, hello, context.identity.claim()) { Ok(()) } else { Err(other_cluster(context)) }
-}
-
-/// A node of protocol 4 counts as settled if it knows a third node, unless it may have heard of that one from this node.
-fn is_settled_without_id(context: &Context, hello: &Hello) -> bool {
-    let pair = [context.node(), hello.member.node];
-    let is_new = |node: NodeId| !pair.contains(&node) && context.roster.peer(node, |_| ()).is_none();
-    hello.member.versions.newest < HAS_CLUSTER_ID && hello.roster.iter().any(|entry| is_new(entry.member.node))
-}
-
-/// A node of protocol 4 belongs to another cluster if neither it nor all of its roster is known here.
-fn is_stranger(context: &Context, hello: &Hello, own: Claim) -> bool {
-    let is_known = |node| node == context.node() || context.roster.peer(node, |_| ()).is_some();
-    let mut others = hello.roster.iter().map(|entry| entry.member.node).filter(|node| *node != hello.member.node);
-    own.is_settled && !is_known(hello.member.node) && others.any(|node| !is_known(node))
 }
 
 /// Whether a caller only asks for this node's cluster, as `seed_survey` does. A node without members calls nothing but its seeds otherwise.

@@ -95,7 +95,6 @@ fn decide(context: &Context, now: Now) {
         context.projections.replace_fence(before, None);
     }
     if after != before {
-        // While its time is wrong the node follows the feeds of all earlier releases.
         context.roster.notify();
     }
 }
@@ -124,8 +123,6 @@ fn next_fence(context: &Context, before: Option<Fence>, now: Now, followed: Opti
     let after = match (verdict, before) {
         (Verdict::Wrong(_), _) | (Verdict::Unknown, Some(Fence::Clock)) => Some(Fence::Clock),
         _ if stamps_ahead(context, &comparison, now) > ahead_max => Some(Fence::Ahead),
-        // This fence also keeps a starting node from accepting writes that no peer could replicate because of a missed purge.
-        (_, Some(Fence::Uncompared)) if context.lifecycle.missed_purge() => before,
         (_, Some(Fence::Uncompared)) if awaits_first_answers(context, &comparison) => before,
         _ => None,
     };

@@ -3,13 +3,11 @@
 //! Feeds measure offsets too, but a node follows few members outside its region, and its neighbours often share its time server.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::time::Duration;
 
 use plimsoll_domain::checked_clock::{Comparison, Reading, STEP_MIN, Step};
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::skew::{ClockFilter, Offset, RoundTrip, Skew, SteadyNanos};
-use plimsoll_wire::peer::TELLS_TIME;
 use plimsoll_wire::peer::v1::{Time, decode_time, encode_time};
 use tokio::time::timeout;
 
@@ -36,9 +34,6 @@ pub(crate) fn answer(context: &Context) -> Vec<u8> {
 
 /// Keeps the sample of a member current, for as long as the connection lasts.
 pub(crate) async fn keep_sampling(context: &Context, link: &Link, node: NodeId) -> Infallible {
-    if link.version() < TELLS_TIME {
-        return pending().await;
-    }
     let mut stepped = context.clock_check.step.subscribe();
     let mut filter = ClockFilter::default();
     loop {
@@ -87,17 +82,9 @@ pub(crate) fn compare(context: &Context, now: Now) -> Comparison {
     })
 }
 
-/// A member with an earlier release has only its wall clock, which its feed measures.
+/// The latest reading of a connected member's clock.
 pub(crate) fn reading_of(peer: &Peer, now: Now) -> Option<Reading> {
-    let sample = if peer.link.as_ref()?.version() < TELLS_TIME {
-        let right_since = Some(SteadyNanos(0));
-        let taken_at = now.moment.steady;
-        let reading = Reading { time: peer.offset()?, step: None, right_since, taken_at };
-        Sample { reading, wall_ahead: peer.compared_wall_ahead }
-    } else {
-        peer.time?
-    };
-    current(sample, now)
+    current(peer.time.filter(|_| peer.link.is_some())?, now)
 }
 
 /// The reading against this node's time, unless the steady clock may have stood still since it was taken.

@@ -34,7 +34,7 @@ pub(crate) const NOTE: &str = "cluster-id";
 /// The name under which [`Claim::replaces`] is stored.
 pub(crate) const REPLACED_NOTE: &str = "replaced-cluster-id";
 
-/// The header that carries a [`Claim`]. Protocol 4 does not have it.
+/// The header that carries a [`Claim`].
 pub(crate) const HEADER: &str = "plimsoll-cluster";
 
 /// A node's cluster id, and how firmly the node holds it.

@@ -1,6 +1,6 @@
 //! Asks each member what it cannot do, and answers that question. A member that is fenced or has no ledger looks healthy otherwise.
 //!
-//! From protocol 20 on the answer is a [`Report`], which also shows whether the settings or the managed tokens of the member differ.
+//! The answer is a [`Report`], which also shows whether the settings or the managed tokens of the member differ.
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
@@ -9,9 +9,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
-use plimsoll_wire::peer::management::{AskReport, Files, Report};
-use plimsoll_wire::peer::v1::{Condition, PostsRefused, decode_condition, encode_condition};
-use plimsoll_wire::peer::{MANAGES_TOKENS, TELLS_CONDITION};
+use plimsoll_wire::peer::management::{AskReport, Files, Frame as _, Report};
+use plimsoll_wire::peer::v1::{Condition, PostsRefused};
 use tokio::time::{sleep, timeout};
 
 use crate::consensus::WeakConsensus;
@@ -33,11 +32,6 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// In place of the hash of this node's settings, it makes a member read its files, and list its own hashes.
 const MATCHES_NO_SETTINGS: u64 = 0;
-
-/// Answers the question `condition`.
-pub(crate) fn answer(context: &Context) -> Vec<u8> {
-    encode_condition(current(context))
-}
 
 /// Answers the question `report`.
 pub(crate) async fn report(context: &Context, ask: AskReport) -> Report {
@@ -108,26 +102,20 @@ pub(crate) async fn refresh_all(context: &Context) {
 }
 
 async fn refresh(context: &Context, link: &Link, node: NodeId, settings: u64) -> Result<(), LinkError> {
-    if link.version() >= MANAGES_TOKENS {
-        let compared = context.settings.hashes();
-        let ask = AskReport { settings }.encode_for(link.version());
-        let (mut report, files) =
-            link.ask_for(Endpoint::Report, ask, ANSWER_TIME_MAX, Report::decode_with_files).await?;
-        if report.settings.is_empty() {
-            // The member has what this node had when it asked. That no longer means "equal" once this node changes a setting.
-            report.settings = compared;
-        }
-        let has_other_tokens = report.tokens != context.tokens.read().set.summary().total();
-        context.roster.update(node, |peer| {
-            peer.report = report;
-            peer.files = files;
-        });
-        if has_other_tokens {
-            replication::fetch(context, link).await?;
-        }
-    } else if link.version() >= TELLS_CONDITION {
-        let condition = link.ask_for(Endpoint::Condition, Vec::new(), ANSWER_TIME_MAX, decode_condition).await?;
-        context.roster.update(node, |peer| peer.report = Report { condition, ..Report::default() });
+    let compared = context.settings.hashes();
+    let ask = AskReport { settings }.encode();
+    let (mut report, files) = link.ask_for(Endpoint::Report, ask, ANSWER_TIME_MAX, <(Report, Files)>::decode).await?;
+    if report.settings.is_empty() {
+        // The member has what this node had when it asked. That no longer means "equal" once this node changes a setting.
+        report.settings = compared;
+    }
+    let has_other_tokens = report.tokens != context.tokens.read().set.summary().total();
+    context.roster.update(node, |peer| {
+        peer.report = report;
+        peer.files = files;
+    });
+    if has_other_tokens {
+        replication::fetch(context, link).await?;
     }
     Ok(())
 }

@@ -147,11 +147,10 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
     let mut reported = BTreeSet::new();
     let fetching = async {
         while context.projections.fence() != Some(Fence::Identity) {
-            let horizon = context.projections.horizon();
             match context.projections.fingerprint() {
                 Ok(own) => {
                     for (node, link) in context.roster.links() {
-                        match link.with_horizon(horizon).ask(Endpoint::Fetch, encode_fingerprint(own), patience).await {
+                        match link.ask(Endpoint::Fetch, encode_fingerprint(own), patience).await {
                             Ok(_) => return,
                             Err(error) if reported.insert(node) => {
                                 tracing::warn!(peer = %node, %error, "a member cannot fetch the data of this node");

@@ -15,7 +15,6 @@ use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
-use plimsoll_wire::peer::{HAS_LEDGER, PASSES_ON};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -24,6 +23,7 @@ use crate::context::Context;
 use crate::members::link_pool::{LinkPool, Slot, Turn};
 use crate::members::roster::{Liveness, Peer};
 use crate::members::standing::Standing;
+use crate::members::versions;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
 
@@ -90,10 +90,7 @@ impl LedgerLinks {
     }
 
     fn route(&self, node: NodeId, urgency: Urgency) -> Option<Route> {
-        let address = |peer: &Peer| {
-            let member = &peer.entry.member;
-            (!peer.entry.gone && member.versions.newest >= HAS_LEDGER).then(|| member.peer.clone())
-        };
+        let address = |peer: &Peer| (!peer.entry.gone).then(|| peer.entry.member.peer.clone());
         let address = self.context.roster.peer(node, address)??;
         if urgency == Urgency::Routine && self.takes_shared_route(node) {
             return self.shared_route(node);
@@ -147,7 +144,7 @@ impl LedgerLinks {
         for (member, link) in self.context.roster.links() {
             if member == node {
                 routes.insert(0, Route { link, kind: RouteKind::Roster(turn) });
-            } else if link.version() >= PASSES_ON && !planted::has(Bug::NoDetour) {
+            } else if !planted::has(Bug::NoDetour) {
                 routes.push(Route { link, kind: RouteKind::Detour(turn) });
             }
         }
@@ -281,13 +278,7 @@ impl Peers for LedgerLinks {
     }
 
     fn common_version(&self) -> u16 {
-        let here = self.context.roster.here().versions.newest;
-        self.context.roster.view(|peers| {
-            let members = peers.values().filter(|peer| !peer.entry.gone);
-            let spoken = members.map(|peer| peer.entry.member.versions.newest);
-            // Older ones follow no ledger.
-            spoken.filter(|newest| *newest >= HAS_LEDGER).fold(here, u16::min)
-        })
+        versions::common(&self.context)
     }
 
     fn timing(&self) -> Timing {
@@ -326,7 +317,7 @@ impl Peers for LedgerLinks {
             let (own, turn) = self.pool.with_slot(node, |slot| (slot.link.clone(), slot.fallback));
             // On a detour the third member answers: only the first hop is the leader's link.
             let link = own.or_else(|| Some(self.fallback(node, turn)?.link));
-            if let Some(link) = link.filter(|link| link.version() >= PASSES_ON) {
+            if let Some(link) = link {
                 drop(link.ask(Endpoint::Echo, vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
             }
         })

@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::HAS_LEDGER;
 use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
 
 use crate::context::Context;
@@ -25,7 +24,7 @@ pub(crate) fn contains(context: &Context, member: NodeId) -> bool {
 
 /// Asks the member for its seat, unless that is known. After any failure, the next call asks again.
 pub(crate) async fn learn(context: &Context, link: &Link, member: NodeId) {
-    if link.version() < HAS_LEDGER || contains(context, member) {
+    if contains(context, member) {
         return;
     }
     let answer =

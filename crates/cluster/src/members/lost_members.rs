@@ -1,7 +1,7 @@
 //! Declares a member down once no node is connected to it any more.
 //!
 //! Each node has a connection to each member, so it notices a death within seconds. But it cannot tell that from a broken link. So it asks
-//! the other members whether they are still connected. While one of them does not answer, or has an earlier release, the verdict is left to SWIM.
+//! the other members whether they are still connected. While one of them does not answer, the verdict is left to SWIM.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::TELLS_CONNECTIONS;
 use plimsoll_wire::peer::v1::{decode_nodes, encode_nodes};
 use tokio::time::sleep;
 
@@ -72,11 +71,6 @@ async fn connected_elsewhere(context: &Context, nodes: &[NodeId]) -> Option<BTre
         return None;
     }
     let links = context.roster.links();
-    if context.options.versions.newest < TELLS_CONNECTIONS
-        || links.iter().any(|(_, link)| link.version() < TELLS_CONNECTIONS)
-    {
-        return None;
-    }
     let frame = encode_nodes(nodes);
     let requests =
         links.iter().map(|(_, link)| link.ask_for(Endpoint::Connected, frame.clone(), ANSWER_TIME_MAX, decode_nodes));

@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::context::contact::{Contact, ContactTracker, Contacts, PROBE_INTERVAL, SILENT_AFTER};
 use crate::members::roster::Peer;
 use crate::net::link::{Link, LinkError};
-use crate::projection::anti_entropy::{RunError, fingerprint_of};
+use crate::projection::anti_entropy::ask_tip;
 
 /// Probes go on for this long after a request, so that a client which polls finds them running.
 const LINGER: Duration = Duration::from_secs(6);
@@ -137,7 +137,7 @@ fn last_seen(context: &Context) -> BTreeMap<NodeId, Option<UnixNanos>> {
 
 /// Asks for the fingerprint of a member's facts, because only the members whose feeds are followed report it by themselves.
 async fn probe(context: &Context, node: NodeId, link: Link) -> (NodeId, bool) {
-    let answer = fingerprint_of(context, &link).await;
+    let answer = ask_tip(&link).await.map(|tip| tip.facts);
     context.roster.update(node, |peer| peer.probed_facts = answer.as_ref().ok().copied());
-    (node, matches!(answer, Ok(_) | Err(RunError::Link(LinkError::Status(_) | LinkError::OtherHorizon))))
+    (node, matches!(answer, Ok(_) | Err(LinkError::Status(_))))
 }

@@ -11,7 +11,6 @@ use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::PASSES_ON;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -52,8 +51,7 @@ pub(crate) async fn proxy_request(context: &Context, request: Request<Bytes>) ->
 
 fn candidates(context: &Context) -> Vec<(NodeId, String)> {
     context.roster.view(|peers| {
-        let takes = |link: &Link| link.version() >= PASSES_ON;
-        let connected = peers.values().filter(|peer| peer.link.as_ref().is_some_and(takes));
+        let connected = peers.values().filter(|peer| peer.link.is_some());
         let mut members: Vec<_> = connected.map(|peer| &peer.entry.member).collect();
         members.sort_by_key(|member| member.region != context.roster.here().region);
         members.into_iter().map(|member| (member.node, member.peer.clone())).collect()

@@ -5,13 +5,11 @@
 //! to it. The peer uses the stream like a connection of its own, beginning with the handshake.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::LENDS;
 use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
@@ -30,9 +28,6 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 /// Offers and serves a tunnel whenever the peer has no connection to this node.
 pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: NodeId) -> Infallible {
-    if link.version() < LENDS {
-        return pending().await;
-    }
     let mut back_off = BACK_OFF;
     loop {
         wait_for_missing_call(context, node).await;

@@ -53,7 +53,7 @@ impl From<Claim> for Lineage {
 }
 
 impl Lineage {
-    /// Its text is `<name> <id>[ replaces=<id>]`. Earlier releases send the first two parts.
+    /// Its text is `<name> <id>[ replaces=<id>]`.
     pub(super) fn refusal(self, name: &ClusterName) -> HelloRefusal {
         HelloRefusal::OtherCluster { cluster: format!("{name} {}{}", self.id, replaces_word(self.replaces)) }
     }

@@ -10,7 +10,6 @@ use plimsoll_store::error::{Fence, WriteError};
 use plimsoll_wire::peer::management::Frame as _;
 use plimsoll_wire::peer::membership::{AskDeparted, Departed, DepartedMember, Removers};
 use plimsoll_wire::peer::v1::{Kept, RosterEntry, decode_roster, encode_cluster_id, encode_kept, encode_roster};
-use plimsoll_wire::peer::{TAKES_ROSTER_CHANGES, TELLS_MEMBERSHIP};
 use tokio::time::sleep;
 
 use crate::context::{Context, refusals};
@@ -137,7 +136,7 @@ pub(crate) async fn fetch(context: &Context, link: &Link) -> Result<(), LinkErro
 
 /// Learns of the departures that a full roster no longer shows.
 pub(crate) async fn fetch_departed(context: &Context, link: &Link) -> Result<(), LinkError> {
-    if link.version() < TELLS_MEMBERSHIP || !context.roster.has_evicted() {
+    if !context.roster.has_evicted() {
         return Ok(());
     }
     let ask = AskDeparted { digest: digest_of(&context.roster.all_departed()) };
@@ -214,9 +213,8 @@ pub(crate) async fn tell_changes(context: &Context, link: &Link) -> Result<(), L
     if changes.is_empty() && told.has_claim(claim) {
         return Ok(());
     }
-    // Earlier releases merge a part of a roster too, but respond with all of theirs.
-    let endpoint = if link.version() >= TAKES_ROSTER_CHANGES { Endpoint::RosterChanges } else { Endpoint::Roster };
-    let theirs = link.ask_for(endpoint, encode_roster(&changes), EXCHANGE_TIME_MAX, decode_roster).await?;
+    let theirs =
+        link.ask_for(Endpoint::RosterChanges, encode_roster(&changes), EXCHANGE_TIME_MAX, decode_roster).await?;
     told.record(changes.iter().chain(&theirs), claim);
     context.merge_roster(theirs);
     Ok(())

@@ -9,7 +9,6 @@
 use std::time::Duration;
 
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_wire::peer::TELLS_MEMBERSHIP;
 use plimsoll_wire::peer::management::Frame as _;
 use plimsoll_wire::peer::membership::{Absence, Absences};
 use tokio::time::sleep;
@@ -81,7 +80,7 @@ pub(crate) fn absences(context: &Context) -> Absences {
 pub(crate) async fn learn_absences(context: &Context, link: &Link) -> Result<(), LinkError> {
     sleep(MEETING_TIME).await;
     let is_in_doubt = |peer: &Peer| is_unmet(peer) && context.is_living(peer);
-    if link.version() < TELLS_MEMBERSHIP || !context.roster.view(|peers| peers.values().any(is_in_doubt)) {
+    if !context.roster.view(|peers| peers.values().any(is_in_doubt)) {
         return Ok(());
     }
     let Absences(absences) = link.ask_for(Endpoint::Absent, Vec::new(), ANSWER_TIME_MAX, Absences::decode).await?;

@@ -29,8 +29,6 @@ pub(crate) enum Endpoint {
     Swim,
     /// Reads the node's clock.
     Time,
-    /// Asks what the node cannot do. `Report` replaces it from protocol 20 on.
-    Condition,
     /// Asks for the node's condition, and for the hashes of its settings and managed tokens.
     Report,
     /// Runs one step of `plimsoll cluster init`.
@@ -57,10 +55,8 @@ pub(crate) enum Endpoint {
     Covered,
     /// Starts a compaction of the node's files, or asks for its state.
     Compaction,
-    /// Compares the purge horizons of protocol 7 and older.
+    /// Asks for the purge horizon. Only members with protocol 23 send it.
     Horizon,
-    /// Asks for consent to a purge. Only protocol 7 and older send it, and it is always declined.
-    Promise,
     /// An RPC of the ledger.
     Ledger,
     /// An RPC of the ledger that the node is to relay to this target.
@@ -77,7 +73,7 @@ pub(crate) enum Endpoint {
     Has,
     /// Uploads a replica of a file, with an acknowledgement for each piece.
     Copy,
-    /// Uploads a replica of a small file, or of any file before protocol 20.
+    /// Uploads a replica of a small file.
     Keep,
 }
 
@@ -91,7 +87,6 @@ const NAMES: &[(Endpoint, &str)] = &[
     (Endpoint::Absent, "absent"),
     (Endpoint::Swim, "swim"),
     (Endpoint::Time, "time"),
-    (Endpoint::Condition, "condition"),
     (Endpoint::Report, "report"),
     (Endpoint::Init, "init"),
     (Endpoint::GetTokens, "get-tokens"),
@@ -106,7 +101,6 @@ const NAMES: &[(Endpoint, &str)] = &[
     (Endpoint::Covered, "covered"),
     (Endpoint::Compaction, "compaction"),
     (Endpoint::Horizon, "horizon"),
-    (Endpoint::Promise, "promise"),
     (Endpoint::Ledger, "ledger"),
     (Endpoint::Echo, "echo"),
     (Endpoint::Blob, "blob"),
@@ -131,11 +125,6 @@ impl Endpoint {
     /// Whether the request and its response have the header with the cluster id.
     pub(crate) const fn carries_cluster_id(self) -> bool {
         matches!(self, Self::Hello | Self::Roster | Self::RosterChanges)
-    }
-
-    /// Whether it transfers facts, which needs the same purge horizon at both nodes.
-    pub(crate) const fn transfers_facts(self) -> bool {
-        matches!(self, Self::Feed | Self::Differ | Self::Refs | Self::Fetch)
     }
 }
 

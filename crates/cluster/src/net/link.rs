@@ -16,7 +16,7 @@ use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use plimsoll_domain::projection::{Fingerprint, Horizon};
+use plimsoll_domain::projection::Horizon;
 use plimsoll_wire::peer::v1::{Hello, Welcome, decode_welcome, encode_hello};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
 use tokio::sync::mpsc::{self, Sender};
@@ -30,13 +30,11 @@ use crate::net::security::Dialer;
 use crate::net::tls::KeyMismatch;
 use crate::net::told::Told;
 use crate::net::transport::Stream;
+use crate::projection::horizon;
 
 /// The flow-control windows, which bound the memory for a slow reader.
 pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
 pub(crate) const CONNECTION_WINDOW: u32 = 2 << 20;
-
-/// The header with the caller's purge horizon, if it has one.
-pub(crate) const HORIZON_HEADER: &str = "plimsoll-horizon";
 
 /// A header of `hello` from a node that goes on although some members have removed it: see `members::removals`.
 pub(crate) const OUTVOTED_HEADER: &str = "plimsoll-outvoted";
@@ -83,7 +81,6 @@ pub(crate) struct Link {
     failure: Arc<SetOnce<String>>,
     /// Set to fail all pending requests.
     aborted: Arc<watch::Sender<bool>>,
-    version: u16,
     process: Process,
     /// Sent with each request: see `projection::horizon`.
     horizon: Horizon,
@@ -127,6 +124,7 @@ impl Process {
 pub(crate) struct Greeting {
     pub(crate) hello: Hello,
     pub(crate) identity: Arc<ClusterIdentity>,
+    pub(crate) horizon: Horizon,
     /// Whether the called node is one of this node's seeds.
     pub(crate) calls_seed: bool,
     /// Whether to send keep-alive pings. Connections with feeds have heartbeats instead.
@@ -176,7 +174,7 @@ impl Link {
         greeting: Greeting,
         time_max: Duration,
     ) -> Result<(Self, Hello), LinkError> {
-        let Greeting { hello, identity, calls_seed, is_pinged, has_outvoted } = greeting;
+        let Greeting { hello, identity, horizon, calls_seed, is_pinged, has_outvoted } = greeting;
         let mut http2 = http2::Builder::new(TokioExecutor::new());
         http2.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
         http2.reset_stream_duration(LATE_FRAMES_IGNORED_FOR);
@@ -196,9 +194,8 @@ impl Link {
             requests,
             failure,
             aborted: Arc::new(watch::Sender::new(false)),
-            version: 0,
             process: Process::default(),
-            horizon: Horizon::default(),
+            horizon,
             identity,
             calls_seed,
             has_outvoted,
@@ -214,7 +211,6 @@ impl Link {
                     if hello.member.versions.common(theirs.member.versions) != Some(version) {
                         return Err(LinkError::Unexpected("a protocol version that this node does not support"));
                     }
-                    link.version = version;
                     link.process = Process::of(&theirs);
                     link.told.lock().await.record(hello.roster.iter().chain(&theirs.roster), claimed);
                     return Ok((link, *theirs));
@@ -223,18 +219,8 @@ impl Link {
         }
     }
 
-    /// The negotiated protocol version.
-    pub(crate) const fn version(&self) -> u16 {
-        self.version
-    }
-
     pub(crate) const fn process(&self) -> Process {
         self.process
-    }
-
-    /// The same connection, for requests that only a peer with this horizon may answer.
-    pub(crate) fn with_horizon(&self, horizon: Horizon) -> Self {
-        Self { horizon, ..self.clone() }
     }
 
     /// Whether it is connected, and no request has timed out.
@@ -377,8 +363,8 @@ impl Link {
     /// Sends a request, and returns the body of the response once that begins. The body of the request may still be on its way.
     pub(crate) async fn send(&self, endpoint: Endpoint, body: Body) -> Result<Incoming, LinkError> {
         let mut request = Request::builder().method(Method::POST).uri(format!("http://peer{endpoint}"));
-        if self.horizon != Horizon::default() {
-            request = request.header(HORIZON_HEADER, header_of(self.horizon));
+        if let Some(value) = horizon::header_of(self.horizon) {
+            request = request.header(horizon::HEADER, value);
         }
         let claim =
             endpoint.carries_cluster_id().then(|| Claim { calls_seed: self.calls_seed, ..self.identity.claim() });
@@ -404,12 +390,6 @@ impl Link {
             status => Err(LinkError::Status(status)),
         }
     }
-}
-
-/// The value of [`HORIZON_HEADER`].
-pub(crate) fn header_of(horizon: Horizon) -> String {
-    let Horizon { until, facts: Fingerprint { sum, count } } = horizon;
-    format!("{}/{count}/{sum:032x}", until.get())
 }
 
 /// The host of `<host>:<port>`, an IPv6 address without its brackets.

@@ -21,7 +21,6 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::context::Context;
 use crate::members::roster::Peer;
 use crate::net::endpoint::Endpoint;
-use crate::projection::earlier_releases;
 
 /// How often members are asked again while they are waited for.
 const ASK_INTERVAL: Duration = Duration::from_millis(100);
@@ -135,12 +134,10 @@ pub(super) struct Question {
     pub(super) facts: usize,
 }
 
-/// The questions about some facts, in their order. Earlier releases are asked by key, as is every member for a fact that is purged here.
-/// All tombstones of an artifact have one key, so they are never asked for by key, and an earlier release cannot confirm them this way.
+/// The questions about some facts, in their order. If one of them is purged here, the members are asked by key.
 pub(super) fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadError> {
     let stored: Option<Vec<StoredFact>> = context.projections.facts_by_key(keys)?.into_iter().collect();
-    let has_tombstone = |stored: &[StoredFact]| stored.iter().any(|stored| stored.fact.transition().is_none());
-    let Some(stored) = stored.filter(|stored| has_tombstone(stored) || !earlier_releases::has_any(context)) else {
+    let Some(stored) = stored else {
         let by_key =
             |keys: &[FactKey]| Question { endpoint: Endpoint::Held, frame: encode_ask_held(keys), facts: keys.len() };
         return Ok(keys.chunks(HELD_MAX).map(by_key).collect());

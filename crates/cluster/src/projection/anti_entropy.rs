@@ -15,7 +15,6 @@ use plimsoll_domain::projection::reconcile::{self, Answer, Question, Range, Reco
 use plimsoll_domain::projection::{Fingerprint, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_store::error::{ReadError, WriteError};
-use plimsoll_wire::peer::HAS_PROMISES;
 use plimsoll_wire::peer::v1::{ANSWER_BYTES_MAX, Tip, decode_answer, decode_tip, encode_answer, encode_question};
 use plimsoll_wire::record::v1::StoredFact;
 use thiserror::Error;
@@ -25,7 +24,6 @@ use crate::context::Context;
 use crate::members::roster::{Liveness, Peer, Watermark};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{Link, LinkError};
-use crate::projection::earlier_releases::FactForm;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -90,14 +88,13 @@ pub(crate) struct Run {
 
 /// Fetches all facts that a peer has and this node lacks, and returns once they are durable.
 pub(crate) async fn run_with(context: &Context, link: &Link, theirs: Fingerprint) -> Result<Run, RunError> {
-    let link = link.with_horizon(context.projections.horizon());
     let own = context.projections.range_summary().ok_or(RunError::Counting)?;
     let mut reconciliation = Reconciliation::start(own.root(), theirs);
     let mut run = Run::default();
     let mut fetched = Vec::new();
     let mut fetched_bytes = 0;
     while let Some(question) = reconciliation.next(&own)? {
-        let facts = reconciliation.handle_answer(ask(&link, &question).await?, &own)?;
+        let facts = reconciliation.handle_answer(ask(link, &question).await?, &own)?;
         run.questions += 1;
         context.counters.repair_questions.add(1);
         for (tenant, fact) in facts {
@@ -150,11 +147,7 @@ async fn ask(link: &Link, question: &Question) -> Result<Answer, LinkError> {
 }
 
 /// Answers a peer's question; `None` while the facts here are still being counted.
-pub(crate) async fn answer(
-    context: &Context,
-    question: Question,
-    form: FactForm,
-) -> Result<Option<Vec<u8>>, ReadError> {
+pub(crate) async fn answer(context: &Context, question: Question) -> Result<Option<Vec<u8>>, ReadError> {
     let answer = match question {
         Question::Compare(ranges) => {
             let Some(own) = context.projections.range_summary() else { return Ok(None) };
@@ -162,7 +155,7 @@ pub(crate) async fn answer(
         }
         Question::Facts { ranges, after, have } => {
             let page = context.projections.facts_in(&ranges, after, &have, ANSWER_BYTES_MAX).await?;
-            let facts = page.items.into_iter().map(|StoredFact { tenant, fact }| (tenant, form.of(fact)));
+            let facts = page.items.into_iter().map(|StoredFact { tenant, fact }| (tenant, fact));
             Answer::Facts { facts: facts.collect(), next: page.next }
         }
     };
@@ -307,9 +300,9 @@ async fn compare_unfollowed(context: &Context, own: Fingerprint, latest: Option<
     unfollowed.rotate_left(done);
     unfollowed.truncate(UNFOLLOWED_PER_ROUND);
     for (node, link) in &unfollowed {
-        match fingerprint_of(context, link).await {
-            Ok(theirs) if theirs == own => {}
-            Ok(theirs) => drop(repair(context, link, (*node, theirs)).await),
+        match ask_tip(link).await {
+            Ok(tip) if tip.facts == own => {}
+            Ok(tip) => drop(repair(context, link, (*node, tip.facts)).await),
             Err(error) => tracing::debug!(peer = %node, %error, "a peer did not report its state"),
         }
     }
@@ -317,8 +310,8 @@ async fn compare_unfollowed(context: &Context, own: Fingerprint, latest: Option<
 }
 
 /// The fingerprint of all a peer has.
-async fn root_of(context: &Context, link: &Link) -> Result<Fingerprint, RunError> {
-    match ask(&link.with_horizon(context.projections.horizon()), &Question::Compare(vec![Range::WHOLE])).await? {
+async fn root_of(link: &Link) -> Result<Fingerprint, RunError> {
+    match ask(link, &Question::Compare(vec![Range::WHOLE])).await? {
         Answer::Children(children) => Ok(children.into_iter().flatten().fold(Fingerprint::default(), Fingerprint::and)),
         Answer::Facts { .. } => Err(reconcile::Malformed::Answer.into()),
     }
@@ -326,7 +319,7 @@ async fn root_of(context: &Context, link: &Link) -> Result<Fingerprint, RunError
 
 /// Runs anti-entropy against a peer's present fingerprint.
 pub(crate) async fn fetch_all(context: &Context, link: &Link) -> Result<(), RunError> {
-    let theirs = root_of(context, link).await?;
+    let theirs = root_of(link).await?;
     run_with(context, link, theirs).await.map(drop)
 }
 
@@ -339,11 +332,6 @@ pub(crate) async fn fetch_to_tip(context: &Context, link: &Link) -> Result<Water
     let Tip { incarnation, sequence, facts } = ask_tip(link).await?;
     run_with(context, link, facts).await?;
     Ok(Watermark { incarnation, sequence })
-}
-
-/// The fingerprint of all that a peer has now.
-pub(crate) async fn fingerprint_of(context: &Context, link: &Link) -> Result<Fingerprint, RunError> {
-    if link.version() >= HAS_PROMISES { Ok(ask_tip(link).await?.facts) } else { root_of(context, link).await }
 }
 
 /// Runs anti-entropy, and logs the result.

@@ -29,7 +29,7 @@ pub enum Unusable {
     NoMember,
     #[error("the position belongs to a node that was restored since")]
     Restored,
-    #[error("the position is valid only at its own node, which was alone or beside an earlier release")]
+    #[error("the position is valid only at its own node, which was alone")]
     NotPortable,
     #[error("the position belongs to a node that had never been in touch with all members")]
     NeverClosed,
@@ -50,9 +50,9 @@ impl<'a> PeerPosition<'a> {
 }
 
 impl Cluster {
-    /// Up to when this node has every fact, among those that are durable when this returns. `None` while a member has an earlier release.
-    pub fn closed_time(&self) -> Option<ClosedTime> {
-        promises::are_known_to_all(&self.context).then(|| promises::closed_time(&self.context))
+    /// Up to when this node has every fact, among those that are durable when this returns.
+    pub fn closed_time(&self) -> ClosedTime {
+        promises::closed_time(&self.context)
     }
 
     /// Checks a position that this node did not give.

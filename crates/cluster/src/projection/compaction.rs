@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::projection::{CompactionState, Projections};
-use plimsoll_wire::peer::HAS_AMENDMENTS;
 use plimsoll_wire::peer::compaction::{Answer, Question, State};
 use plimsoll_wire::peer::v1::Member;
 
@@ -18,16 +17,9 @@ use crate::projection::catching_up::catch_up_with;
 const START_TIME_MAX: Duration = Duration::from_secs(15);
 const REPORT_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Why a member has not answered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NoAnswer {
-    Unreachable,
-    EarlierRelease,
-}
-
 impl Cluster {
-    /// Asks all other members at once.
-    pub async fn ask_about_compaction(&self, question: Question) -> Vec<(Member, Result<Answer, NoAnswer>)> {
+    /// Asks all other members at once. One that cannot be reached has no answer.
+    pub async fn ask_about_compaction(&self, question: Question) -> Vec<(Member, Option<Answer>)> {
         let asking = self.context.other_members().into_iter().map(|member| async move {
             let answer = ask(&self.context, member.node, question).await;
             (member, answer)
@@ -36,19 +28,14 @@ impl Cluster {
     }
 }
 
-async fn ask(context: &Context, member: NodeId, question: Question) -> Result<Answer, NoAnswer> {
-    let link = context.roster.link(member).ok_or(NoAnswer::Unreachable)?;
-    if link.version() < HAS_AMENDMENTS {
-        return Err(NoAnswer::EarlierRelease);
-    }
+async fn ask(context: &Context, member: NodeId, question: Question) -> Option<Answer> {
+    let link = context.roster.link(member)?;
     let time_max = match question {
         Question::Start => START_TIME_MAX,
         Question::Report => REPORT_TIME_MAX,
     };
-    link.ask_for(Endpoint::Compaction, question.encode(), time_max, Answer::decode).await.map_err(|error| {
-        tracing::debug!(peer = %member, %error, "cannot ask a member about its compaction");
-        NoAnswer::Unreachable
-    })
+    let answer = link.ask_for(Endpoint::Compaction, question.encode(), time_max, Answer::decode).await;
+    answer.inspect_err(|error| tracing::debug!(peer = %member, %error, "cannot ask a member about its compaction")).ok()
 }
 
 /// Answers a member. A node that cannot fetch the caller's facts compacts all the same: its disk may be full.

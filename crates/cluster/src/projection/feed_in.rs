@@ -27,7 +27,6 @@ use crate::members::roster::{Heartbeat, Peer, Watermark};
 use crate::net::endpoint::Endpoint;
 use crate::net::link::{FrameReader, Link, LinkError};
 use crate::projection::feed_queue::{FeedQueue, NotStored, Progress};
-use crate::projection::horizon::negotiate;
 
 /// How long a feed may take to begin. That includes a sync of the local disk.
 const BEGINNING_TIME_MAX: Duration = Duration::from_secs(10);
@@ -55,11 +54,7 @@ pub(crate) enum FeedEnd {
 
 /// Follows a peer's feed until something ends it.
 pub(crate) async fn follow(context: &Context, link: &Link, peer: NodeId, wanted: Wanted) -> FeedEnd {
-    let link = match negotiate(context, link).await {
-        Ok(horizon) => link.with_horizon(horizon),
-        Err(error) => return FeedEnd::Link(error),
-    };
-    match timeout(BEGINNING_TIME_MAX, Follower::begin(context, &link, peer, wanted)).await {
+    match timeout(BEGINNING_TIME_MAX, Follower::begin(context, link, peer, wanted)).await {
         Ok(Ok(follower)) => follower.run().await,
         Ok(Err(end)) => end,
         Err(_) => FeedEnd::Link(LinkError::Timeout(BEGINNING_TIME_MAX)),

@@ -26,7 +26,6 @@ use tokio::time::{Instant, sleep_until};
 use crate::context::Context;
 use crate::members::roster::{Peer, Watermark};
 use crate::net::link::{FrameReader, LinkError};
-use crate::projection::earlier_releases::FactForm;
 use crate::projection::feed_choice::{EarlierForms, is_wanted};
 use crate::projection::promises::Outbox;
 
@@ -294,10 +293,7 @@ impl<'a> FeedSender<'a> {
             let clock = if page.up_to >= durable { clock.get() } else { 0 };
             // Read after the facts, because a waiting write registers before it is stored.
             let awaited = self.is_awaited();
-            let form = FactForm::for_peer(self.context, self.follower);
-            let facts = page.facts.into_iter().map(|(sequence, record)| Ok((sequence, form.of_record(record)?)));
-            let facts = facts.collect::<Result<_, ReadError>>().map_err(|error| unreadable(&error))?;
-            let page = Page { after: at.sequence, up_to: page.up_to, clock, awaited, facts };
+            let page = Page { after: at.sequence, up_to: page.up_to, clock, awaited, facts: page.facts };
             self.unacknowledged.push_back(page.up_to);
             let record = |peer: &mut Peer| peer.confirmations.record_page(page.up_to, durable, Instant::now());
             self.context.roster.update(self.follower, record);
@@ -328,7 +324,7 @@ impl<'a> FeedSender<'a> {
         };
         self.send(&Downstream::Pulse(pulse)).await?;
         // After the heartbeat, whose echo measures clocks: promises wait for the follower's disk.
-        let promises = self.promises.take_due(self.context, self.follower, &self.wanted, at.sequence);
+        let promises = self.promises.take_due(self.context, &self.wanted, at.sequence);
         if promises.is_empty() { Ok(()) } else { self.send(&Downstream::Promises(promises)).await }
     }
 

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::projection::Delivery;
-use plimsoll_wire::peer::HAS_PROMISES;
 use plimsoll_wire::peer::v1::{Tip, Wanted};
 use tokio::time::sleep;
 
@@ -28,8 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Fetches all that a peer has now, unless this node has been ready before.
 pub(super) async fn run(context: &Context, link: &Link, node: NodeId) {
-    // Earlier releases do not know the request `tip`.
-    if context.lifecycle.has_joined() || link.version() < HAS_PROMISES {
+    if context.lifecycle.has_joined() {
         return;
     }
     let _pending = context.first_copy.begin();

@@ -4,9 +4,6 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::error::Fence;
-use plimsoll_wire::peer::TELLS_TIME;
-use plimsoll_wire::peer::v1::Wanted;
 use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
@@ -42,7 +39,7 @@ pub(crate) async fn run(context: &Context, link: &Link, node: NodeId) -> LinkErr
     let mut endings = 0;
     loop {
         let began = Instant::now();
-        let wanted = wanted_of(context, link, node);
+        let wanted = context.roster.filter_for(node);
         let following = async {
             match &wanted {
                 Some(wanted) => follow(context, link, node, wanted.clone()).await,
@@ -51,7 +48,7 @@ pub(crate) async fn run(context: &Context, link: &Link, node: NodeId) -> LinkErr
         };
         let replanned = async {
             while changed.changed().await.is_ok() {
-                if wanted_of(context, link, node) != wanted {
+                if context.roster.filter_for(node) != wanted {
                     return;
                 }
             }
@@ -59,12 +56,12 @@ pub(crate) async fn run(context: &Context, link: &Link, node: NodeId) -> LinkErr
         tokio::select! {
             biased;
             end = following => match end {
-                // A peer closes the feed when its clock was set, or, before protocol 8, after a purge.
+                // A peer closes the feed when its clock was set.
                 FeedEnd::Link(LinkError::Ended) if link.is_open() && endings < ENDINGS_MAX => {
                     endings = if began.elapsed() >= STABLE_AFTER { 1 } else { endings + 1 };
                     sleep(ENDED_PAUSE).await;
                 }
-                FeedEnd::Link(error) if !matches!(error, LinkError::OtherHorizon | LinkError::MissedPurge) => return error,
+                FeedEnd::Link(error) if !matches!(error, LinkError::OtherHorizon) => return error,
                 end => {
                     if began.elapsed() >= STABLE_AFTER {
                         back_off.reset();
@@ -76,13 +73,6 @@ pub(crate) async fn run(context: &Context, link: &Link, node: NodeId) -> LinkErr
             () = replanned => {}
         }
     }
-}
-
-/// The filter for a peer's feed, or `None` to not follow it. Only its feed tells the time of an earlier release, so a node with a wrong
-/// clock follows all of those: it needs most members to lift its fence.
-fn wanted_of(context: &Context, link: &Link, node: NodeId) -> Option<Wanted> {
-    let needs_time = || link.version() < TELLS_TIME && context.projections.fence() == Some(Fence::Clock);
-    context.roster.filter_for(node).or_else(|| needs_time().then_some(Wanted::Own))
 }
 
 /// Waits until a connection without a feed fails. It has no heartbeats, and a machine that loses its power does not close it.
@@ -103,8 +93,7 @@ async fn watch_unfollowed(context: &Context, link: &Link, node: NodeId) -> LinkE
             continue;
         }
         match link.ask(Endpoint::Time, Vec::new(), PROBE_TIMEOUT).await {
-            // Earlier releases refuse the request, which shows as well that they run.
-            Ok(_) | Err(LinkError::Status(_)) => context.roster.set_last_seen(node, context.clock.time()),
+            Ok(_) => context.roster.set_last_seen(node, context.clock.time()),
             Err(error) => return error,
         }
     }

@@ -211,7 +211,7 @@ impl<'a> InitialSync<'a> {
     }
 
     fn is_over(&mut self, missing: u64, joined: bool) -> bool {
-        if self.context.lifecycle.missed_purge() || self.context.first_copy.is_running() {
+        if self.context.first_copy.is_running() {
             return false;
         }
         let Some(met) = self.met else {

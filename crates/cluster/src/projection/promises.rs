@@ -7,22 +7,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::ClosedTime;
 use plimsoll_wire::peer::v1::{Promise, Wanted};
-use plimsoll_wire::peer::{ABBREVIATES_DEPARTED, HAS_PROMISES, TELLS_MEMBERSHIP};
 
-use super::earlier_releases;
 use crate::context::{Abbreviation, Context};
 use crate::members::roster::{Peer, Roster};
 
 /// How often the closed time is stored, if it has changed. After a restart it is at most this much older.
 const STORE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Releases before 0.1.9 expand only a digest of at least this many members.
-const EARLIER_DIGEST_MEMBERS_MIN: usize = 5;
 
 /// This node's closed time. It holds for the facts that are durable when this returns.
 pub(crate) fn closed_time(context: &Context) -> ClosedTime {
@@ -53,10 +47,6 @@ fn promised_by_all(context: &Context) -> Option<ClosedTime> {
 pub(crate) fn abbreviated(context: &Context, closed: ClosedTime) -> ClosedTime {
     let is_collected = |peer: &Peer| !peer.counts_for_staleness();
     let collected = context.roster.view(|peers| peers.values().filter(|peer| is_collected(peer)).count());
-    let needed = if collected < EARLIER_DIGEST_MEMBERS_MIN { TELLS_MEMBERSHIP } else { ABBREVIATES_DEPARTED };
-    if earlier_releases::has_any_before(context, needed) {
-        return closed;
-    }
     let mut latest = context.abbreviation.lock();
     latest.take_if(|latest| latest.collected != collected || !latest.long.has_members_of(&closed));
     let time = closed.time;
@@ -99,11 +89,6 @@ pub(crate) async fn run(context: Arc<Context>) {
     }
 }
 
-/// Whether every member knows promises. An earlier release makes none, and could not read the positions that rest on them.
-pub(crate) fn are_known_to_all(context: &Context) -> bool {
-    !earlier_releases::has_any_before(context, HAS_PROMISES)
-}
-
 /// The promises for one follower. Each is held back until the feed has carried the facts that it covers.
 #[derive(Default)]
 pub(crate) struct Outbox {
@@ -114,18 +99,7 @@ pub(crate) struct Outbox {
 
 impl Outbox {
     /// The promises that are due now that the feed has reached `sent_up_to`, unless the follower has them already.
-    pub(crate) fn take_due(
-        &mut self,
-        context: &Context,
-        follower: NodeId,
-        wanted: &Wanted,
-        sent_up_to: u64,
-    ) -> Vec<Promise> {
-        let is_understood =
-            context.roster.peer(follower, |peer| peer.entry.member.versions.newest >= HAS_PROMISES) == Some(true);
-        if !is_understood || context.options.versions.newest < HAS_PROMISES {
-            return Vec::new();
-        }
+    pub(crate) fn take_due(&mut self, context: &Context, wanted: &Wanted, sent_up_to: u64) -> Vec<Promise> {
         let is_due = |(sequence, _): &mut (u64, Vec<Promise>)| *sequence <= sent_up_to;
         let earlier = self.held.take_if(is_due);
         self.held.get_or_insert_with(|| {

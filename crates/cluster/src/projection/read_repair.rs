@@ -15,7 +15,6 @@ use plimsoll_wire::record::v1::{StoredFact, decode_fact, encode_fact};
 use crate::context::Context;
 use crate::net::endpoint::Endpoint;
 use crate::net::link::LinkError;
-use crate::projection::earlier_releases::FactForm;
 
 /// The most facts, and about the most bytes, that one answer holds.
 const FACTS_MAX: usize = 256;
@@ -73,11 +72,7 @@ fn read(facts: &BareFacts) -> Result<Vec<StoredFact>, LinkError> {
 }
 
 /// Returns the facts of an artifact that name one of the refs.
-pub(crate) async fn answer(
-    context: &Context,
-    ask: AskRefs,
-    form: FactForm,
-) -> Result<Vec<u8>, plimsoll_store::error::ReadError> {
+pub(crate) async fn answer(context: &Context, ask: AskRefs) -> Result<Vec<u8>, plimsoll_store::error::ReadError> {
     let AskRefs { tenant, artifact, refs } = ask;
     let refs: BTreeSet<(&str, &str)> =
         refs.iter().map(|(target_repo, key)| (target_repo.as_str(), key.as_str())).collect();
@@ -91,7 +86,7 @@ pub(crate) async fn answer(
     let wanted = |fact: &Fact| names_one(&fact.body);
     let known = context.projections.visible_facts(&tenant, &artifact, FACTS_MAX, wanted).await?;
     let mut room = BYTES_MAX;
-    let facts = known.into_iter().map(|fact| encode_fact(&tenant, &form.of(fact))).take_while(|record| {
+    let facts = known.into_iter().map(|fact| encode_fact(&tenant, &fact)).take_while(|record| {
         let fits = record.len() <= room;
         room = room.saturating_sub(record.len());
         fits

@@ -43,10 +43,9 @@ pub(crate) async fn of_feed(context: &Context, sequence: u64) -> u32 {
 
 /// Waits for facts that were here before, wherever they were stamped. They count only if one neighbour has them all.
 pub(crate) async fn of_facts(context: &Context, keys: &[FactKey]) -> Result<u32, ReadError> {
-    let horizon = context.projections.horizon();
     let links: Vec<Link> = context.roster.view(|peers| {
         let prompt = peers.values().filter(|peer| is_prompt_neighbour(context, peer));
-        prompt.filter_map(|peer| Some(peer.link.as_ref()?.with_horizon(horizon))).collect()
+        prompt.filter_map(|peer| peer.link.clone()).collect()
     });
     if links.is_empty() {
         return Ok(1);

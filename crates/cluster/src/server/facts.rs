@@ -16,7 +16,6 @@ use super::request::{GREETING_TIME_MAX, Refused, frame_of};
 use crate::context::{Context, is_set};
 use crate::managed_tokens::replication;
 use crate::net::link::{Body, FrameReader, LinkError, streamed, whole};
-use crate::projection::earlier_releases::FactForm;
 use crate::projection::{anti_entropy, compaction, feed_out, read_repair};
 
 /// Starts an outgoing feed.
@@ -30,13 +29,10 @@ pub(super) async fn follow(context: Arc<Context>, peer: NodeId, body: Incoming) 
     let follow = decode_follow(&frame)?;
     let (sender, body) = streamed();
     let mut cut = context.cut.subscribe();
-    let mut horizon = context.projections.watch_horizon();
     tokio::spawn(async move {
         let ended = tokio::select! {
             biased;
             () = is_set(&mut cut) => Ok(()),
-            // The peer must adopt the new horizon before it gets more facts.
-            _changed = horizon.changed() => Ok(()),
             ended = feed_out::send_feed(&context, peer, follow, reader, sender) => ended,
         };
         tracing::debug!(%peer, ended = ?ended.err(), "a reader of the change feed has disconnected");
@@ -56,9 +52,9 @@ pub(super) async fn covered(context: &Context, body: Incoming) -> Result<Body, R
     Ok(whole(encode_held(&context.projections.covered(&facts).await?)))
 }
 
-pub(super) async fn refs(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
+pub(super) async fn refs(context: &Context, body: Incoming) -> Result<Body, Refused> {
     let ask = decode_ask_refs(&frame_of(body).await?)?;
-    Ok(whole(read_repair::answer(context, ask, FactForm::for_peer(context, peer)).await?))
+    Ok(whole(read_repair::answer(context, ask).await?))
 }
 
 pub(super) async fn token(context: &Context, body: Incoming) -> Result<Body, Refused> {
@@ -67,9 +63,9 @@ pub(super) async fn token(context: &Context, body: Incoming) -> Result<Body, Ref
     Ok(whole(encode_token(cursor.as_ref().map(|cursor| &*cursor.text))))
 }
 
-pub(super) async fn differ(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
+pub(super) async fn differ(context: &Context, body: Incoming) -> Result<Body, Refused> {
     let question = decode_question(&frame_of(body).await?)?;
-    let answer = anti_entropy::answer(context, question, FactForm::for_peer(context, peer)).await?;
+    let answer = anti_entropy::answer(context, question).await?;
     answer.map(whole).ok_or(Refused::Status(StatusCode::SERVICE_UNAVAILABLE))
 }
 

@@ -8,7 +8,6 @@ use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use plimsoll_domain::id::{ClusterId, NodeId};
-use plimsoll_wire::peer::LENDS;
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, Welcome, decode_hello, encode_welcome};
 use tokio::sync::SetOnce;
 
@@ -63,10 +62,6 @@ pub(super) async fn hello(context: &Context, caller: &Caller, request: Request<I
         return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
     }
     let welcome = match admitted {
-        // Protocol 4 cannot decode this refusal.
-        Err(HelloRefusal::Full) if hello.member.versions.newest < LENDS => {
-            return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
-        }
         Err(refusal) => {
             if refusal == HelloRefusal::Yourself {
                 tracing::debug!("this node has called itself");
@@ -103,6 +98,7 @@ pub(super) async fn hello(context: &Context, caller: &Caller, request: Request<I
 /// The server's side of admission. Returns the protocol version and the cluster id.
 async fn admit(context: &Context, hello: &Hello, claim: Option<Claim>) -> Result<(u16, ClusterId), HelloRefusal> {
     let version = admission::admit(context, hello).await?;
+    let claim = claim.ok_or_else(|| admission::other_cluster(context))?;
     let id = admission::agree_on_cluster(context, hello, claim)?;
     admission::make_room(context, hello.member.node)?;
     Ok((version, id))

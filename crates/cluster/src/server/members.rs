@@ -56,8 +56,8 @@ pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Res
 }
 
 pub(super) async fn report(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    let (ask, version) = AskReport::decode_with_version(&frame_of(body).await?)?;
-    Ok(whole(condition::report(context, ask).await.encode_for(condition::files(context), version)))
+    let ask = AskReport::decode(&frame_of(body).await?)?;
+    Ok(whole((condition::report(context, ask).await, condition::files(context)).encode()))
 }
 
 pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refused> {
@@ -66,8 +66,8 @@ pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refu
 }
 
 pub(super) async fn get_tokens(context: &Context, body: Incoming) -> Result<Body, Refused> {
-    let (ask, version) = AskTokens::decode_with_version(&frame_of(body).await?)?;
-    Ok(whole(replication::page(context, ask, version).encode()))
+    let ask = AskTokens::decode(&frame_of(body).await?)?;
+    Ok(whole(replication::page(context, ask).encode()))
 }
 
 pub(super) async fn put_tokens(context: &Context, body: Incoming) -> Result<Body, Refused> {

@@ -119,22 +119,6 @@ async fn a_region_that_starts_with_a_wrong_time_is_fenced_and_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_of_an_earlier_release_fence_a_wrong_clock_and_confirm_its_correction() {
-    let net = Net::default();
-    let versions = Versions { newest: 13, ..SPOKEN };
-    let mut members = vec![net.start(Spec { versions, ..Spec::new(1, "eu") }).await];
-    members.push(net.start(Spec { versions, ..Spec::new(2, "us") }).await);
-    members.push(net.start(Spec { ahead_ms: -HOURS_2, ..Spec::new(3, "ap") }).await);
-    until("it is fenced", || members[2].projections.fence() == Some(Fence::Clock)).await;
-    members[2].ahead(0);
-    let corrected = Instant::now();
-    until("it takes posts", || members[2].projections.fence().is_none()).await;
-    assert!(corrected.elapsed() < Duration::from_secs(15));
-    assert_eq!(stamp_ahead(&members[2]).await, 0);
-    stop(members).await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_node_without_a_cluster_follows_a_step_that_lasts_a_minute() {
     let ahead_ms = Arc::<AtomicI64>::default();
     let (clock, true_time) = (NodeClock::start(wall_clock(&ahead_ms)), wall_clock(&Arc::default()));

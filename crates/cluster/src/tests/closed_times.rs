@@ -1,7 +1,6 @@
 //! Promises, closed times, and reads that wait for another member's position.
 
 use plimsoll_store::projection::{Bookmark, ClosedTime};
-use plimsoll_wire::peer::HAS_PROMISES;
 use tokio::time::{sleep, timeout};
 
 use super::*;
@@ -11,7 +10,7 @@ use crate::projection::bookmarks::Unusable;
 const LONG: Duration = Duration::from_mins(1);
 
 fn closed(member: &Member) -> ClosedTime {
-    member.cluster.closed_time().unwrap()
+    member.cluster.closed_time()
 }
 
 fn latest(member: &Member) -> UnixNanos {
@@ -178,13 +177,10 @@ async fn a_restored_node_claims_no_freshness_while_a_member_that_may_have_its_wr
 }
 
 #[tokio::test(start_paused = true)]
-async fn positions_are_not_portable_beside_an_earlier_release() {
-    let net = Net::default();
-    let versions = Versions { newest: HAS_PROMISES - 1, ..SPOKEN };
-    let members = vec![net.start(Spec::new(1, "eu")).await, net.start(Spec { versions, ..Spec::new(2, "eu") }).await];
+async fn a_position_without_a_closed_time_is_valid_only_at_its_own_node() {
+    let members = Net::default().start_all(&["eu", "eu"]).await;
     members[0].post("spec", "t-1").await;
     converged(&members, 1).await;
-    assert!(members.iter().all(|member| member.cluster.closed_time().is_none()));
     let plain = Bookmark { position: members[1].projections.position(), portable: None };
     assert_eq!(members[0].cluster.check_peer_position(&plain).err(), Some(Unusable::NotPortable));
     stop_all(members).await;

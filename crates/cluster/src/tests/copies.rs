@@ -18,7 +18,7 @@ async fn a_deletion_reaches_each_region_once() {
     sleep(SETTLING).await;
     assert_eq!(received(&members), [0, 1, 1, 1, 1, 1]);
     let artifact = ArtifactId::parse("spec").unwrap();
-    members[0].projections.retire(&tenant(), artifact, Expectation::Any, None).await.unwrap();
+    members[0].projections.retire(&tenant(), artifact, Expectation::Any, author()).await.unwrap();
     sleep(SETTLING).await;
     assert_eq!(received(&members), [0, 2, 2, 2, 2, 2]);
     converged(&members, 2).await;

@@ -40,14 +40,15 @@ async fn nodes_with_different_cluster_names_refuse_each_other() {
 #[tokio::test(start_paused = true)]
 async fn nodes_of_adjacent_versions_replicate_both_ways() {
     let net = Net::default();
-    let old = Versions { oldest: 4, newest: 4 };
+    let old = Versions { newest: SPOKEN.oldest, ..SPOKEN };
     let members =
         vec![net.start(Spec { versions: old, ..Spec::new(1, "eu") }).await, net.start(Spec::new(2, "us")).await];
     for number in 0..50 {
         members[number % 2].post(&format!("a-{number}"), &format!("t-{number}")).await;
     }
     converged(&members, 50).await;
-    let too_new = net.start(Spec { versions: Versions { oldest: 9, newest: 9 }, ..Spec::new(3, "eu") }).await;
+    let versions = Versions { oldest: SPOKEN.newest, ..SPOKEN };
+    let too_new = net.start(Spec { versions, ..Spec::new(3, "eu") }).await;
     until("it was turned away", || members.iter().any(|member| member.cluster.counts().callers_refused.get() > 0))
         .await;
     assert!(!is_connected(&members[0], 3));
@@ -198,11 +199,9 @@ async fn a_fact_from_the_future_is_reported_in_the_status_of_its_member() {
 
 /// Whatever the others stamp lies in its future then, and none of it is taken over.
 #[tokio::test(start_paused = true)]
-async fn a_clock_that_is_behind_is_detected_under_continuous_writes_of_an_earlier_release() {
+async fn a_clock_that_is_behind_is_detected_under_continuous_writes() {
     let net = Net::default();
-    let versions = Versions { newest: 13, ..SPOKEN };
-    let mut members = vec![net.start(Spec { versions, ..Spec::new(1, "eu") }).await];
-    members.push(net.start(Spec { versions, ..Spec::new(2, "us") }).await);
+    let mut members = net.start_all(&["eu", "us"]).await;
     members[0].post("a", "a").await;
     members[1].post("b", "b").await;
     members.push(net.start(Spec { ahead_ms: -30_000, ..Spec::new(3, "ap") }).await);

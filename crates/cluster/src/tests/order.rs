@@ -1,8 +1,7 @@
-//! Times of writers, callbacks and authors, between nodes.
+//! Callbacks between nodes.
 
 use plimsoll_domain::id::TransitionId;
-use plimsoll_domain::projection::{Fact, FactKey};
-use plimsoll_wire::peer::HAS_PLACES;
+use plimsoll_domain::projection::FactKey;
 
 use super::*;
 use crate::projection::acknowledging::Ack;
@@ -11,29 +10,9 @@ fn key_of(id: &str) -> FactKey {
     FactKey::of_transition(&tenant(), &TransitionId::parse(id).unwrap())
 }
 
-fn fact(member: &Member, id: &str) -> Fact {
-    member.projections.facts_by_key(&[key_of(id)]).unwrap().remove(0).unwrap().fact
-}
-
 fn produced(number: Option<u64>) -> Vec<RefDraft> {
     let resolution = number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into()));
     vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution }]
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_member_with_an_earlier_release_can_join_and_gets_facts_without_authors() {
-    let net = Net::default();
-    let new = net.start(Spec::new(1, "eu")).await;
-    new.post("spec", "before").await;
-    let versions = Versions { newest: HAS_PLACES - 1, ..SPOKEN };
-    let members = [new, net.start(Spec { versions, ..Spec::new(2, "us") }).await];
-    converged(&members, 1).await;
-    assert_eq!(members.each_ref().map(|member| fact(member, "before").author().is_some()), [true, false]);
-    let [new, old] = members;
-    assert_eq!(new.cluster.members_before(HAS_PLACES), [old.projections.identity().node]);
-    old.stop().await;
-    assert!(new.cluster.has_member_before(HAS_PLACES), "it is a member while it is down");
-    new.stop().await;
 }
 
 #[tokio::test(start_paused = true)]

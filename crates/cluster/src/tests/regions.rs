@@ -41,7 +41,7 @@ async fn an_earlier_retirement_is_no_copy_of_a_later_one() {
     let artifact = ArtifactId::parse("a").unwrap();
     let post_and_retire = async |id| {
         members[0].post("a", id).await;
-        members[0].projections.retire(&tenant(), artifact.clone(), Expectation::Any, None).await.unwrap();
+        members[0].projections.retire(&tenant(), artifact.clone(), Expectation::Any, author()).await.unwrap();
     };
     let key = [FactKey::of_tombstone(&tenant(), &artifact)];
     let regions = async |time_max| members[0].cluster.replicated_facts(&key, Ack::Regions(2), time_max).await.unwrap();

@@ -1,86 +1,79 @@
-//! Nodes whose release cannot read the data of the cluster.
+//! Members with different releases.
 
-use plimsoll_domain::projection::IdScope;
-use plimsoll_wire::peer::HAS_AMENDMENTS;
+use plimsoll_domain::projection::{Fingerprint, Horizon};
+use plimsoll_store::engine::{Batch, Engine as _, Table};
+use plimsoll_wire::peer::v1::decode_standing;
+use plimsoll_wire::peer::{NEWEST, OLDEST};
+use plimsoll_wire::record::v1::{StoredHorizon, encode_horizon};
 use tokio::time::sleep;
 
 use super::*;
+use crate::net::endpoint::Endpoint;
+use crate::projection::horizon;
 
-const PREVIOUS: Versions = Versions { newest: HAS_AMENDMENTS - 1, ..SPOKEN };
-
-/// Posts as a limited token does, which the previous release cannot read.
-async fn use_new_feature(member: &Member) {
-    let draft =
-        Draft { artifact_id: "a".into(), transition_id: "t".into(), status: Some("open".into()), ..Draft::default() };
-    let post = Post {
-        submission: Submission::parse(draft).unwrap(),
-        expectation: Expectation::Any,
-        author: Some(Author::parse("ci").unwrap()),
-        common_protocol: HAS_AMENDMENTS,
-        id_scope: IdScope::Artifact,
-    };
-    until("it takes posts", || member.projections.fence().is_none()).await;
-    member.projections.submit(&tenant(), post).await.unwrap();
-}
+const PREVIOUS: Versions = Versions { oldest: 4, newest: OLDEST };
+const TOO_OLD: Versions = Versions { oldest: 4, newest: OLDEST - 1 };
 
 #[tokio::test(start_paused = true)]
-async fn a_late_node_of_the_previous_release_is_refused_and_holds_nothing_back() {
-    let net = Net::default();
-    let members = net.start_all(&["eu", "us"]).await;
+async fn a_member_with_the_previous_release_counts_until_it_is_upgraded_even_while_it_is_down() {
+    let (net, disk) = (Net::default(), Memory::new());
+    let second = |versions, seed| Spec { engine: disk.clone(), versions, seed, ..Spec::new(2, "us") };
+    let mut members = vec![net.start(Spec::new(1, "eu")).await, net.start(second(PREVIOUS, 2)).await];
     until_all_connected(&members).await;
-    use_new_feature(&members[0]).await;
-    converged(&members, 1).await;
-    let late = net.start(Spec { versions: PREVIOUS, ..Spec::new(3, "ap") }).await;
-    sleep(Duration::from_mins(2)).await;
-    assert!(!late.cluster.is_ready());
-    assert!(late.cluster.seed_refusal().unwrap().contains("cannot read the data"));
-    assert!(members.iter().all(|member| member.cluster.size() == 2 && member.cluster.outdated().is_none()));
-    late.stop().await;
+    assert!(members.iter().all(|member| member.cluster.has_member_before(NEWEST)));
+    members.pop().unwrap().stop().await;
+    sleep(Duration::from_mins(1)).await;
+    assert!(members[0].cluster.has_member_before(NEWEST));
+    members.push(net.start(second(SPOKEN, 3)).await);
+    until("all are upgraded", || members.iter().all(|member| !member.cluster.has_member_before(NEWEST))).await;
     stop_all(members).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_is_downgraded_too_far_is_outdated_until_it_is_upgraded() {
-    let net = Net::default();
-    let disk = Memory::new();
+async fn a_node_that_is_too_old_is_refused_and_holds_nothing_back() {
+    let (net, disk) = (Net::default(), Memory::new());
     let third = |versions, seed| Spec { engine: disk.clone(), versions, seed, ..Spec::new(3, "ap") };
     let mut members = net.start_all(&["eu", "us"]).await;
     members.push(net.start(third(SPOKEN, 3)).await);
     until_all_connected(&members).await;
     members.pop().unwrap().stop().await;
-    use_new_feature(&members[0]).await;
-    converged(&members, 1).await;
 
-    let downgraded = net.start(third(PREVIOUS, 4)).await;
+    let old = net.start(third(TOO_OLD, 4)).await;
+    members[0].post("spec", "t-1").await;
+    converged(&members, 1).await;
     for _ in 0..24 {
         sleep(Duration::from_secs(5)).await;
-        assert!(downgraded.cluster.outdated().is_some());
+        assert!(old.cluster.outdated().is_some());
     }
-    assert!(!members[0].cluster.has_member_before(HAS_AMENDMENTS));
-    assert!(members[0].cluster.members()[1].trouble.as_ref().unwrap().contains("cannot read the data"));
-    downgraded.stop().await;
-    members.push(net.start(third(SPOKEN, 5)).await);
+    assert!(members.iter().all(|member| member.cluster.outdated().is_none()));
+    assert!(members[0].cluster.members()[1].trouble.as_ref().unwrap().contains("upgrade it through 0.1.9"));
+    old.stop().await;
+    members.push(net.start(third(PREVIOUS, 5)).await);
     converged(&members, 1).await;
     stop_all(members).await;
 }
 
+/// The previous release follows no feed without this answer, and refuses requests for facts without this header.
 #[tokio::test(start_paused = true)]
-async fn an_earlier_release_that_a_node_without_the_data_has_admitted_holds_nothing_back() {
-    let net = Net::default();
-    let members = net.start_all(&["eu", "us"]).await;
+async fn a_node_tells_its_stored_horizon() {
+    let (net, engine) = (Net::default(), Memory::new());
+    let first = || Spec { engine: engine.clone(), ..Spec::new(1, "eu") };
+    net.start(first()).await.stop().await;
+    let reached = Horizon { until: UnixNanos::new(1_000), facts: Fingerprint { sum: 7, count: 9 } };
+    let mut batch = Batch::default();
+    let stored = StoredHorizon { reached, is_forgetting: false, promised: None };
+    batch.put(Table::Meta, b"horizon".to_vec(), encode_horizon(stored));
+    engine.commit(batch).unwrap();
+
+    let members = vec![net.start(first()).await, net.start(Spec::new(2, "us")).await];
     until_all_connected(&members).await;
-    members[0].cluster.set_cut(true);
-    use_new_feature(&members[0]).await;
-    let late = net.start(Spec { versions: PREVIOUS, ..Spec::new(3, "ap") }).await;
-    until("it is admitted", || members[1].cluster.size() == 3).await;
-    members[0].cluster.set_cut(false);
+    let link = members[1].cluster.context.roster.link(members[0].cluster.node()).unwrap();
+    let answer = link.ask_for(Endpoint::Horizon, Vec::new(), Duration::from_secs(1), decode_standing).await;
+    assert_eq!(answer.unwrap().horizon, Some(reached));
+    let header = |member: &Member| horizon::header_of(member.cluster.context.greeting(false).horizon);
+    assert_eq!(header(&members[0]).as_deref(), Some("1000/9/00000000000000000000000000000007"));
+    assert_eq!(header(&members[1]), None);
+    members[0].post("spec", "t-1").await;
     converged(&members, 1).await;
-    // A real earlier release ends its connections when it cannot read a fact.
-    late.cluster.set_cut(true);
-    sleep(Duration::from_secs(1)).await;
-    late.cluster.set_cut(false);
-    until("it is refused", || late.cluster.outdated().is_some()).await;
-    assert!(members.iter().all(|member| !member.cluster.has_member_before(HAS_AMENDMENTS)));
-    late.stop().await;
     stop_all(members).await;
 }

@@ -98,7 +98,7 @@ async fn the_hello_of_a_former_member_that_has_missed_the_survey_is_refused() {
     until_advised(&empty, "joins neither").await;
     let context = &empty.cluster.context;
     let caller = Claim { calls_seed: true, ..old.cluster.context.identity.claim() };
-    assert!(agree_on_cluster(context, &old.cluster.context.hello(), Some(caller)).is_err());
+    assert!(agree_on_cluster(context, &old.cluster.context.hello(), caller).is_err());
     assert_eq!(context.identity.accept(context.identity.claim(), caller), Err(Declined::Replaced));
 
     old.stop().await;

@@ -115,8 +115,7 @@ async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster()
     let post = Post {
         submission: Submission::parse(draft).unwrap(),
         expectation: Expectation::Any,
-        author: None,
-        common_protocol: plimsoll_wire::peer::NEWEST,
+        author: author(),
         id_scope: plimsoll_domain::projection::IdScope::Tenant,
     };
     projections.submit(&tenant(), post).await.unwrap();

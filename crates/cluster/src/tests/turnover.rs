@@ -89,7 +89,7 @@ async fn a_short_position_covers_the_posts_of_all_former_members_even_at_a_new_n
     members.push(net.start(spec(4, "sa")).await);
     until("all are current", || members.iter().all(is_current)).await;
     sleep(Duration::from_secs(10)).await;
-    let seen = members[0].cluster.closed_time().unwrap();
+    let seen = members[0].cluster.closed_time();
     let bookmark =
         Bookmark { position: members[0].projections.position(), portable: Some(members[0].cluster.portable(seen)) };
     let text = bookmark.to_string();

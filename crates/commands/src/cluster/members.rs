@@ -331,9 +331,8 @@ pub(super) fn name_of(status: &ClusterStatus, node_id: &str) -> String {
 }
 
 fn release_line(status: &ClusterStatus) -> String {
-    let Some(OldestRelease { version, raised_by }) = &status.oldest_release else { return String::new() };
-    let cause = raised_by.as_ref().map(|cause| format!(", because of {cause}")).unwrap_or_default();
-    format!("\nthe oldest release that can read the data is {version}{cause}")
+    let Some(OldestRelease { version }) = &status.oldest_release else { return String::new() };
+    format!("\nthe oldest release that can read the data is {version}")
 }
 
 fn seed_lines(status: &ClusterStatus) -> String {

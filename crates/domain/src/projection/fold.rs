@@ -216,7 +216,7 @@ impl Projection {
                 if fact.is_undone() != known.is_undone() {
                     coverage::hit(Mark::UndoMerged);
                 }
-                self.withdraw((rows, mentions), known, Some(&fact), history)?;
+                self.withdraw((rows, mentions), known, &fact, history)?;
             }
             disputes.append(&mut self.apply(rows, &fact));
             if self.hides(fact.place()) {
@@ -241,14 +241,11 @@ impl Projection {
     /// refs.
     ///
     /// `successor` is the fact that is applied in its place next. A ref is left alone if the successor says the same about it.
-    ///
-    /// # Errors
-    /// As [`Projection::merge`].
-    pub fn withdraw<H: History>(
+    fn withdraw<H: History>(
         &mut self,
         (rows, mentions): (&mut RefRows, &mut Mentions),
         known: &Fact,
-        successor: Option<&Fact>,
+        successor: &Fact,
         history: &H,
     ) -> Result<(), H::Error> {
         let Some(transition) = known.live_transition() else { return Ok(()) };
@@ -256,7 +253,7 @@ impl Projection {
             return Ok(());
         }
         self.withdraw_values(known.place(), history)?;
-        let successor = successor.filter(|successor| !self.hides(successor.place()));
+        let successor = (!self.hides(successor.place())).then_some(successor);
         let may_change = |produced: &&ProducedRef| {
             let key = &produced.key;
             let decides = matches!(rows.get(key), Some(RefState::Resolved { stamp, .. }) if *stamp == known.first);

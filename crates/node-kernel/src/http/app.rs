@@ -144,8 +144,8 @@ impl App {
         let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.has_member_before(version)) else {
             return Ok(());
         };
-        let earlier = cluster.members_before(version);
-        let members = cluster.members().into_iter().filter(|status| earlier.contains(&status.member.node));
+        let members = cluster.members().into_iter();
+        let members = members.filter(|status| !status.is_gone && status.member.versions.newest < version);
         let names = Vec::from_iter(members.map(|status| status.member.name())).join(", ");
         Err(ApiError::new(
             Kind::UpgradeNeeded,

@@ -148,7 +148,6 @@ impl From<WriteError> for ApiError {
                 Self::new(Kind::AheadOfClock, detail).in_field(field).retry_after(wait)
             }
             WriteError::AheadOfClock { field, .. } => Self::new(Kind::InvalidField, detail).in_field(field),
-            WriteError::UpgradeNeeded { .. } => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
             // Only read repair brings a client's request a peer's fact from the future.
             WriteError::FromTheFuture(_) | WriteError::AfterPostponed => {
                 Self::new(Kind::UnverifiableRef, detail).retry_after(STORE_RETRY)

@@ -8,7 +8,6 @@ use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::purge_until;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::{CompactionState, Projections};
-use plimsoll_wire::peer::{HAS_AMENDMENTS, HAS_ATTRIBUTES, HAS_PLACES, HAS_TITLES, OLDEST};
 
 use super::artifact_index::ArtifactIndex;
 use super::feed::source::{Sizes, Source};
@@ -26,9 +25,6 @@ use crate::tasks::supervisor::Supervisor;
 /// The tasks that no post and no cursor waits for.
 const HOUSEKEEPING: Product = "housekeeping";
 
-/// The versions of the peer protocol that have brought new kinds of facts, newest first.
-pub const FACT_PROTOCOLS: [u16; 4] = [HAS_AMENDMENTS, HAS_ATTRIBUTES, HAS_TITLES, HAS_PLACES];
-
 pub struct ProjectionPlane {
     pub(super) app: App,
     pub index: Arc<ArtifactIndex>,
@@ -44,8 +40,6 @@ pub struct ProjectionSettings {
     pub ack_timeout: Duration,
     /// How long retired artifacts are kept.
     pub retention: Duration,
-    /// For a member without its peer port: those of [`FACT_PROTOCOLS`] that another member lacked, when it last heard of them.
-    pub lacked_protocols: Vec<u16>,
     /// For simulations: whether the change feed has tiny segments and blocks, and a tiny cache.
     pub has_small_batches: bool,
 }
@@ -118,25 +112,8 @@ impl ProjectionPlane {
         }
     }
 
-    /// The author to store with a write: none while a member has an earlier release, which could not read it.
-    pub(super) fn storable(&self, author: &Author) -> Option<Author> {
-        self.all_members_speak(HAS_PLACES).then(|| author.clone())
-    }
-
-    /// The newest version whose facts all members can read.
-    pub(super) fn common_protocol(&self) -> u16 {
-        FACT_PROTOCOLS.into_iter().find(|version| self.all_members_speak(*version)).unwrap_or(OLDEST)
-    }
-
     /// The artifacts that were deleted by this time may be purged, here or at another member.
     pub(super) fn purge_cutoff(&self) -> UnixNanos {
         purge_until(self.app.clock.time(), self.settings.retention)
-    }
-
-    pub(super) fn all_members_speak(&self, version: u16) -> bool {
-        match &self.app.cluster {
-            Some(cluster) => !cluster.has_member_before(version),
-            None => !self.settings.lacked_protocols.contains(&version),
-        }
     }
 }

@@ -17,7 +17,6 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node_kernel::http::remote_server::Dialer;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
-use plimsoll_wire::peer::HAS_REPORTS;
 use thiserror::Error;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -146,9 +145,6 @@ impl Announcer {
 
     async fn follow(&self) -> Result<Infallible, FollowError> {
         let Context { ledger, tenant, .. } = &self.context;
-        if !ledger.members_speak(HAS_REPORTS) {
-            return Err(SubmitError::UpgradeNeeded.into());
-        }
         // After a failure, a cursor may have been stored without an answer.
         ledger.catch_up_with_latest().await?;
         let mut cursor = self.cursor().await?;

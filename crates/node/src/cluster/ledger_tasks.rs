@@ -11,7 +11,6 @@ use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
 use plimsoll_node_kernel::tasks::health::LEDGER;
 use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
-use plimsoll_wire::peer::HAS_LEDGER;
 use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -54,14 +53,6 @@ pub(crate) enum Peers<'a> {
 }
 
 impl Peers<'_> {
-    /// `false` if the node is limited to a protocol version without the ledger.
-    fn have_ledgers(&self) -> bool {
-        match self {
-            Self::Members(cluster) => cluster.here().versions.newest >= HAS_LEDGER,
-            Self::Alone { .. } => true,
-        }
-    }
-
     pub(crate) fn alone(node: NodeId, region: &Region, clock: &NodeClock, lacks_peer_port: bool) -> Self {
         Self::Alone { node, region: region.clone(), lacks_peer_port, clock: clock.clone() }
     }
@@ -74,9 +65,6 @@ pub(crate) async fn start(
     supervisor: &mut Supervisor,
     seed: u64,
 ) -> Option<(Consensus, LedgerTasks)> {
-    if !peers.have_ledgers() {
-        platform.ledger = None;
-    }
     let Some(storage) = platform.ledger.take() else {
         if let Peers::Members(cluster) = peers {
             cluster.run_without_ledger();

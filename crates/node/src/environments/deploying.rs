@@ -13,7 +13,6 @@ use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_store::error::{Fence, WriteError};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1;
-use plimsoll_wire::peer::HAS_REPORTS;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
@@ -195,7 +194,7 @@ impl Deploying<'_> {
         let Some(SenderTime { at, claimed }) = time else {
             return self.writing.submit(untimed).await.map(Submitted::Recorded);
         };
-        let timed = untimed.clone().timed(Source::Job, at, claimed);
+        let timed = untimed.timed(Source::Job, at, claimed);
         if !self.may_wait {
             return self.writing.submit(timed).await.map(Submitted::Recorded);
         }
@@ -206,23 +205,14 @@ impl Deploying<'_> {
             id: id.clone(),
             body: timed.clone().into(),
         };
-        // During an upgrade, a report that need not wait goes in the form that all members know.
-        let is_upgrading = claimed.is_none() && !ledger.members_speak(HAS_REPORTS);
         let backlog = &self.all.reports.backlog;
         // A retry must not give a report in the backlog a later time.
         let attempt = if waiting.iter().any(|kept| kept.id == *id) {
             Attempt::NoQuorum
         } else {
-            with_quorum(ledger, self.writing.try_to_submit(if is_upgrading { untimed } else { timed }))
-                .await
-                .map_err(submit_error)?
+            with_quorum(ledger, self.writing.try_to_submit(timed)).await.map_err(submit_error)?
         };
         let kept = match attempt {
-            // In that form, a rollback looks like a repeat while the deployment before it is in the backlog.
-            Attempt::Done(by) if is_upgrading && self.environments()?.is_pending(&self.name)? => {
-                let again = ledger::Command { id: id.next(), ..command };
-                backlog.keep_unanswered(ledger, again, Sender::Job).await.map(|_| Submitted::Recorded(by))
-            }
             Attempt::Done(by) => Ok(Submitted::Recorded(by)),
             Attempt::NoQuorum => backlog.keep(ledger, command, Sender::Job).await,
             Attempt::Unanswered => backlog.keep_unanswered(ledger, command, Sender::Job).await,

@@ -15,7 +15,6 @@ use plimsoll_node_kernel::http::page::{self, List, Paging};
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_wire::http::v1;
-use plimsoll_wire::peer::HAS_REPORTS;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -206,7 +205,7 @@ async fn delete_environment(
     headers: HeaderMap,
 ) -> Result<StatusCode, ApiError> {
     let expected = expected_version(&headers)?;
-    writing.submit(Command::Delete { name, expected, keeps_time: writing.ledger.members_speak(HAS_REPORTS) }).await?;
+    writing.submit(Command::Delete { name, expected, keeps_time: true }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -16,7 +16,6 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, TagRef, commit_digits_in, tags_for};
 use plimsoll_node_kernel::http::remote_server::{Dialer, Keep, Unanswered, Url};
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_wire::peer::HAS_REPORTS;
 use serde_json::Value;
 use thiserror::Error;
 use tokio::time::sleep;
@@ -105,9 +104,6 @@ impl VersionPoller {
     }
 
     async fn poll(&self, streak: &mut Streak) -> Result<(), PollError> {
-        if !self.ledger.members_speak(HAS_REPORTS) {
-            return Err(SubmitError::UpgradeNeeded.into());
-        }
         let asked_at = self.ledger.now();
         let candidates = candidates(&self.repositories, &self.settings.tenant, self.settings.repository.as_ref());
         let version = version_in(&self.ask().await?, candidates)?;

@@ -86,11 +86,6 @@ impl<'a> Environments<'a> {
         }
     }
 
-    /// Whether only this node's backlog says what runs there.
-    pub(super) fn is_pending(&self, name: &EnvironmentName) -> Result<bool, LedgerError> {
-        Ok(self.get(name)?.is_some_and(|shown| self.pending_events.contains_key(&shown.current.sequence)))
-    }
-
     pub(super) fn timeline(&self, name: &EnvironmentName) -> Result<Timeline, LedgerError> {
         match self.pending_rows.get(&Key::Timeline(name.clone())) {
             Some(Some(Row::Timeline(pending))) => Ok(pending.clone()),

@@ -6,7 +6,6 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::HAS_DESCRIPTIONS;
 use tokio::time::Instant;
 
 use super::listing::Listing;
@@ -27,23 +26,15 @@ const REBASED_WITHIN: Duration = Duration::from_secs(86_400);
 pub(super) struct MergesPoll {
     followed: Arc<Followed>,
     polled_at: Option<UnixNanos>,
-    /// Whether all members could store titles and branches at the latest poll.
-    could_describe: bool,
 }
 
 impl MergesPoll {
     pub(super) fn new(followed: &Arc<Followed>) -> Self {
-        Self { followed: Arc::clone(followed), polled_at: None, could_describe: true }
+        Self { followed: Arc::clone(followed), polled_at: None }
     }
 
     pub(super) async fn poll(&mut self, listing: &mut Listing, recorder: &Recorder<'_>) -> Result<(), TopicError> {
         let now = recorder.ledger.now();
-        // After an upgrade, read the recent past again for the descriptions that were dropped.
-        let can_describe = recorder.ledger.members_speak(HAS_DESCRIPTIONS);
-        if can_describe && !self.could_describe {
-            self.polled_at = None;
-        }
-        self.could_describe = can_describe;
         let since = since(self.polled_at, now);
         let mut found = match listing.client.account.forge {
             Forge::Github => github::pulls::list(listing, since).await?,

@@ -6,12 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::SourceKind;
-use plimsoll_wire::peer::HAS_REPORTS;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
@@ -143,10 +142,7 @@ impl Poller {
 
     /// Polls what is due. Returns when to poll next; `None` if nothing is left to poll.
     async fn poll(&mut self) -> Option<Instant> {
-        let pause = if self.awaits_upgrade() {
-            self.sources.iter().for_each(|source| source.health.failed(SubmitError::UpgradeNeeded));
-            NOT_READY_PAUSE
-        } else if let Err(error) = self.round().await {
+        let pause = if let Err(error) = self.round().await {
             self.sources.iter().for_each(|source| source.health.failed(&error));
             match (error, &self.client.account.token) {
                 (PollError::Limited(wait) | PollError::Reserved(wait), _) => wait,
@@ -158,11 +154,6 @@ impl Poller {
         };
         let due = self.sources.iter().filter_map(Source::due).min()?;
         Some(due.max(Instant::now() + pause))
-    }
-
-    /// Members of an earlier release know the states of pull requests, but not the reports of connected repositories.
-    fn awaits_upgrade(&self) -> bool {
-        self.sources.iter().any(|source| source.discovery.is_none()) && !self.ledger.members_speak(HAS_REPORTS)
     }
 
     /// Polls the sources that are due. Fails only with an error that affects all requests.

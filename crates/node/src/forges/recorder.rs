@@ -15,7 +15,6 @@ use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
 use plimsoll_domain::whereabouts::EnvironmentPrefix;
 use plimsoll_store::error::WriteError;
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_wire::peer::ledger::known_since;
 use thiserror::Error;
 use tokio::task::yield_now;
 use tracing::warn;
@@ -138,7 +137,7 @@ impl<'a> Recorder<'a> {
             News::OtherRepository => return Ok(news),
         };
         // Each report has an id of its own: a client may have reported another state since the last one.
-        let state = is_wanted.then(|| self.state(self.ledger.draw_command_id(), report, news));
+        let state = is_wanted.then(|| self.state(self.ledger.draw_command_id(), report));
         let merge = merge_commit.clone().map(|commit| self.merge(url.clone(), commit));
         let described = description.clone().map(|description| self.description(description));
         let (state, merge, described) =
@@ -147,18 +146,8 @@ impl<'a> Recorder<'a> {
         Ok(news)
     }
 
-    /// Records the state of a pull request. While a member of the cluster runs an older version, only a new state is recorded, and only
-    /// for a pull request that a directive has named.
-    pub(super) async fn state(&self, id: CommandId, report: directives::Report, news: News) -> Result<(), KeepError> {
-        let command = |body| self.command(id.clone(), CommandBody::Directives(body));
-        let older = directives::Command::ReportPullRequest { url: report.url.clone(), state: report.state };
-        match self.submit(command(directives::Command::RecordPullRequest(report))).await {
-            Err(KeepError::Submit(SubmitError::UpgradeNeeded)) if news == News::State => {
-                self.submit(command(older)).await
-            }
-            Err(KeepError::Submit(SubmitError::UpgradeNeeded)) => Ok(()),
-            submitted => submitted,
-        }
+    pub(super) async fn state(&self, id: CommandId, report: directives::Report) -> Result<(), KeepError> {
+        self.submit(self.command(id, CommandBody::Directives(directives::Command::RecordPullRequest(report)))).await
     }
 
     pub(super) async fn merge(&self, url: PullRequestUrl, commit: CommitId) -> Result<(), KeepError> {
@@ -255,16 +244,9 @@ impl<'a> Recorder<'a> {
         Ok(self.submit_news(deploy.into()).await?)
     }
 
-    /// While a member runs an older version, the command is dropped. The first poll after the upgrade finds it again.
     async fn submit_news(&self, body: CommandBody) -> Result<(), KeepError> {
         let command = self.command(self.ledger.draw_command_id(), body);
-        if !self.ledger.members_speak(known_since(&command.body)) || !is_news(self.ledger, &command) {
-            return Ok(());
-        }
-        match self.submit(command).await {
-            Err(KeepError::Submit(SubmitError::UpgradeNeeded)) => Ok(()),
-            submitted => submitted,
-        }
+        if is_news(self.ledger, &command) { self.submit(command).await } else { Ok(()) }
     }
 
     async fn submit(&self, command: Command) -> Result<(), KeepError> {

@@ -25,7 +25,6 @@ use plimsoll_node_kernel::http::scopes::{Need, SCOPE_NAMES, Scopes};
 use plimsoll_node_kernel::{parameters, problems};
 use plimsoll_store::error::Fence;
 use plimsoll_wire::http::v1::{CreatedToken, MemberName, NewToken, RevokedToken, Rights, TokenPage};
-use plimsoll_wire::peer::{HAS_PREFIXES, MANAGES_TOKENS};
 use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -47,10 +46,10 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Entropy>> {
 }
 
 problems! {
-    OfCreation with JSON_BODY: UpgradeNeeded, QuotaExceeded, DiskFull;
-    OfList: UpgradeNeeded;
+    OfCreation with JSON_BODY: QuotaExceeded, DiskFull;
+    OfList;
     OfRights;
-    OfRevocation: UpgradeNeeded, NotFound, InvalidField, DiskFull;
+    OfRevocation: NotFound, InvalidField, DiskFull;
 }
 
 /// A caller with the scope `tokens`. No rate limit applies, because a leaked token may have used up that of its tenant.
@@ -65,10 +64,6 @@ impl FromRequestParts<Mounted<Entropy>> for TokenManager {
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Entropy>) -> Result<Self, ApiError> {
         let (tenant, name) = app.access.identify(&head.headers, Need::MANAGE_TOKENS)?;
         app.require_cluster()?;
-        // Once there are tokens, a member of an earlier release must not prevent their revocation.
-        if app.managed_tokens.read().set.is_empty() {
-            app.require_protocol(MANAGES_TOKENS)?;
-        }
         Ok(Self { tenant, name })
     }
 }
@@ -104,7 +99,6 @@ async fn create_token(
     }
     let entry = TokenEntry::created(secret.id, token);
 
-    app.require_protocol(if entry.is_limited() { HAS_PREFIXES } else { MANAGES_TOKENS })?;
     require_replication(&app, "no token was created")?;
     if app.managed_tokens.read().set.valid(now).count() >= VALID_TOKENS_MAX {
         let detail = format!("the cluster has its limit of {VALID_TOKENS_MAX} valid tokens: revoke some first");

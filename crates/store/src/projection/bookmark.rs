@@ -13,7 +13,7 @@ use crate::projection::position::Position;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bookmark {
     pub position: Position,
-    /// `None` from a node alone, and as long as a member has an earlier release, which could not read it.
+    /// `None` from a node alone.
     pub portable: Option<Portable>,
 }
 

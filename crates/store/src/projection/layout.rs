@@ -44,7 +44,7 @@ use crate::error::ReadError;
 
 /// Meta: the format of the store, a number.
 pub(crate) const FORMAT: &[u8] = b"format";
-/// Meta: what raised the format to 7 or more, and when, as text for operators.
+/// Meta: why an earlier release has raised the format. That release would show it as the cause of any later format too.
 pub(crate) const FORMAT_CAUSE: &[u8] = b"format-cause";
 /// Meta: the node and the incarnation.
 pub(crate) const IDENTITY: &[u8] = b"identity";

@@ -4,7 +4,6 @@
 //! could lose: where it meets a change that is committed and not yet synced, it waits for the sync that covers it.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
@@ -19,7 +18,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
 use crate::error::{ReadError, StoreFailure, WriteError};
-use crate::format::{self, Format, FormatError, Readers};
+use crate::format::{self, Format, FormatError};
 use crate::options::Options;
 use crate::projection::commit::committer::Committer;
 use crate::projection::commit::held_back::Series;
@@ -64,7 +63,7 @@ pub struct Projections {
     identity: StoredIdentity,
     format: Format,
     pub(crate) stamps_ahead_max: Duration,
-    pub(crate) horizon: Arc<watch::Sender<Horizon>>,
+    pub(crate) horizon: Horizon,
     pub(super) runs: Arc<Runs>,
 }
 
@@ -89,8 +88,7 @@ impl Projections {
         let (format, identity) = format::open(&*engine, fresh)?;
         let committer = Committer::open(Arc::clone(&engine), identity, options.clone())?;
         let shared = Arc::clone(&committer.state.shared);
-        let horizon =
-            Arc::new(watch::Sender::new(layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached));
+        let horizon = layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached;
         let (queue, requests) = mpsc::unbounded_channel();
         let writer = Writer::new(committer, Queue::new(requests));
         let admission = Arc::new(Admission::new());
@@ -109,17 +107,6 @@ impl Projections {
         self.format
     }
 
-    /// The releases that can read the facts that the store has now.
-    pub fn readers(&self) -> Readers {
-        Readers::of(self.shared.format.load(Ordering::Relaxed))
-    }
-
-    /// Why earlier releases than [`Projections::readers`] cannot read them. `None` if it was not recorded.
-    pub fn format_cause(&self) -> Result<Option<String>, ReadError> {
-        let cause = self.engine.get(Table::Meta, layout::FORMAT_CAUSE)?;
-        Ok(cause.map(|text| String::from_utf8_lossy(&text).into_owned()))
-    }
-
     /// How far the writer has come.
     pub fn progress(&self) -> Progress {
         *self.shared.progress().borrow()
@@ -128,12 +115,6 @@ impl Projections {
     /// Signals each time the writer makes progress.
     pub fn watch_progress(&self) -> watch::Receiver<Progress> {
         self.shared.progress()
-    }
-
-    /// Tells the writer how to find out whether all members can read facts with amendments. Without it, the node is alone. Only the first
-    /// call counts.
-    pub fn watch_members_with(&self, all_read_amendments: impl Fn() -> bool + Send + Sync + 'static) {
-        self.shared.all_read_amendments.get_or_init(|| Box::new(all_read_amendments));
     }
 
     pub fn queue_length(&self) -> usize {
@@ -159,13 +140,13 @@ impl Projections {
         Ok(Enqueued { reply, writes, shared: Arc::clone(&self.shared) })
     }
 
-    /// Retires an artifact with a tombstone. For `author`, see [`Post::author`].
+    /// Retires an artifact with a tombstone.
     pub async fn retire(
         &self,
         tenant: &TenantId,
         artifact: ArtifactId,
         expectation: Expectation,
-        author: Option<Author>,
+        author: Author,
     ) -> Outcome {
         let outcomes =
             self.write(Work::Retire(tenant.clone(), artifact, expectation, author), WhenFull::Refuse).await?;

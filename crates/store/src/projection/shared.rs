@@ -1,7 +1,6 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
@@ -97,10 +96,6 @@ pub(crate) struct Shared {
     pub(crate) purged_until: AtomicU64,
     /// Set by the writer when a tombstone from before that cut-off arrives.
     pub(crate) has_late_tombstone: AtomicBool,
-    /// The format of the data directory. It rises just before the fact that needs it is committed.
-    pub(crate) format: AtomicU64,
-    /// Asks the cluster, if the node is in one.
-    pub(crate) all_read_amendments: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     pub(crate) compactions: Compactions,
     /// The time that the writer spends on groups.
     pub(crate) writing: Stopwatch,
@@ -143,8 +138,6 @@ impl Shared {
             last_erasure: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
-            format: AtomicU64::new(0),
-            all_read_amendments: OnceLock::new(),
             compactions,
             writing: Stopwatch::default(),
             syncing: Stopwatch::default(),
@@ -223,11 +216,6 @@ impl Shared {
 
     pub(crate) fn fence(&self) -> Option<Fence> {
         *self.fence.read()
-    }
-
-    /// Whether all members can read facts with amendments.
-    pub(crate) fn all_read_amendments(&self) -> bool {
-        self.all_read_amendments.get().is_none_or(|ask| ask())
     }
 
     pub(crate) fn purged_until(&self) -> UnixNanos {

@@ -1,7 +1,6 @@
-//! Attributes: their format, and states and pages that they make large.
+//! Attributes: states and pages that they make large.
 
 use plimsoll_test_size::small_or_full;
-use plimsoll_wire::peer::HAS_ATTRIBUTES;
 
 use super::feed::absorb;
 use super::order::at;
@@ -13,21 +12,6 @@ use crate::projection::SinceOrder;
 fn heavy(artifact: &str, id: &str) -> Draft {
     let attributes = (0..4).map(|number| (format!("{id}-{number}"), "v".repeat(4_000).into())).collect();
     Draft { attributes, ..draft(artifact, id, "s") }
-}
-
-#[tokio::test]
-async fn each_new_field_waits_for_the_upgrade_of_all_members_and_then_raises_the_format() {
-    let with_since = Draft { since: Some("2001-01-01T00:00:00Z".into()), ..draft("spec", "t", "s") };
-    let with_mark = Draft { removed_refs: vec![("acme/web".into(), "k".into())], ..draft("spec", "t", "s") };
-    for new in [heavy("spec", "t"), with_since, with_mark] {
-        let store = Fixture::memory();
-        let early = Post { common_protocol: HAS_ATTRIBUTES - 1, ..post(new.clone()) };
-        let refused = store.projections.submit(&store.tenant, early).await;
-        assert!(matches!(refused, Err(WriteError::UpgradeNeeded { protocol: HAS_ATTRIBUTES, .. })), "{refused:?}");
-        assert_eq!(store.stored_format(), 4);
-        store.accept(new).await;
-        assert_eq!(store.stored_format(), 7);
-    }
 }
 
 #[tokio::test]

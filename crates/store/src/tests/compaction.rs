@@ -98,7 +98,7 @@ async fn purge_one(store: &Fixture, id: &str) {
 async fn erase(store: &Fixture, text: &str) {
     let repair = Repair::Erase(Erasure { fields: [].into(), containing: Some(text.into()) });
     let started_at = store.projections.progress().latest;
-    let order = RepairOrder { repair, author: author().unwrap(), started_at, is_current: true };
+    let order = RepairOrder { repair, author: author(), started_at, is_current: true };
     let job = RepairJob {
         order,
         selection: Selection::default(),

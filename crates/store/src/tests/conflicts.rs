@@ -38,21 +38,6 @@ async fn the_later_stamp_loses_a_conflict_in_either_arrival_order() {
 }
 
 #[tokio::test]
-async fn beside_an_earlier_release_an_id_reused_on_two_artifacts_is_a_conflict_on_both() {
-    for (first, second) in [(1, 2), (2, 1)] {
-        let store = Fixture::memory();
-        store.projections.watch_members_with(|| false);
-        let content = |time: u64| fact(&format!("a-{time}"), "t", "s", time);
-        absorb(&store, &content(first)).await;
-        absorb(&store, &content(second)).await;
-        for id in ["a-1", "a-2"] {
-            assert_eq!(reused(&store, id).await, [content(2).body], "{id}");
-        }
-        store.close();
-    }
-}
-
-#[tokio::test]
 async fn stored_conflicts_per_artifact_are_bounded() {
     let store = Fixture::memory();
     for at in 0..REUSES_MAX as u64 + 4 {

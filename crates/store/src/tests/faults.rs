@@ -121,21 +121,6 @@ async fn a_missing_fact_that_cannot_be_merged_leaves_nothing() {
     assert!(reads.await >= 8, "identity, its fact, head, refs, history, usage and its pack are read");
 }
 
-/// Beside an earlier release, a fact takes a transition id over from another artifact: both change, or neither.
-#[tokio::test(start_paused = true)]
-async fn a_failed_merge_of_a_reused_transition_id_changes_nothing() {
-    let reads = fail_each_read(async |store| {
-        store.projections.watch_members_with(|| false);
-        let earlier = Timestamp { time: UnixNanos::new(START + 1), node: NodeId::new(9) };
-        let transition = post(with_refs(draft("b", "t-1", "x"), vec![pending("k")])).submission.transition;
-        let fact = Fact::new(Body::Transition(transition), earlier);
-        let facts = vec![(1, StoredFact { tenant: store.tenant.clone(), fact })];
-        let delivery = Delivery { peer: NodeId::new(9), incarnation: 1, after: 0, facts, up_to: 1 };
-        store.projections.receive(delivery).await.unwrap()
-    });
-    assert!(reads.await >= 8, "both heads, the identity, its fact and pack, history, refs and usage are read");
-}
-
 /// Some of its transitions may have gone before the read that fails.
 #[tokio::test(start_paused = true)]
 async fn a_purge_that_cannot_be_finished_goes_on_later() {

@@ -68,19 +68,6 @@ async fn only_replacements_of_own_writes_are_tracked_even_over_several_steps() {
 }
 
 #[tokio::test]
-async fn an_artifact_that_loses_its_transition_to_another_is_in_the_feed() {
-    let store = Fixture::memory();
-    store.projections.watch_members_with(|| false);
-    absorb(&store, draft("loser", "t-1", "x"), 1, 20).await;
-    let before = store.projections.position();
-    absorb(&store, draft("winner", "t-1", "x"), 2, 10).await;
-    let changes = store.changes(before).await;
-    assert_eq!(names(&changes), ["loser", "winner"]);
-    let loser = store.state("loser").await;
-    assert!(loser.token.is_some() && loser.winner.is_none(), "{loser:?}");
-}
-
-#[tokio::test]
 async fn an_artifact_that_loses_its_only_status_to_a_title_under_the_same_id_is_deleted_in_the_feed() {
     let store = Fixture::memory();
     absorb(&store, draft("spec", "t-1", "x"), 1, 20).await;

@@ -40,6 +40,25 @@ fn a_format_from_before_the_first_release_is_refused_with_the_way_out() {
 }
 
 #[tokio::test]
+async fn each_released_format_is_opened_and_only_labelling_changes_it() {
+    let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
+    for format in OLDEST..=CURRENT {
+        let engine = Memory::new();
+        let opened_format = || {
+            let store = Fixture::on(Arc::new(engine.clone()));
+            let format = store.projections.format().number();
+            store.close();
+            format
+        };
+        assert_eq!(opened_format(), CURRENT, "a new store");
+        set_format(&engine, format);
+        assert_eq!([opened_format(), opened_format()], [format; 2]);
+        crate::format::label_current(&engine, fresh).unwrap();
+        assert_eq!(opened_format(), CURRENT);
+    }
+}
+
+#[tokio::test]
 async fn data_without_a_label_is_damaged() {
     let engine = Memory::new();
     let mut batch = Batch::default();

@@ -6,9 +6,7 @@ use plimsoll_wire::record::v1;
 
 use super::hooked::Hooked;
 use super::*;
-use crate::engine::Table;
-use crate::format::OLDEST;
-use crate::projection::{Series, layout};
+use crate::projection::Series;
 
 /// The same draft, as having happened `nanos` after 1970.
 pub(super) fn at(nanos: u64, draft: Draft) -> Draft {
@@ -27,15 +25,6 @@ impl Fixture {
             let sent = self.projections.enqueue(&self.tenant, posts, &Series::default()).await.unwrap();
             assert!(sent.outcomes().await.iter().all(Result::is_ok));
         }
-    }
-
-    /// Posts as a node does while a member has an earlier release.
-    async fn post_before_the_upgrade(&self, draft: Draft) -> Outcome {
-        self.projections.submit(&self.tenant, Post { author: None, ..post(draft) }).await
-    }
-
-    pub(super) fn stored_format(&self) -> u64 {
-        layout::read_meta(&*self.projections.engine, layout::FORMAT, v1::decode_number).unwrap()
     }
 
     async fn status(&self) -> Option<String> {
@@ -77,40 +66,6 @@ async fn a_replay_with_times_reads_a_few_rows_for_each_transition() {
 }
 
 #[tokio::test]
-async fn before_the_upgrade_only_what_earlier_releases_merge_alike_is_stored() {
-    let store = Fixture::memory();
-    let opening = || with_refs(draft("spec", "t-1", "in_review"), vec![pending("k")]);
-    store.post_before_the_upgrade(opening()).await.unwrap();
-    for refused in [
-        at(5, draft("spec", "t-2", "approved")),
-        at(5, opening()),
-        callback("c-1", vec![resolved("k", 7)]),
-        with_refs(opening(), vec![resolved("k", 7)]),
-    ] {
-        let outcome = store.post_before_the_upgrade(refused.clone()).await;
-        assert!(matches!(outcome, Err(WriteError::UpgradeNeeded { .. })), "{refused:?}: {outcome:?}");
-    }
-    assert!(store.post_before_the_upgrade(opening()).await.unwrap().repeated);
-    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, None).await.unwrap();
-    let start = Position { sequence: 0, ..store.projections.position() };
-    let schemas: Vec<u8> = store.facts(start).await.unwrap().facts.iter().map(|(_, record)| record[1]).collect();
-    let head = store.projections.engine.get(Table::Head, &layout::head(&store.tenant, &artifact("spec")));
-    assert_eq!((schemas, head.unwrap().unwrap()[1], store.stored_format()), (vec![1, 1], 2, OLDEST));
-}
-
-#[tokio::test]
-async fn the_first_fact_with_an_author_raises_the_format_also_at_a_peer() {
-    let (engine, store) = (Memory::new(), Fixture::memory());
-    let peer = Fixture::named(Arc::new(engine.clone()), 8, |_| {});
-    store.accept(draft("spec", "t-1", "new")).await;
-    let page = store.facts(Position { sequence: 0, ..store.projections.position() }).await.unwrap();
-    assert_eq!(peer.stored_format(), OLDEST);
-    peer.projections.absorb(vec![v1::decode_fact(&page.facts[0].1).unwrap()]).await.unwrap().remove(0).unwrap();
-    peer.close();
-    assert_eq!([store.stored_format(), Fixture::on(Arc::new(engine)).projections.format().number()], [5; 2]);
-}
-
-#[tokio::test]
 async fn a_replay_with_times_leaves_a_purged_artifact_retired() {
     let store = Fixture::memory();
     let first = || at(START - 5, draft("spec", "t-1", "new"));
@@ -125,7 +80,7 @@ async fn a_replay_with_times_leaves_a_purged_artifact_retired() {
         .await
         .unwrap()
         .unwrap();
-    assert_eq!((retirement.tombstone.author(), page.items.len()), (author().as_ref(), 0));
+    assert_eq!((retirement.tombstone.author(), page.items.len()), (Some(&author()), 0));
     let replayed = store.accept(first()).await;
     assert!(!replayed.repeated && replayed.superseded);
     assert_eq!(store.status().await, None);

@@ -1,6 +1,6 @@
 //! What a store purges, and what it keeps.
 
-use plimsoll_domain::projection::{Body, Fact, Fingerprint, Horizon};
+use plimsoll_domain::projection::{Fact, Fingerprint, Horizon};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_test_size::small_or_full;
 use plimsoll_wire::record::v1::{self, StoredFact, StoredHorizon};
@@ -215,10 +215,6 @@ async fn a_feed_reaches_its_end_when_its_last_transitions_are_purged() {
     store.close();
 }
 
-fn horizon(until: UnixNanos, facts: Fingerprint) -> Horizon {
-    Horizon { until, facts }
-}
-
 /// The members had agreed on it, and this node was stopped and upgraded before it was done.
 #[tokio::test]
 async fn a_purge_begun_by_an_earlier_version_is_finished() {
@@ -226,7 +222,7 @@ async fn a_purge_begun_by_an_earlier_version_is_finished() {
     let store = Fixture::on(Arc::new(engine.clone()));
     let until = furnish(&store).await;
     store.close();
-    let reached = horizon(until, Fingerprint { sum: 7, count: 6 });
+    let reached = Horizon { until, facts: Fingerprint { sum: 7, count: 6 } };
     let begun = StoredHorizon { reached, is_forgetting: true, promised: None };
     let mut batch = Batch::default();
     batch.put(Table::Meta, layout::HORIZON.to_vec(), v1::encode_horizon(begun));
@@ -240,33 +236,4 @@ async fn a_purge_begun_by_an_earlier_version_is_finished() {
     store.close();
     let rows = engine.scan(Table::Meta, KeyRange::prefix(layout::FORGET_PREFIX), crate::engine::Direction::Forward);
     assert_eq!((rows.count(), engine.get(Table::Meta, layout::BINDING).unwrap()), (0, None));
-}
-
-#[tokio::test]
-async fn a_horizon_is_adopted_only_with_matching_or_no_older_facts() {
-    let store = Fixture::memory();
-    let until = furnish(&store).await;
-    let mut facts = Fingerprint::default();
-    let all = store.all().await;
-    let old = || all.iter().filter(|stored| stored.fact.first.time <= until);
-    old().for_each(|stored| facts.add(&stored.tenant, &stored.fact));
-    let agreed = horizon(until, facts);
-    assert!(!store.projections.adopt(horizon(until, Fingerprint { sum: 7, ..facts })).await.unwrap());
-    assert_eq!((store.facts_here(), store.projections.horizon()), (10, Horizon::default()));
-    assert!(store.projections.adopt(agreed).await.unwrap());
-    store.projections.finish_agreed_purge().await.unwrap();
-    assert_eq!((store.facts_here(), store.projections.horizon()), (8, agreed));
-    store.close();
-    let new = Fixture::memory();
-    let later = all.iter().filter(|stored| stored.fact.first.time > until);
-    new.pass(9);
-    new.projections.absorb(later.cloned().collect()).await.unwrap();
-    assert!(new.projections.adopt(agreed).await.unwrap());
-    assert_eq!(new.projections.horizon(), agreed);
-    let tombstone = Fact::new(Body::Tombstone(artifact("old")), Timestamp { time: until, node: NodeId::new(9) });
-    let stored = StoredFact { tenant: new.tenant.clone(), fact: tombstone };
-    new.projections.absorb(vec![stored]).await.unwrap().remove(0).unwrap();
-    let other = horizon(UnixNanos::new(until.get() + 1), facts);
-    assert!(!new.projections.adopt(other).await.unwrap(), "it has something older");
-    new.close();
 }

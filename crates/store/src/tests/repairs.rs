@@ -30,7 +30,7 @@ impl Fixture {
     }
 
     pub(super) async fn accept_from(&self, author: &str, draft: Draft) -> Accepted {
-        let post = Post { author: Some(Author::parse(author).unwrap()), ..post(draft) };
+        let post = Post { author: Author::parse(author).unwrap(), ..post(draft) };
         self.projections.submit(&self.tenant, post).await.unwrap()
     }
 
@@ -237,23 +237,12 @@ async fn an_undo_at_a_node_that_is_cut_off_beats_an_earlier_redo_that_it_has_not
 }
 
 #[tokio::test]
-async fn a_dry_run_and_a_repair_that_changes_nothing_keep_the_format() {
-    let engine = Memory::new();
-    let store = Fixture::on(Arc::new(engine.clone()));
-    let format = || {
-        crate::projection::layout::read_meta(
-            &engine,
-            crate::projection::layout::FORMAT,
-            plimsoll_wire::record::v1::decode_number,
-        )
-        .unwrap()
-    };
+async fn a_dry_run_and_a_repair_that_changes_nothing_keep_the_version() {
+    let store = Fixture::memory();
     store.accept(draft("a", "t", "new")).await;
-    let before = (format(), store.token("a").await);
+    let before = store.token("a").await;
     let dry_run = RepairJob { mode: RepairMode::CountWithExamples, ..store.job(Repair::Undo, by("ci")) };
     assert_eq!(store.run(&dry_run).await.changed, 1);
     assert_eq!(store.repair(Repair::Redo, by("ci")).await.unchanged, 1);
-    assert_eq!((format(), store.token("a").await), before);
-    store.repair(Repair::Undo, by("ci")).await;
-    assert_eq!(format(), 8);
+    assert_eq!(store.token("a").await, before);
 }

@@ -283,37 +283,6 @@ async fn replicated_facts_do_not_count_as_stamped_by_this_node() {
     assert!(taker.may_have_own_after(2));
 }
 
-/// Rule 6 where the two contents are of two artifacts: the earlier stands, whichever way they meet.
-#[tokio::test]
-async fn beside_an_earlier_release_a_transition_id_used_on_two_artifacts_belongs_to_the_earlier() {
-    let cluster = Cluster::new();
-    cluster.stores.iter().for_each(|store| store.projections.watch_members_with(|| false));
-    for (node, id) in [(0, "early"), (1, "late")] {
-        cluster.stores[node].now.fetch_add(node as u64 * 1_000_000, Ordering::SeqCst);
-        cluster.stores[node].accept(with_refs(draft(id, "t", "x"), vec![pending("k")])).await;
-    }
-    cluster.stores[1].accept(draft("late", "t-2", "y")).await;
-    let shown = cluster.stores[1].token("late").await.unwrap();
-    for (node, id) in [(0, "first"), (1, "only")] {
-        cluster.stores[node].accept(draft(id, "u", "x")).await;
-    }
-    let only = cluster.stores[1].token("only").await.unwrap();
-    cluster.heal().await;
-    let head = cluster.stores[1].projections.head(&cluster.stores[1].tenant, &artifact("only")).unwrap().unwrap();
-    assert!(!head.projection.is_visible());
-    assert_eq!(head.projection.seen, Some(only.stamp), "no stamp goes back, not even that of what is gone");
-    for node in 0..NODES {
-        assert_eq!(cluster.whole(node, "early").await.unwrap().winner.transition.as_str(), "t");
-        let late = cluster.whole(node, "late").await.unwrap();
-        assert_eq!((late.winner.transition.as_str(), late.refs.len()), ("t-2", 0));
-        assert_eq!(late.token.stamp, shown.stamp);
-        let store = &cluster.stores[node];
-        let transition = TransitionId::parse("t").unwrap();
-        assert!(store.projections.contains(&store.tenant, &artifact("early"), &transition).await.unwrap());
-        assert!(!store.projections.contains(&store.tenant, &artifact("late"), &transition).await.unwrap());
-    }
-}
-
 /// What one delivery brings: an artifact for each id, so that what is joined is of one artifact; or its tombstone.
 #[derive(Debug, Clone)]
 enum Arrival {

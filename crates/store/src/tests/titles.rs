@@ -36,15 +36,11 @@ impl Fixture {
 async fn a_title_changes_the_version_and_leaves_the_winner() {
     let store = Fixture::memory();
     let before = store.accept(at(5, draft("spec", "t-1", "draft"))).await.token;
-    assert_eq!(store.stored_format(), 5);
     let titled = store.accept(at(9, title("spec", "t-2", "New"))).await;
     assert!(titled.superseded && titled.token != before);
     store.accept(at(7, title("spec", "t-3", "Old"))).await;
     let winner = store.projections.summary(&store.tenant, &artifact("spec")).await.unwrap().unwrap().winner;
-    assert_eq!(
-        (winner.transition.as_str(), store.title().await.as_deref(), store.stored_format()),
-        ("t-1", Some("New"), 6)
-    );
+    assert_eq!((winner.transition.as_str(), store.title().await.as_deref()), ("t-1", Some("New")));
     store.accept(at(6, title("spec", "t-2", "New"))).await;
     assert_eq!(store.title().await.as_deref(), Some("Old"), "a repeat has moved the newer title back");
     let other = store.post(title("spec", "t-2", "Other")).await;
@@ -73,17 +69,6 @@ async fn a_title_makes_no_artifact_until_a_status_comes() {
     store.accept(title("spec", "late", "Late")).await;
     let retirement = store.state("spec").await;
     assert!(retirement.winner.is_none() && retirement.metadata.is_empty(), "a title does not hide the retirement");
-}
-
-#[tokio::test]
-async fn a_title_waits_for_the_upgrade_of_all_members() {
-    let store = Fixture::memory();
-    let submit =
-        async |draft| store.projections.submit(&store.tenant, Post { common_protocol: 18, ..post(draft) }).await;
-    let refused = submit(Draft { url: Some("https://a.example".into()), ..draft("spec", "t-1", "draft") }).await;
-    assert!(matches!(refused, Err(WriteError::UpgradeNeeded { protocol: 19, .. })), "{refused:?}");
-    submit(at(5, draft("spec", "t-1", "draft"))).await.unwrap();
-    assert_eq!(store.stored_format(), 5);
 }
 
 async fn documents() -> Fixture {

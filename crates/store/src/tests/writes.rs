@@ -111,13 +111,7 @@ async fn an_expectation_that_does_not_hold_is_refused() {
         let submission = Submission::parse(draft("spec", id, "in_review")).unwrap();
         store.projections.submit(
             &store.tenant,
-            Post {
-                submission,
-                expectation,
-                author: author(),
-                common_protocol: plimsoll_wire::peer::NEWEST,
-                id_scope: plimsoll_domain::projection::IdScope::Tenant,
-            },
+            Post { submission, expectation, author: author(), id_scope: plimsoll_domain::projection::IdScope::Tenant },
         )
     };
     let second = expecting("t-2", Expectation::OneOf(vec![first.token])).await.unwrap();

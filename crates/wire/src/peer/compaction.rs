@@ -1,4 +1,4 @@
-//! The frames of the request `compaction`, with which `plimsoll cluster compact` reaches all members, from version 23 on.
+//! The frames of the request `compaction`, with which `plimsoll cluster compact` reaches all members.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,8 @@
-//! The frames with which members form a cluster, replicate managed tokens and compare their settings, from version 20 on.
+//! The frames with which members form a cluster, replicate managed tokens and compare their settings.
 //!
 //! | request | frame | response |
 //! |---|---|---|
-//! | `report` | [`AskReport`] | [`Report`] |
+//! | `report` | [`AskReport`] | [`Report`] and [`Files`] |
 //! | `get-tokens` | [`AskTokens`] | [`Tokens`] |
 //! | `put-tokens` | [`Tokens`] | empty, once they are on disk |
 //! | `init` | [`InitRequest`] | [`InitPromise`] |
@@ -12,8 +12,8 @@ use plimsoll_domain::tokens::{TokenEntry, TokenId, TokenSummary};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::FrameError;
 use super::v1::Condition;
-use super::{FrameError, HAS_PREFIXES, MANAGES_TOKENS, TELLS_MEMBERSHIP};
 use crate::compact;
 use crate::record::token::{LimitedEntry, StoredEntry};
 
@@ -46,9 +46,18 @@ pub trait Frame: Serialize + DeserializeOwned {
     }
 }
 
-impl Frame for AskReport {}
-impl Frame for Report {}
-impl Frame for AskTokens {}
+impl Frame for AskReport {
+    const SCHEMA: u8 = FILES_SCHEMA;
+}
+
+impl Frame for (Report, Files) {
+    const SCHEMA: u8 = FILES_SCHEMA;
+}
+
+impl Frame for AskTokens {
+    const SCHEMA: u8 = LIMITED_SCHEMA;
+}
+
 impl Frame for InitRequest {}
 impl Frame for InitPromise {}
 
@@ -85,35 +94,6 @@ impl Default for Files {
     }
 }
 
-impl AskReport {
-    /// Writes the frame for a peer of this version. Its schema tells the peer whether the caller can read [`Files`].
-    pub fn encode_for(&self, version: u16) -> Vec<u8> {
-        super::encode(if version < TELLS_MEMBERSHIP { SCHEMA } else { FILES_SCHEMA }, self)
-    }
-
-    /// Returns the request, and a version that its caller speaks.
-    pub fn decode_with_version(frame: &[u8]) -> Result<(Self, u16), FrameError> {
-        if let [_, FILES_SCHEMA, ..] = frame {
-            return Ok((super::decode(FILES_SCHEMA, frame)?, TELLS_MEMBERSHIP));
-        }
-        Ok((Self::decode(frame)?, MANAGES_TOKENS))
-    }
-}
-
-impl Report {
-    /// Writes the frame for a peer of this version.
-    pub fn encode_for(&self, files: Files, version: u16) -> Vec<u8> {
-        if version < TELLS_MEMBERSHIP { self.encode() } else { super::encode(FILES_SCHEMA, &(self, files)) }
-    }
-
-    pub fn decode_with_files(frame: &[u8]) -> Result<(Self, Files), FrameError> {
-        if let [_, FILES_SCHEMA, ..] = frame {
-            return super::decode(FILES_SCHEMA, frame);
-        }
-        Ok((Self::decode(frame)?, Files::default()))
-    }
-}
-
 /// Asks for a page of the entries that the caller may lack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AskTokens {
@@ -121,21 +101,6 @@ pub struct AskTokens {
     pub summary: TokenSummary,
     #[serde(with = "compact")]
     pub after: Option<TokenId>,
-}
-
-impl AskTokens {
-    /// Writes the frame for a peer of this version. Its schema tells the peer whether the caller can read limited tokens.
-    pub fn encode_for(&self, version: u16) -> Vec<u8> {
-        super::encode(if version < HAS_PREFIXES { SCHEMA } else { LIMITED_SCHEMA }, self)
-    }
-
-    /// Returns the request, and a version that its caller speaks.
-    pub fn decode_with_version(frame: &[u8]) -> Result<(Self, u16), FrameError> {
-        if let [_, LIMITED_SCHEMA, ..] = frame {
-            return Ok((super::decode(LIMITED_SCHEMA, frame)?, HAS_PREFIXES));
-        }
-        Ok((Self::decode(frame)?, MANAGES_TOKENS))
-    }
 }
 
 /// Entries in the order of their ids. A page that is not full is the last.
@@ -161,7 +126,7 @@ impl Tokens {
         self.0.len() >= TOKENS_PER_PAGE || self.0.iter().map(prefix_bytes).sum::<usize>() >= PREFIX_BYTES_PER_PAGE
     }
 
-    /// Writes the frame with its length. With a limited token, only peers of version 23 or later can read it.
+    /// Writes the frame with its length.
     pub fn encode(&self) -> Vec<u8> {
         if self.0.iter().any(TokenEntry::is_limited) {
             super::encode(LIMITED_SCHEMA, &Vec::from_iter(self.0.iter().map(LimitedEntry::from)))

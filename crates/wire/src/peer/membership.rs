@@ -1,4 +1,4 @@
-//! The frames about members that are dead or have departed, from version 23 on. A node stores some of them, too.
+//! The frames about members that are dead or have departed. A node stores some of them, too.
 //!
 //! | request | frame | response |
 //! |---|---|---|

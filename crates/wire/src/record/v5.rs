@@ -20,18 +20,9 @@ pub(crate) const SCHEMA: u8 = 5;
 
 /// Whether a fact is written in this version, which releases up to protocol 21 cannot read.
 pub fn is_needed_for(fact: &Fact) -> bool {
-    fact.transition().and_then(new_field_of).is_some()
-}
-
-/// Names a field of a transition that needs this version, if it has one.
-pub fn new_field_of(transition: &Transition) -> Option<&'static str> {
-    if !transition.metadata.attributes.is_empty() {
-        Some("an attribute")
-    } else if !transition.metadata.ref_marks.is_empty() {
-        Some("a removed or restored ref")
-    } else {
-        transition.since.map(|_| "since")
-    }
+    fact.transition().is_some_and(|Transition { metadata, since, .. }| {
+        !metadata.attributes.is_empty() || !metadata.ref_marks.is_empty() || since.is_some()
+    })
 }
 
 /// Follows a fact of version 4.

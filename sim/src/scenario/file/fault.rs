@@ -276,20 +276,18 @@ fn ahead_ms(item: &Item<'_>) -> Option<i64> {
     millis
 }
 
-/// The newest version of the peer protocol a node speaks: a number, `previous`, or `all`.
+/// The newest version of the peer protocol a node speaks: a number, `previous` for that of the previous release, or `all`.
 pub(super) fn newest(item: &Item<'_>) -> Option<Option<u16>> {
-    let previous = SPOKEN.newest.saturating_sub(1).max(SPOKEN.oldest);
     match item.plain()?.as_str() {
         "all" => Some(None),
-        "previous" => Some(Some(previous)),
+        "previous" => Some(Some(SPOKEN.oldest)),
         number => {
-            // Scenarios may name a version that was spoken once.
-            let version = number.parse().ok().filter(|version| (1..=SPOKEN.newest).contains(version));
+            let version = number.parse().ok().filter(|version| (SPOKEN.oldest..=SPOKEN.newest).contains(version));
             if version.is_none() {
                 let (oldest, newest) = (SPOKEN.oldest, SPOKEN.newest);
                 item.wrong(format!("must be a version from {oldest} to {newest}, \"previous\" or \"all\""));
             }
-            version.map(|version| Some(version.max(SPOKEN.oldest)))
+            version.map(Some)
         }
     }
 }

@@ -53,8 +53,6 @@ pub(super) enum Action {
 pub(super) struct Draft {
     pub(super) id: WriteId,
     pub(super) content: Content,
-    /// Whether another artifact has a transition with the same id.
-    pub(super) is_second_use: bool,
     /// The node that gets it first.
     node: u8,
 }
@@ -126,7 +124,7 @@ impl Script {
         let first = self.draft(WriteId { artifact: artifact_of(self.oldest), transition: transition.clone() });
         self.push_new(first);
         let second = self.draft(WriteId { artifact: artifact_of(self.oldest + 1), transition });
-        self.push_new(Draft { is_second_use: true, ..second });
+        self.push_new(second);
     }
 
     fn undo(&mut self) {
@@ -220,7 +218,7 @@ impl Script {
                 content.produced_refs.push(ProducedRef::pending(name));
             }
         }
-        Draft { id, content, is_second_use: false, node: self.some_node() }
+        Draft { id, content, node: self.some_node() }
     }
 
     fn some_draft(&mut self) -> Draft {

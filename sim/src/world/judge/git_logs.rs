@@ -9,10 +9,9 @@ use tokio::time::sleep;
 
 use super::{Judge, PATIENCE, PAUSE, refs_of, text};
 use crate::client::{Asking, ask};
-use crate::faults::{Fault, Target};
 use crate::history::git_log::{Dating, GitLog, Shown, Stage, View};
 
-/// How often the replay is tried: a node may not have heard yet that the last member is upgraded.
+/// How often the replay is tried: a node may refuse posts for a moment.
 const REPLAYS_MAX: u32 = 20;
 
 /// Artifacts that are read at once at one node.
@@ -65,9 +64,6 @@ impl Judge {
                 Ok(()) => return true,
                 Err(error) => refusal = format!("{error:#}"),
             }
-            if refusal.contains("upgrade-needed") && self.may_miss_an_outdated_member() {
-                return false;
-            }
             sleep(PAUSE).await;
         }
         self.find(|found| found.troubles.push(format!("n{node} takes no replay of the git logs: {refusal}")));
@@ -90,15 +86,6 @@ impl Judge {
         }
         anyhow::ensure!(answer.text.lines().count() == lines.len(), "the answer lacks lines");
         Ok(())
-    }
-
-    /// Whether a node may have lost its disk before the others knew it as upgraded. Until an operator removes that member, they refuse newer fields.
-    fn may_miss_an_outdated_member(&self) -> bool {
-        let faults = || self.plan.faults.iter().map(|event| &event.fault);
-        let is_outdated = |lost: Target| {
-            faults().any(|fault| matches!(fault, Fault::Version { host, .. } if lost == *host || matches!(lost, Target::Leader(_))))
-        };
-        faults().filter_map(Fault::replaces_disk_of).any(is_outdated)
     }
 }
 

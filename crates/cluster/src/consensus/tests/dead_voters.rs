@@ -1,7 +1,5 @@
 //! The votes of dead members, and the leader's traffic to learners.
 
-use plimsoll_wire::peer::PACES_LEARNERS;
-
 use super::*;
 
 const GRACE: Duration = Duration::from_secs(12);
@@ -109,20 +107,16 @@ async fn a_replaced_voter_comes_back_as_a_learner() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn learners_get_rare_heartbeats_unless_a_member_has_an_earlier_release() {
+async fn learners_get_rare_heartbeats() {
     let net = Net::default();
     let nodes = with_learners(&net, 9).await;
-    let count_requests = async |version| {
-        net.0.lock().unwrap().common_version = Some(version);
-        sleep(Duration::from_secs(2)).await;
-        let before = net.0.lock().unwrap().questions;
-        for _ in 0..100 {
-            sleep(Duration::from_millis(100)).await;
-            assert!(nodes.iter().all(|node| node.state() == LedgerState::Ready));
-        }
-        net.0.lock().unwrap().questions - before
-    };
-    let paced = count_requests(PACES_LEARNERS).await;
-    let unpaced = count_requests(PACES_LEARNERS - 1).await;
-    assert!(paced * 2 < unpaced, "{paced} requests with pacing, and {unpaced} without");
+    sleep(Duration::from_secs(2)).await;
+    let before = net.0.lock().unwrap().questions;
+    for _ in 0..100 {
+        sleep(Duration::from_millis(100)).await;
+        assert!(nodes.iter().all(|node| node.state() == LedgerState::Ready));
+    }
+    let requests = net.0.lock().unwrap().questions - before;
+    let at_the_pace_of_voters = 100 * (nodes.len() - 1);
+    assert!(requests < at_the_pace_of_voters, "{requests} requests");
 }

@@ -61,10 +61,4 @@ async fn a_leader_without_a_successor_serves_until_it_has_stopped() {
     let alone = Net::default().start(1, Memory::new(), true).await;
     alone.put("first", "text").await.unwrap();
     pause_at(&alone, &alone).await;
-
-    let net = Net::default();
-    let nodes = net.by_role().await;
-    net.0.lock().unwrap().common_version = Some(HANDS_OVER - 1);
-    pause_at(&nodes[0], &nodes[0]).await;
-    assert!(nodes[0].leads(), "older members cannot take over");
 }

@@ -1,7 +1,6 @@
 //! Forming, joining and recovering a ledger, and changes of its membership.
 
 use plimsoll_domain::ledger::Digest;
-use plimsoll_domain::ledger::packages::{self, Blob, CreateDraft, MediaType, NewFile, PackageId, RelativePath, Sha256};
 use plimsoll_wire::record::ledger::TextPart;
 
 use super::*;
@@ -292,40 +291,6 @@ async fn a_snapshot_includes_long_texts_that_no_event_refers_to_yet() {
     agree(&nodes).await;
     let long = nodes[1].goal("long").unwrap();
     assert_eq!(*nodes[1].consensus.ledger().text(&acme(), &long).unwrap(), *text);
-}
-
-/// The older one would stop following the ledger at its event.
-#[tokio::test(start_paused = true)]
-async fn a_new_command_waits_for_the_upgrade_of_all_members() {
-    let net = Net::default();
-    let nodes = net.three().await;
-    let id = PackageId::new(7);
-    let [name, producer, subject, class] = ["site", "ci", "commit", "transient"].map(|text| Some(text.into()));
-    let draft = CreateDraft { name, producer, subject, retention_class: class, metadata: None };
-    let content = draft.into_content().unwrap();
-    nodes[0].submit_for(acme(), None, packages::Command::Create { id, content, expires_at: None }).await.unwrap();
-    let add = |path: &str, is_executable| packages::Command::AddFile {
-        package: id,
-        file: NewFile {
-            path: RelativePath::parse(path).unwrap(),
-            media_type: MediaType::parse("text/plain").unwrap(),
-            blob: Blob { digest: Digest::of(b"x"), sha256: Sha256::new([1; 32]), size: 1 },
-            is_executable,
-        },
-        kept_since: Sequence::default(),
-    };
-    net.0.lock().unwrap().common_version = Some(HAS_LEDGER);
-    for node in &nodes {
-        let program = node.submit_for(acme(), None, add("run", true)).await;
-        assert_eq!(program, Err(SubmitError::UpgradeNeeded));
-        let name = node.id.to_string();
-        node.submit_for(acme(), None, add(&name, false)).await.unwrap();
-    }
-    agree(&nodes).await;
-    net.0.lock().unwrap().common_version = Some(EXTENDS_LEDGER);
-    nodes[2].submit_for(acme(), None, add("run", true)).await.unwrap();
-    agree(&nodes).await;
-    assert!(nodes.iter().all(|node| node.state() == LedgerState::Ready));
 }
 
 #[tokio::test(start_paused = true)]

@@ -22,8 +22,6 @@ pub(super) struct World {
     pub(super) unfit: Option<NodeId>,
     /// Nodes that know that they leave. The others do not yet.
     pub(super) leaving: BTreeSet<NodeId>,
-    /// The newest version that the oldest node speaks.
-    pub(super) common_version: Option<u16>,
     /// A task that panics when it reads the wall clock.
     pub(super) doomed_task: Option<tokio::task::Id>,
     /// How much longer than a moment the disks take to sync.
@@ -60,10 +58,6 @@ impl Peers for NodePeers {
 
     fn runs_ledger(&self, node: NodeId) -> bool {
         self.0.0.lock().unwrap().without_ledger != Some(node)
-    }
-
-    fn common_version(&self) -> u16 {
-        self.0.0.lock().unwrap().common_version.unwrap_or(NEWEST)
     }
 
     fn timing(&self) -> Timing {

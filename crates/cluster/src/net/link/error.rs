@@ -7,7 +7,7 @@ use std::time::Duration;
 use http::StatusCode;
 use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_wire::peer::v1::{HelloRefusal, ROSTER_MAX};
-use plimsoll_wire::peer::{FrameError, OLDEST};
+use plimsoll_wire::peer::{FrameError, OLDEST, OLDEST_RELEASE};
 use thiserror::Error;
 
 use crate::members::cluster_id::Declined;
@@ -32,13 +32,11 @@ pub(crate) enum LinkError {
     Declined(#[from] Declined),
     #[error("it answered with status {0}")]
     Status(StatusCode),
-    #[error("it has not yet purged the deleted artifacts that this node has purged")]
-    OtherHorizon,
+    /// See `projection::horizon`.
     #[error(
-        "it has purged deleted artifacts while this node was offline, before it was upgraded: export the data of this node, then start \
-         it with an empty data directory"
+        "it exchanges no data with this node until it is upgraded, because the two have not purged the same deleted artifacts"
     )]
-    MissedPurge,
+    OtherHorizon,
     #[error("cannot read the store: {0}")]
     Read(#[from] ReadError),
     #[error("cannot write to the store: {0}")]
@@ -116,13 +114,11 @@ impl fmt::Display for RefusedByUs<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             HelloRefusal::OtherCluster { .. } => formatter.write_str("it belongs to another cluster"),
-            HelloRefusal::NoCommonVersion { oldest, .. } if *oldest > OLDEST => write!(
+            HelloRefusal::NoCommonVersion { oldest, newest } => write!(
                 formatter,
-                "its release cannot read the data of this cluster, which needs version {oldest} of the peer protocol: upgrade it"
+                "it speaks none of the versions {oldest} to {newest} of the peer protocol: if its release is older than this node's, \
+                 upgrade it through {OLDEST_RELEASE}"
             ),
-            HelloRefusal::NoCommonVersion { .. } => {
-                formatter.write_str("it supports no version of the peer protocol that this node supports")
-            }
             HelloRefusal::Yourself => formatter.write_str(
                 "this node has its address now: if it will not come back, remove it with `plimsoll cluster forget`",
             ),
@@ -143,14 +139,13 @@ impl fmt::Display for RefusedByPeer<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             HelloRefusal::OtherCluster { cluster } => write!(formatter, "it belongs to another cluster, {cluster:?}"),
-            HelloRefusal::NoCommonVersion { oldest, .. } if *oldest > OLDEST => write!(
-                formatter,
-                "this node's release cannot read the data of the cluster, which needs version {oldest} of the peer protocol: \
-                 upgrade this node"
-            ),
-            HelloRefusal::NoCommonVersion { oldest, newest } => {
-                write!(formatter, "it supports versions {oldest} to {newest} of the peer protocol")
+            HelloRefusal::NoCommonVersion { newest, .. } if *newest < OLDEST => {
+                write!(formatter, "its release is too old for this node: upgrade it through {OLDEST_RELEASE}")
             }
+            HelloRefusal::NoCommonVersion { oldest, .. } => write!(
+                formatter,
+                "this node's release is too old for the cluster, which needs version {oldest} of the peer protocol: upgrade this node"
+            ),
             HelloRefusal::Yourself => formatter.write_str(
                 "this node has its address now: if it will not come back, remove it with `plimsoll cluster forget`",
             ),

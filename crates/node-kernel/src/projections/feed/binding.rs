@@ -8,8 +8,8 @@
 
 use std::str::FromStr;
 
-use plimsoll_cluster::cluster::Cluster;
 use plimsoll_store::projection::{Bookmark, NotABookmark};
+use plimsoll_wire::peer::BINDS_POSITIONS;
 use plimsoll_wire::problem::Kind;
 
 use crate::http::app::App;
@@ -57,10 +57,9 @@ fn digest<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     format!(".{}", &hasher.finalize().to_hex()[..DIGEST_DIGITS])
 }
 
-/// Whether a reader can take a bound position to every member. Release 0.1 would refuse it as malformed.
+/// Whether a reader can take a bound position to every member. The previous release would refuse it as malformed.
 pub(super) fn is_known_to_all(app: &App) -> bool {
-    let mut members = app.cluster.iter().flat_map(Cluster::members);
-    members.all(|status| status.is_gone || !status.member.software.starts_with("0.1."))
+    app.cluster.as_ref().is_none_or(|cluster| !cluster.has_member_before(BINDS_POSITIONS))
 }
 
 /// A position as a reader brings it.

@@ -174,6 +174,6 @@ impl ReaderProgress {
 
 /// In this order, so that the feed has all that the closed time covers.
 fn closed_time_and_end(app: &App) -> (Option<ClosedTime>, u64) {
-    let closed = app.cluster.as_ref().and_then(Cluster::closed_time);
+    let closed = app.cluster.as_ref().map(Cluster::closed_time);
     (closed, app.projections.position().sequence)
 }

@@ -152,7 +152,6 @@ impl World {
             submission: Submission::parse(draft).unwrap(),
             expectation: Expectation::Any,
             author: author(),
-            common_protocol: plimsoll_wire::peer::NEWEST,
             id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         let posts = drafts.into_iter().map(post).collect();
@@ -199,8 +198,8 @@ fn tenant(name: &str) -> TenantId {
     TenantId::parse(name).unwrap()
 }
 
-fn author() -> Option<Author> {
-    Some(Author::parse("ci").unwrap())
+fn author() -> Author {
+    Author::parse("ci").unwrap()
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,25 +14,9 @@ pub(super) fn count_outcome(
     plane: &ProjectionPlane,
     outcome: Result<Accepted, WriteError>,
 ) -> Result<Accepted, ApiError> {
-    let accepted =
-        outcome.map_err(|error| problem(plane, error)).inspect_err(|error| plane.writes.refused(&error.problem))?;
+    let accepted = outcome.map_err(ApiError::from).inspect_err(|error| plane.writes.refused(&error.problem))?;
     plane.writes.accepted(&accepted);
     Ok(accepted)
-}
-
-/// Names the members that have to be upgraded, if that is why a write was refused.
-pub(super) fn problem(plane: &ProjectionPlane, error: WriteError) -> ApiError {
-    let earlier: Vec<String> = match (&error, &plane.app.cluster) {
-        (WriteError::UpgradeNeeded { protocol, .. }, Some(cluster)) => {
-            cluster.members_before(*protocol).iter().map(ToString::to_string).collect()
-        }
-        _ => Vec::new(),
-    };
-    let mut error = ApiError::from(error);
-    if !earlier.is_empty() {
-        error.problem.detail = format!("{}: {}", error.problem.detail, earlier.join(", "));
-    }
-    error
 }
 
 /// The status of an accepted write.

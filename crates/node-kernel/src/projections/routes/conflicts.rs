@@ -127,7 +127,7 @@ async fn conflicts_of(app: &App, reader: &Reader, artifact: &ArtifactId) -> Resu
     for lost in app.projections.reused(tenant, artifact).await? {
         let (Some(transition), Some(by)) = (lost.transition(), Decider::of(&lost)) else { continue };
         let standing = app.projections.facts_by_key(&[FactKey::of(tenant, &lost)])?.pop().flatten();
-        // Beside an earlier release, the two contents of an id can belong to two artifacts.
+        // In a conflict that an earlier release has stored, the two contents of an id can belong to two artifacts.
         let is_readable = |fact: &Fact| readable.covers(fact.artifact().as_str());
         let is_hidden = |stored: &StoredFact| stored.fact.is_undone() || !is_readable(&stored.fact);
         if !is_readable(&lost) || standing.as_ref().is_some_and(is_hidden) {

@@ -69,7 +69,7 @@ pub(super) async fn delete_projection(
     let replication = Replication::begin(&plane, ack, Written::Retirement);
     let key = || FactKey::of_tombstone(&tenant, &artifact);
     plane.clock_checked().await;
-    let outcome = plane.app.projections.retire(&tenant, artifact.clone(), expectation, plane.storable(&author)).await;
+    let outcome = plane.app.projections.retire(&tenant, artifact.clone(), expectation, author).await;
     // A client that repeats a retirement after a 504 or a lost response takes the 404 for a success.
     let may_be_repeat = !ack.is_some_and(Ack::is_local) && matches!(outcome, Err(WriteError::NotProjected));
     if may_be_repeat && plane.app.projections.retirement(&tenant, &artifact).await?.is_some() {

@@ -20,7 +20,7 @@ use crate::projections::plane::ProjectionPlane;
 
 problems! {
     OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved,
-        ClockFenced, AheadOfClock, UnverifiableRef, UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
+        ClockFenced, AheadOfClock, UnverifiableRef, UnderReplicated, DiskFull, QuotaExceeded;
 }
 
 /// Post a transition
@@ -100,7 +100,5 @@ async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiEr
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&poster.tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
     let id_scope = poster.admit(&submission)?;
-    let author = plane.storable(&poster.author);
-    let common_protocol = plane.common_protocol();
-    Ok(Intent { tenant: poster.tenant, ack, post: Post { submission, expectation, author, common_protocol, id_scope } })
+    Ok(Intent { tenant: poster.tenant, ack, post: Post { submission, expectation, author: poster.author, id_scope } })
 }

@@ -35,8 +35,7 @@ impl Node {
         let post = Post {
             submission,
             expectation: Expectation::Any,
-            author: None,
-            common_protocol: plimsoll_wire::peer::NEWEST,
+            author: Author::parse("ci").unwrap(),
             id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         self.app.projections.submit(&tenant(name), post).await.unwrap();

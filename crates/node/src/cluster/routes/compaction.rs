@@ -1,7 +1,7 @@
 //! `POST` and `GET /cluster/compaction`.
 
 use axum::response::Response;
-use plimsoll_cluster::projection::compaction::{NoAnswer, carry_out};
+use plimsoll_cluster::projection::compaction::carry_out;
 use plimsoll_node_kernel::http::app::App;
 use plimsoll_node_kernel::http::error::ApiError;
 use plimsoll_node_kernel::http::extract::{NoQuery, Operator};
@@ -51,7 +51,7 @@ pub(super) async fn get_compaction(app: App, _: Operator, _: NoQuery) -> Result<
 async fn ask_all(app: &App, question: Question) -> Vec<MemberCompaction> {
     let name = MemberName { node_id: app.projections.identity().node.to_string(), region: app.region.to_string() };
     let here = Answer { state: carry_out(&app.projections, question).await, is_behind: false };
-    let mut members = vec![shown(name, Ok(here))];
+    let mut members = vec![shown(name, Some(here))];
     if let Some(cluster) = &app.cluster {
         let others = cluster.ask_about_compaction(question).await;
         members.extend(others.into_iter().map(|(member, answer)| shown(MemberName::from(&member), answer)));
@@ -59,16 +59,15 @@ async fn ask_all(app: &App, question: Question) -> Vec<MemberCompaction> {
     members
 }
 
-fn shown(member: MemberName, answer: Result<Answer, NoAnswer>) -> MemberCompaction {
-    let behind = answer.as_ref().is_ok_and(|answer| answer.is_behind);
+fn shown(member: MemberName, answer: Option<Answer>) -> MemberCompaction {
+    let behind = answer.as_ref().is_some_and(|answer| answer.is_behind);
     let (state, detail) = match answer.map(|answer| answer.state) {
-        Ok(State::Done) => (CompactionState::Done, None),
-        Ok(State::Scheduled) => (CompactionState::Scheduled, None),
-        Ok(State::Running) => (CompactionState::Running, None),
-        Ok(State::Failed(reason)) => (CompactionState::Failed, Some(reason)),
-        Ok(State::Unsupported) => (CompactionState::Unsupported, None),
-        Err(NoAnswer::Unreachable) => (CompactionState::Unreachable, None),
-        Err(NoAnswer::EarlierRelease) => (CompactionState::UpgradeNeeded, None),
+        Some(State::Done) => (CompactionState::Done, None),
+        Some(State::Scheduled) => (CompactionState::Scheduled, None),
+        Some(State::Running) => (CompactionState::Running, None),
+        Some(State::Failed(reason)) => (CompactionState::Failed, Some(reason)),
+        Some(State::Unsupported) => (CompactionState::Unsupported, None),
+        None => (CompactionState::Unreachable, None),
     };
     MemberCompaction { member, state: state.to_string(), detail, behind }
 }

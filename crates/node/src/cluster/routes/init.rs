@@ -8,13 +8,12 @@ use plimsoll_node_kernel::http::extract::{NoQuery, Operator};
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::problems;
 use plimsoll_wire::http::v1::{ClusterFormed, MemberName};
-use plimsoll_wire::peer::MANAGES_TOKENS;
 use plimsoll_wire::problem::Kind;
 
 use super::members::alone;
 
 problems! {
-    OfInit: NoSuchRoute, MemberDisagrees, LedgerFormed, UpgradeNeeded;
+    OfInit: NoSuchRoute, MemberDisagrees, LedgerFormed;
 }
 
 /// Start a new cluster and its ledger
@@ -29,7 +28,6 @@ problems! {
 )]
 pub(super) async fn init_cluster(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
-    app.require_protocol(MANAGES_TOKENS)?;
     let formed = cluster.init().await.map_err(|error| problem(&error))?;
     Ok(json(&ClusterFormed {
         cluster_id: formed.cluster.to_string(),

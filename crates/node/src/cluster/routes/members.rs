@@ -20,6 +20,7 @@ use plimsoll_node_kernel::http::extract::{NoQuery, Operator, Query, any_text};
 use plimsoll_node_kernel::http::probes::trouble;
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_node_kernel::{parameters, problems};
+use plimsoll_store::format;
 use plimsoll_wire::http::v1::{
     self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, OldestRelease, UnreachableSeed,
 };
@@ -121,10 +122,7 @@ pub(super) async fn get_cluster(
         refused_tokens: app.access.issuers().recent_refusals(|tenant| operator.may_see(tenant)),
         unreachable_seeds: unmet_seeds.map(|(address, reason)| UnreachableSeed { address, reason }).collect(),
         files_short_of_copies: overview.blobs.as_ref().map_or(0, BlobStore::files_short_of_copies),
-        oldest_release: Some(OldestRelease {
-            version: app.projections.readers().release.to_owned(),
-            raised_by: unless_damaged(&app, app.projections.format_cause())?,
-        }),
+        oldest_release: Some(OldestRelease { version: format::FIRST_RELEASE_WITH_CURRENT.to_owned() }),
     };
     Ok(json(&status))
 }

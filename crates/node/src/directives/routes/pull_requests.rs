@@ -2,18 +2,14 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_node_kernel::http::extract::NoQuery;
 use plimsoll_node_kernel::http::response::json;
 use plimsoll_wire::http::v1::PutPullRequestState;
-use plimsoll_wire::peer::HAS_ENVIRONMENTS;
-use plimsoll_wire::problem::Kind;
 
 use crate::directives::routes::directive::OfLedgerWrite;
-use crate::ledger::errors::submit_error;
 use crate::ledger::requests::Writing;
 
 /// Report the state of a pull request
@@ -39,21 +35,8 @@ pub(super) async fn put_state(mut writing: Writing, _: NoQuery, request: Request
         pr_state: state.name().to_owned(),
         merge_commit: merge_commit.as_ref().map(ToString::to_string),
     };
-    if merge_commit.is_some() && !writing.ledger.members_speak(HAS_ENVIRONMENTS) {
-        return Err(submit_error(SubmitError::UpgradeNeeded));
-    }
     let told = Report { url: url.clone(), state, updated_at: None, repository: None };
-    match writing.try_to_submit(Command::RecordPullRequest(told)).await {
-        // Older versions know only pull requests that a directive has named.
-        Err(SubmitError::UpgradeNeeded) => writing
-            .submit(Command::ReportPullRequest { url: url.clone(), state })
-            .await
-            .map_err(|error| match error.problem.known_kind() {
-                Some(Kind::NotFound) => ApiError::new(Kind::NotFound, "no directive names this pull request"),
-                _ => error,
-            })?,
-        outcome => outcome.map_err(|error| writing.api_error(error))?,
-    };
+    writing.submit(Command::RecordPullRequest(told)).await?;
     if let Some(commit) = merge_commit {
         writing.submit_next(writing.id.next(), Command::RecordMerge { url, commit }).await?;
     }

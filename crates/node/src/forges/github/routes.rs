@@ -124,9 +124,9 @@ async fn receive_pull_request(webhook: &Webhook<'_>, headers: &HeaderMap, body: 
         return Ok(());
     }
     let _permit = webhook.permit()?;
-    let states = reports.into_iter().map(|(told, news)| {
+    let states = reports.into_iter().map(|told| {
         let key = delivery_key(headers).filter(|_| told.url == report.url);
-        recorder.state(key.map_or_else(|| ledger.draw_command_id(), CommandId::Given), told, news)
+        recorder.state(key.map_or_else(|| ledger.draw_command_id(), CommandId::Given), told)
     });
     try_join3(try_join_all(states), try_join_all(merges), try_join_all(descriptions)).await?;
     Ok(())

@@ -3,7 +3,6 @@
 mod github;
 pub(crate) mod ledger;
 mod sharing;
-mod upgrading;
 
 use std::sync::Arc;
 use std::time::Duration;

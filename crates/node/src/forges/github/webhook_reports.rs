@@ -7,18 +7,18 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Report};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 
-/// The reports to record for a report from GitHub, each with its news. With `is_of_state`, the state of the pull request has changed, which
+/// The reports to record for a report from GitHub. With `is_of_state`, the state of the pull request has changed, which
 /// is recorded even if no directive has named the pull request yet.
 pub(crate) fn reports(
     ledger: &Ledger,
     tenant: &TenantId,
     report: &Report,
     is_of_state: bool,
-) -> Result<Vec<(Report, News)>, LedgerError> {
+) -> Result<Vec<Report>, LedgerError> {
     let mut found = Vec::new();
     match ledger.pull_request(tenant, &report.url)? {
         Some(known) if is_of_state || known.is_named() => found.extend(compared(tenant, &known, report.clone())),
-        None if is_of_state => found.push((report.clone(), News::State)),
+        None if is_of_state => found.push(report.clone()),
         Some(_) | None => {}
     }
     for known in under_former_names(ledger, tenant, report)? {
@@ -58,7 +58,7 @@ fn under_former_names(ledger: &Ledger, tenant: &TenantId, report: &Report) -> Re
     Ok(found)
 }
 
-fn compared(tenant: &TenantId, known: &PullRequest, report: Report) -> Option<(Report, News)> {
+fn compared(tenant: &TenantId, known: &PullRequest, report: Report) -> Option<Report> {
     let news = known.news(&report);
     if news == News::OtherRepository {
         tracing::warn!(
@@ -66,5 +66,5 @@ fn compared(tenant: &TenantId, known: &PullRequest, report: Report) -> Option<(R
             "another repository has this name now: directives refer to a pull request of the former repository"
         );
     }
-    matches!(news, News::State | News::Seen).then_some((report, news))
+    matches!(news, News::State | News::Seen).then_some(report)
 }

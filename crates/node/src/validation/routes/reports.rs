@@ -6,7 +6,6 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::response::Response;
 use http::Uri;
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
 use plimsoll_node_kernel::http::error::{ApiError, invalid};
 use plimsoll_node_kernel::http::extract::NoQuery;
@@ -20,7 +19,6 @@ use super::{NamedQueue, QueuePath};
 use crate::ledger::errors::submit_error;
 use crate::ledger::requests::Writing;
 use crate::reports::fields::{SenderTime, web_link};
-use crate::validation::error::QueueError;
 use crate::validation::ingest::refresh;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::results::{self, Origin, RESULTS_BODY_BYTES_MAX};
@@ -78,27 +76,21 @@ pub(super) async fn post_report(
     let replaced = tied.filter(|tied| report.results.is_some() && (colour == Colour::Red || tied.colour == colour));
     let id = replaced.map_or(0, |tied| tied.id + 1);
     let result = CheckResult::whole_verdict(colour, at, id, link);
-    let mut warning = None;
     // The results come first, so that no reader sees the verdict without them.
     if let Some(file) = &report.results {
         let origin = Origin { build: BuildId::of_report(&commit, &result), commit: &commit, base: None };
-        match results::record(queue, &writing.actor, &origin, file).await {
-            Err(QueueError::Submit(error @ SubmitError::UpgradeNeeded)) => {
-                warning = Some(format!("the results for projects were not recorded: {error}"));
-            }
-            recorded => recorded?,
-        }
+        results::record(queue, &writing.actor, &origin, file).await?;
     }
     let required = queue.settings.checks.clone();
     let verdict = queue.command(Action::Report { commit: commit.clone(), result, required });
-    if report.results.is_some() && warning.is_none() {
+    if report.results.is_some() {
         writing.submit_next(writing.id.clone(), verdict).await?;
     } else {
         writing.submit(verdict).await?;
     }
     let queue_path = uri.path().strip_suffix("/requests").unwrap_or_default();
     let why = queue.read_verdicts(None, |verdicts| views::why(verdicts, &commit, queue_path)).await?;
-    Ok(json(&v1::ValidationWhy { warning, ..why }))
+    Ok(json(&why))
 }
 
 fn link(text: &str) -> Result<Label, ApiError> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
-use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::id::{ArtifactId, Author, TenantId};
 use plimsoll_domain::ledger::directives::{self, DirectiveId, PullRequestState, PullRequestUrl, WriteDraft};
 use plimsoll_domain::ledger::environments::{self, EnvironmentName, Target};
 use plimsoll_domain::ledger::packages::{self, CreateDraft, Manifest, PackageId, Reason, Retention, Subject, Texts};
@@ -196,7 +196,7 @@ impl History {
             Operation::Track { artifact, number } => self.track(artifact, number).await,
             Operation::Retire(artifact) => {
                 let id = ArtifactId::parse(artifact_id(artifact)).unwrap();
-                drop(self.projections.retire(&self.tenant, id, Expectation::Any, None).await);
+                drop(self.projections.retire(&self.tenant, id, Expectation::Any, Author::parse("ci").unwrap()).await);
             }
             Operation::Close(number) => {
                 let (url, state) = (url_of(number), PullRequestState::Closed);
@@ -263,8 +263,7 @@ impl History {
         let post = Post {
             submission: Submission::parse(draft).unwrap(),
             expectation: Expectation::Any,
-            author: None,
-            common_protocol: plimsoll_wire::peer::NEWEST,
+            author: Author::parse("ci").unwrap(),
             id_scope: plimsoll_domain::projection::IdScope::Tenant,
         };
         drop(self.projections.submit(&self.tenant, post).await);

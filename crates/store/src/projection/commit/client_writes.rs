@@ -5,8 +5,6 @@ use plimsoll_domain::projection::{
     Body, Expectation, Fact, IdScope, Projection, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::peer::{HAS_ATTRIBUTES, HAS_PLACES, HAS_PREFIXES, HAS_TITLES};
-use plimsoll_wire::record::v5;
 
 use crate::error::{Fence, WriteError};
 use crate::projection::commit::group::Group;
@@ -18,7 +16,7 @@ pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 impl Group<'_> {
     /// Decides on a transition a client posted.
     pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
-        let Post { submission, expectation, author, common_protocol, id_scope } = post;
+        let Post { submission, expectation, author, id_scope } = post;
         self.check_fence()?;
         let known =
             self.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
@@ -37,20 +35,6 @@ impl Group<'_> {
         {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
         }
-        if common_protocol < HAS_PREFIXES && id_scope == IdScope::Artifact {
-            return Err(WriteError::UpgradeNeeded { feature: "a post with a limited token", protocol: HAS_PREFIXES });
-        }
-        if common_protocol < HAS_ATTRIBUTES
-            && let Some(feature) = v5::new_field_of(&submission.transition)
-        {
-            return Err(WriteError::UpgradeNeeded { feature, protocol: HAS_ATTRIBUTES });
-        }
-        if common_protocol < HAS_TITLES && !submission.transition.metadata.is_empty() {
-            return Err(WriteError::UpgradeNeeded { feature: "a title or a url", protocol: HAS_TITLES });
-        }
-        if author.is_none() {
-            check_earlier_releases_agree(&submission, verdict)?;
-        }
         self.check_room()?;
         if verdict == Verdict::Accept {
             self.check_no_stamp_ahead(&submission, &head.projection)?;
@@ -58,19 +42,19 @@ impl Group<'_> {
         }
         self.observe_times(&submission)?;
         let Submission { transition, occurred_at, .. } = submission;
-        let provenance = author.map(|author| Provenance { author, previous_tombstone: None });
+        let provenance = Some(Provenance { author, previous_tombstone: None });
         let fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
         let accepted = self.admit(tenant, &fact, known, head, rows)?;
         Ok(Accepted { repeated: verdict == Verdict::Backdate, ..accepted })
     }
 
-    /// Decides on a client's wish to retire an artifact. For `author`, see [`Post::author`].
+    /// Decides on a client's wish to retire an artifact.
     pub(crate) fn retire(
         &mut self,
         tenant: &TenantId,
         artifact: &ArtifactId,
         expectation: &Expectation,
-        author: Option<Author>,
+        author: Author,
     ) -> Result<Accepted, WriteError> {
         self.check_fence()?;
         let head = self.head(tenant, artifact)?;
@@ -82,7 +66,7 @@ impl Group<'_> {
         }
         self.check_room()?;
         let older = self.staging.known_tombstone(tenant, artifact)?;
-        let provenance = author.map(|author| Provenance { author, previous_tombstone: head.projection.tombstone });
+        let provenance = Some(Provenance { author, previous_tombstone: head.projection.tombstone });
         let fact = Fact { provenance, ..Fact::new(Body::Tombstone(artifact.clone()), self.stamp()) };
         self.admit(tenant, &fact, older, head, RefRows::default())
     }
@@ -133,17 +117,6 @@ impl Group<'_> {
             None => Ok(()),
         }
     }
-}
-
-/// Refuses a post that a member with an earlier release would merge differently.
-fn check_earlier_releases_agree(submission: &Submission, verdict: Verdict) -> Result<(), WriteError> {
-    if submission.transition.status.is_none() || verdict == Verdict::Resolve {
-        return Err(WriteError::UpgradeNeeded { feature: "a callback", protocol: HAS_PLACES });
-    }
-    if submission.occurred_at.is_some() {
-        return Err(WriteError::UpgradeNeeded { feature: "occurred_at", protocol: HAS_PLACES });
-    }
-    Ok(())
 }
 
 /// How many refs the transition brings that the artifact does not have.

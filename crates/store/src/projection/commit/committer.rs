@@ -19,7 +19,6 @@ use plimsoll_wire::record::v1::{self, StoredIdentity, StoredUsage};
 
 use crate::engine::{Engine, EngineError, Table};
 use crate::error::ReadError;
-use crate::format;
 use crate::options::Options;
 use crate::projection::commit::engine_recovery::Disk;
 use crate::projection::commit::group::{Decision, Group, Room};
@@ -50,10 +49,6 @@ pub(crate) struct State {
     pub(crate) options: Options,
     pub(super) node: NodeId,
     pub(super) clock: Clock,
-    /// The format of the data directory.
-    pub(super) format: u64,
-    /// Whether the store had ever held a fact when it was opened. A new installation has no earlier release to go back to.
-    pub(super) had_facts: bool,
     /// The sequence of the latest fact.
     pub(crate) sequence: u64,
     /// The sequence of the latest mark since the store was opened.
@@ -74,13 +69,6 @@ pub(crate) struct State {
     pub(super) oldest_retirement: Option<UnixNanos>,
 }
 
-impl State {
-    /// Whether the store may hold facts that only members with amendments can read.
-    pub(super) const fn has_amendments_format(&self) -> bool {
-        self.format >= format::WITH_AMENDMENTS
-    }
-}
-
 impl Committer {
     /// Resumes from the state in `engine`.
     pub(crate) fn open(engine: Arc<dyn Engine>, identity: StoredIdentity, options: Options) -> Result<Self, ReadError> {
@@ -90,15 +78,11 @@ impl Committer {
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
         let compactions = Compactions::open(&*engine, &options)?;
         let shared = Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges, compactions);
-        let format = layout::read_meta(&*engine, layout::FORMAT, v1::decode_number)?;
-        shared.format.store(format, Ordering::Relaxed);
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         let state = State {
             node: identity.node,
             clock: Clock::resume(identity.node, high_water, options.drift_max),
             heads: head_cache::cache(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
-            format,
-            had_facts: sequence > 0,
             options,
             sequence,
             marked: 0,
@@ -128,7 +112,7 @@ impl Committer {
         if !(1..=MENTIONS_MAX).contains(&mentions.len()) || now.since(*mentions_since) > MENTIONS_TIME_MAX {
             (*mentions, *mentions_since) = (BTreeMap::new(), now);
         }
-        let staging = Staging::with_filter(self.disk.engine(), &mut self.filter, self.state.has_amendments_format());
+        let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
         Group::new(staging, &mut self.state, room, now)
     }
 

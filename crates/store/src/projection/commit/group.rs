@@ -16,7 +16,6 @@ use plimsoll_wire::record::v2::{self, StoredHead};
 
 use crate::engine::{Batch, Table};
 use crate::error::{Fence, ReadError, WriteError};
-use crate::format;
 use crate::projection::commit::committer::State;
 use crate::projection::commit::request::Accepted;
 use crate::projection::commit::staging::{LocatedFact, Removal, Staging, retired_with_history};
@@ -103,7 +102,6 @@ impl<'a> Group<'a> {
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
         self.keep_mentions(&head_key, mentions, &head);
-        self.raise_format_for(fact);
         self.keep_local_rows(local_rows.unwrap_or_default());
         if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
             if replaced.id_scope != merged.fact.id_scope {
@@ -140,46 +138,6 @@ impl<'a> Group<'a> {
     fn keep_mentions(&mut self, head_key: &ByteView, mentions: Mentions, head: &StoredHead) {
         if mentions.is_loaded() && head.history.apart.is_some() {
             self.state.mentions.insert(head_key.clone(), mentions);
-        }
-    }
-
-    /// Takes a stored transition out of its artifact. The change is part of the commit that follows.
-    pub(super) fn retract(&mut self, tenant: &TenantId, known: LocatedFact) -> Result<(), ReadError> {
-        let artifact = known.fact.artifact().clone();
-        let head_key = layout::shared_head(tenant, &artifact);
-        let mut mentions = self.state.mentions.remove(&head_key).unwrap_or_default();
-        let mut head = self.head(tenant, &artifact)?;
-        let mut rows = self.rows(tenant, &head, known.fact.transition())?;
-        let history = self.staging.history_of(tenant, &artifact, &head.history, &self.state.shared.writing);
-        head.projection.withdraw((&mut rows, &mut mentions), &known.fact, None, &history)?;
-        let usage = self.usage(tenant)?;
-        let removal = self.staging.removal(known)?;
-        self.staging.put_refs(tenant, &artifact, &mut head.refs, &rows)?;
-        // From here on nothing fails.
-        self.keep_mentions(&head_key, mentions, &head);
-        head.sequence = self.next_sequence();
-        let usage = self.remove(tenant, &mut head, usage, Some(removal));
-        self.set_usage(tenant, usage);
-        let token = token_of(&head.projection, &artifact);
-        self.note_if_retired(&head);
-        self.change(head_key, token, head);
-        Ok(())
-    }
-
-    /// Marks the data directory as one that earlier releases must refuse, if they cannot read this fact.
-    pub(super) fn raise_format_for(&mut self, fact: &Fact) {
-        let format = format::needed_for(fact);
-        if self.state.format < format {
-            self.state.format = format;
-            self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format));
-            self.state.shared.format.fetch_max(format, Ordering::Relaxed);
-            let cause = format::feature_of(fact).map(|feature| format!("{feature}, at {}", fact.last.time));
-            if let Some(cause) = &cause {
-                self.staging.put(Table::Meta, layout::FORMAT_CAUSE.to_vec(), cause.clone().into_bytes());
-            }
-            if self.state.had_facts {
-                tracing::info!(format, cause, "earlier releases can no longer open this data directory");
-            }
         }
     }
 

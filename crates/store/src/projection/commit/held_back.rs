@@ -73,7 +73,7 @@ impl Series {
             WriteError::Refused(Refusal::UnknownPendingRef { .. }) if postponed.contains(artifact) => {
                 return WriteError::AfterPostponed;
             }
-            WriteError::AheadOfClock { .. } | WriteError::UpgradeNeeded { .. } => {
+            WriteError::AheadOfClock { .. } => {
                 postponed.insert(artifact.clone());
             }
             _ => {}

@@ -38,11 +38,8 @@ impl Staging<'_> {
         if holder.as_ref().is_some_and(|holder| holder.fact.artifact() == artifact) {
             return Ok(Known { in_artifact: holder, elsewhere: None });
         }
-        let mut in_artifact = None;
-        if self.may_have_artifact_ids {
-            let key = FactKey::of_id(tenant, artifact, id, IdScope::Artifact);
-            in_artifact = self.known(tenant, key, |fact| has_id(fact) && fact.artifact() == artifact)?;
-        }
+        let key = FactKey::of_id(tenant, artifact, id, IdScope::Artifact);
+        let in_artifact = self.known(tenant, key, |fact| has_id(fact) && fact.artifact() == artifact)?;
         Ok(Known { in_artifact, elsewhere: holder })
     }
 

@@ -45,20 +45,14 @@ impl Group<'_> {
         Ok(rows)
     }
 
-    /// The rows that keep `lost`, which had the transition id that `standing` has, with both artifacts: none where there
-    /// are as many as are kept.
-    pub(crate) fn reuse(&self, tenant: &TenantId, standing: &Fact, lost: &Fact) -> Result<Vec<LocalRow>, ReadError> {
-        let Some(transition) = lost.transition() else { return Ok(Vec::new()) };
-        let record = v1::encode_fact(tenant, &without_own_values(lost, standing));
-        let mut artifacts = vec![standing.artifact(), lost.artifact()];
-        artifacts.dedup();
-        let mut rows = Vec::new();
-        for artifact in artifacts {
-            if self.staging.scan(Table::Meta, &layout::reuses(tenant, artifact))?.len() < REUSES_MAX {
-                rows.push((layout::reuse(tenant, artifact, &transition.id), record.clone()));
-            }
+    /// The row that keeps `lost`, which had the transition id that `standing` has. `None` if the artifact has as many as are kept.
+    fn reuse(&self, tenant: &TenantId, standing: &Fact, lost: &Fact) -> Result<Option<LocalRow>, ReadError> {
+        let Some(transition) = lost.transition() else { return Ok(None) };
+        if self.staging.scan(Table::Meta, &layout::reuses(tenant, &transition.artifact))?.len() >= REUSES_MAX {
+            return Ok(None);
         }
-        Ok(rows)
+        let record = v1::encode_fact(tenant, &without_own_values(lost, standing));
+        Ok(Some((layout::reuse(tenant, &transition.artifact, &transition.id), record)))
     }
 
     pub(crate) fn keep_local_rows(&mut self, rows: Vec<LocalRow>) {

@@ -10,7 +10,6 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{Fact, IdScope, RefRows};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredWatermark};
 use plimsoll_wire::record::v2::StoredHead;
-use plimsoll_wire::record::v6;
 
 use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
@@ -100,14 +99,8 @@ impl Group<'_> {
         }
         match elsewhere.filter(|_| known.is_none() && fact.id_scope == IdScope::Tenant) {
             None => self.merge(tenant, fact, known),
-            Some(holder) if self.may_keep_both(fact) => self.keep_both(tenant, fact, holder),
-            Some(holder) => self.keep_earlier(tenant, fact, holder),
+            Some(holder) => self.keep_both(tenant, fact, holder),
         }
-    }
-
-    /// Whether all members can read a transition whose id another artifact has too.
-    fn may_keep_both(&self, arriving: &Fact) -> bool {
-        self.state.has_amendments_format() || v6::is_needed_for(arriving) || self.state.shared.all_read_amendments()
     }
 
     /// Two nodes have accepted one transition id for two artifacts. The greater artifact gives up its claim to the id: see [`IdScope`].
@@ -139,28 +132,5 @@ impl Group<'_> {
         let replaced = known.and_then(|known| known.fact.transition());
         let rows = self.rows(tenant, &head, fact.transition().into_iter().chain(replaced))?;
         Ok((head, rows))
-    }
-
-    /// One id for two artifacts, while a member has an earlier release, which can keep only one of them. The smaller effective stamp's content
-    /// stands, and so its artifact; the other artifact is as if it had never had the transition, but for the stamp part
-    /// of its token, which does not go back.
-    fn keep_earlier(&mut self, tenant: &TenantId, fact: &Fact, known: LocatedFact) -> Result<Accepted, WriteError> {
-        let joined = known.fact.join(fact).fact;
-        if joined.body == known.fact.body {
-            let is_new = joined != known.fact;
-            let reuse = if is_new { self.reuse(tenant, &joined, fact)? } else { Vec::new() };
-            let merged = self.merge(tenant, &joined, Some(known))?;
-            self.count_conflicts((tenant, joined.artifact()), 0, usize::from(is_new));
-            self.raise_format_for(fact);
-            self.keep_local_rows(reuse);
-            return Ok(merged);
-        }
-        // All that can fail is read before the first of the two artifacts changes.
-        let (head, rows) = self.state_for(tenant, &joined, None)?;
-        let reuse = self.reuse(tenant, &joined, &known.fact)?;
-        self.retract(tenant, known)?;
-        self.count_conflicts((tenant, joined.artifact()), 0, 1);
-        self.keep_local_rows(reuse);
-        self.admit(tenant, &joined, None, head, rows)
     }
 }

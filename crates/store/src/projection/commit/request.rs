@@ -60,10 +60,7 @@ pub type Outcome = Result<Accepted, WriteError>;
 pub struct Post {
     pub submission: Submission,
     pub expectation: Expectation,
-    /// `None` while a member has an earlier release. Only a fact that such a member merges in the same way is accepted then.
-    pub author: Option<Author>,
-    /// A version of the peer protocol that all members speak. A fact that needs a later one is refused.
-    pub common_protocol: u16,
+    pub author: Author,
     /// `Artifact` for a writer that is limited to prefixes. It then neither takes an id from other artifacts, nor learns that they have it.
     pub id_scope: IdScope,
 }
@@ -126,7 +123,7 @@ pub(crate) enum Owner {
 
 pub(crate) enum Work {
     Submit(TenantId, Vec<Post>, Option<Series>),
-    Retire(TenantId, ArtifactId, Expectation, Option<Author>),
+    Retire(TenantId, ArtifactId, Expectation, Author),
     /// Stored facts to undo, redo or erase.
     Repair(TenantId, RepairOrder, Vec<Target>),
     /// Facts of a peer.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Fact, FactKey, History, IdScope, Place, RefKey, RefRows, RefState, Transition};
+use plimsoll_domain::projection::{Fact, FactKey, History, Place, RefKey, RefRows, RefState, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
@@ -34,8 +34,6 @@ pub(crate) struct Staging<'a> {
     packing: Packing,
     /// The writer has one. It learns of each fact that is put here.
     filter: Option<&'a mut KeyFilter>,
-    /// Whether a transition may have [`IdScope::Artifact`]. If not, a post saves the second lookup.
-    pub(super) may_have_artifact_ids: bool,
 }
 
 /// A row of the log.
@@ -60,12 +58,12 @@ pub(crate) struct Removal {
 
 impl<'a> Staging<'a> {
     pub(crate) fn over(engine: &'a dyn Engine) -> Self {
-        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None, may_have_artifact_ids: true }
+        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None }
     }
 
     /// The same, where the engine is not asked for facts that `filter` excludes.
-    pub(super) fn with_filter(engine: &'a dyn Engine, filter: &'a mut KeyFilter, may_have_artifact_ids: bool) -> Self {
-        Self { filter: Some(filter), may_have_artifact_ids, ..Self::over(engine) }
+    pub(super) fn with_filter(engine: &'a dyn Engine, filter: &'a mut KeyFilter) -> Self {
+        Self { filter: Some(filter), ..Self::over(engine) }
     }
 
     pub(crate) fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
@@ -185,7 +183,6 @@ impl<'a> Staging<'a> {
         if let Some(filter) = &mut self.filter {
             filter.insert(key);
         }
-        self.may_have_artifact_ids |= fact.id_scope == IdScope::Artifact;
         (location, bytes)
     }
 

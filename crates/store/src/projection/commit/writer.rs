@@ -276,7 +276,7 @@ fn decide(group: &mut Group<'_>, request: &mut Request, budget: &mut Budget) -> 
         Work::Receive(delivery) => group.receive(delivery, outcomes, budget),
         Work::Absorb(facts) => group.absorb(facts, outcomes, budget),
         Work::Retire(tenant, artifact, expectation, author) => {
-            outcomes.push(group.retire(tenant, artifact, expectation, author.take()));
+            outcomes.push(group.retire(tenant, artifact, expectation, author.clone()));
             budget.spend(weight_of(None));
             return Completion::Fully;
         }

@@ -69,12 +69,9 @@ pub struct ClusterStatus {
 /// The oldest release that can read the data of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OldestRelease {
-    /// Its version. It is never below 0.1.6, although earlier releases can read some data.
+    /// Its version.
     #[schema(example = "0.1.9")]
     pub version: String,
-    /// The first write that earlier releases cannot read, and its time, in words. Absent if there is none, or if 0.1.8 stored it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub raised_by: Option<String>,
 }
 
 impl ClusterStatus {

@@ -186,7 +186,7 @@ open_enums! {
     /// Where a member stands with compacting its files.
     CompactionState {
         Done = "done", Scheduled = "scheduled", Running = "running", Failed = "failed", Unsupported = "unsupported",
-        UpgradeNeeded = "upgrade_needed", Unreachable = "unreachable",
+        Unreachable = "unreachable",
     }
     /// Where an API token is kept.
     TokenSource {

@@ -255,7 +255,7 @@ pub struct ValidationWhy {
     /// The path of the log of the request's latest attempt that has one.
     #[schema(required = true)]
     pub log: Option<String>,
-    /// Set if no results have listed the project that was asked for, or if the results of a report were not recorded.
+    /// Set if no results have listed the project that was asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

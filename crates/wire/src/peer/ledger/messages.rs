@@ -3,18 +3,14 @@
 //! The order of the variants and fields here is the format: a new variant goes to the end.
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
-use plimsoll_domain::ledger::packages::{self, NewFile, Retention};
-use plimsoll_domain::ledger::validation::{self, Action, Mark};
-use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives, environments};
+use plimsoll_domain::ledger::validation::Mark;
+use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence};
 use serde::{Deserialize, Serialize};
 
 use super::command_list;
 use super::decided::Decided;
 use crate::compact::{self, Compact};
-use crate::peer::{
-    Blob, EXTENDS_LEDGER, FrameError, HAS_DESCRIPTIONS, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_PROJECTS, HAS_REPORTS,
-    HAS_VALIDATION, REQUIRES_AGAIN, decode, encode,
-};
+use crate::peer::{Blob, FrameError, OLDEST, decode, encode};
 use crate::record::ledger::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart, decode_event, encode_event,
 };
@@ -239,33 +235,7 @@ pub fn decode_answer(frame: &[u8]) -> Result<Answer, FrameError> {
 /// The version of the protocol from which on nodes know a command, and the events that it may lead to.
 ///
 /// A node that meets an unknown event stops following the ledger. So a command is refused as long as any member speaks older versions only.
-pub const fn known_since(command: &CommandBody) -> u16 {
-    match command {
-        CommandBody::Validation(validation::Command { action: Action::Require { .. }, .. }) => REQUIRES_AGAIN,
-        CommandBody::Directives(directives::Command::DescribeMerge(_))
-        | CommandBody::Environments(environments::Command::Object(_)) => HAS_DESCRIPTIONS,
-        CommandBody::Validation(validation::Command {
-            action: Action::AddProjects(_) | Action::RecordResults(_) | Action::AnnounceProjects(_),
-            ..
-        }) => HAS_PROJECTS,
-        CommandBody::Environments(
-            environments::Command::Deploy { timing: Some(_), .. }
-            | environments::Command::Delete { keeps_time: true, .. },
-        )
-        | CommandBody::Announcements(_)
-        | CommandBody::Validation(validation::Command {
-            action: Action::Report { .. } | Action::CancelBuilds, ..
-        }) => HAS_REPORTS,
-        CommandBody::Directives(directives::Command::RecordPullRequest(_))
-        | CommandBody::Packages(
-            packages::Command::AddFile { file: NewFile { is_executable: true, .. }, .. }
-            | packages::Command::ChangeRetention { change: Retention::Restored { .. }, .. }
-            | packages::Command::Delete(_),
-        ) => EXTENDS_LEDGER,
-        CommandBody::Directives(directives::Command::RecordMerge { .. }) | CommandBody::Environments(_) => {
-            HAS_ENVIRONMENTS
-        }
-        CommandBody::Directives(_) | CommandBody::Packages(_) => HAS_LEDGER,
-        CommandBody::Validation(_) => HAS_VALIDATION,
-    }
+/// All spoken versions know all of today's commands.
+pub const fn known_since(_: &CommandBody) -> u16 {
+    OLDEST
 }

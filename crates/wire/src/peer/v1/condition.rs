@@ -1,11 +1,6 @@
-//! The answer to the question `condition`, from version 18 on.
+//! The part of a member's report that says what it cannot do.
 
 use serde::{Deserialize, Serialize};
-
-use super::super::{FrameError, decode, encode};
-
-/// The version that brought this frame.
-const SCHEMA: u8 = 18;
 
 /// What a node that is up cannot do. Other members only show it to operators.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,13 +18,4 @@ pub enum PostsRefused {
     /// Another process has its id, or it was removed from the cluster.
     NoMember,
     Disk,
-}
-
-/// Writes the answer, with its length.
-pub fn encode_condition(condition: Condition) -> Vec<u8> {
-    encode(SCHEMA, &condition)
-}
-
-pub fn decode_condition(frame: &[u8]) -> Result<Condition, FrameError> {
-    decode(SCHEMA, frame)
 }

@@ -168,7 +168,6 @@ enum DownstreamV1 {
         length: u64,
         facts: Blob,
     },
-    /// From version 15 on.
     Promises(Vec<Promise>),
 }
 

@@ -1,4 +1,4 @@
-//! Which of some facts a node has: the question `held`, from version 3 on, and `covered`, from version 14 on.
+//! Which of some facts a node has: the questions `held` and `covered`.
 
 use plimsoll_domain::projection::FactKey;
 

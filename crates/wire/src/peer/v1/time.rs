@@ -1,4 +1,4 @@
-//! The answer to the question `time`, from version 16 on.
+//! The answer to the question `time`.
 
 use std::time::Duration;
 

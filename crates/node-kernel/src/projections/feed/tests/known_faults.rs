@@ -38,27 +38,6 @@ async fn a_heartbeat_in_a_backlog_does_not_overtake_the_changes() {
     }
 }
 
-/// <https://github.com/kragniz/python-etcd3/issues/729>
-#[tokio::test(start_paused = true)]
-async fn a_reader_that_stops_between_two_events_of_one_fact_gets_the_second() {
-    let world = World::new(Sizes::SMALL);
-    // Only beside an earlier release does one fact change two artifacts.
-    world.app.projections.watch_members_with(|| false);
-    let first = world.status("loser");
-    world.absorb(first.clone(), 2, 10).await;
-    world.absorb(Draft { artifact_id: "winner".into(), ..first }, 3, 20).await;
-    // The cache then has the state of the first, and lacks that of the second.
-    let mut other = world.open_at(under(&["loser"]), 1);
-    other.drain().await;
-    let mut feed = world.open_at(EVERYTHING, 1);
-    feed.block().await;
-    let mut events = feed.block().await;
-    events.retain(|event| event.change.is_some());
-    assert_eq!(artifacts_of(&events), ["loser", "winner"]);
-    assert!(versions_of(&events)["loser"].is_deleted);
-    assert!(artifacts_of(&world.open(EVERYTHING, &events[0].id).drain().await).contains(&"winner"));
-}
-
 /// <https://github.com/apache/couchdb/issues/1221>
 #[tokio::test(start_paused = true)]
 async fn a_filtered_feed_that_is_cut_after_each_event_skips_no_match_at_any_boundary() {

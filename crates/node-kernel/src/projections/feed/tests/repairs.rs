@@ -12,7 +12,7 @@ impl World {
     async fn repair(&self, repair: Repair, artifact: &str, after: UnixNanos) {
         let projections = &self.app.projections;
         let started_at = projections.progress().latest;
-        let order = RepairOrder { repair, author: author().unwrap(), started_at, is_current: true };
+        let order = RepairOrder { repair, author: author(), started_at, is_current: true };
         let since = Some(after.after(Duration::from_nanos(1)));
         let selection = Selection { artifact: ArtifactId::parse(artifact).ok(), since, ..Selection::default() };
         let job = RepairJob { order, selection, purge_cutoff: UnixNanos::default(), mode: RepairMode::Apply };

@@ -103,21 +103,14 @@ impl GroupSender {
 
     async fn enqueue(&self, lines: Vec<Line>) -> Waiting {
         let mut posts = Vec::with_capacity(lines.len());
-        let author = self.plane.storable(&self.poster.author);
-        let common_protocol = self.plane.common_protocol();
         let lines = lines
             .into_iter()
             .map(|line| {
                 let submission = line?;
                 let id_scope = self.poster.admit(&submission)?;
                 let mut remembered = Remembered::of(&submission.transition);
-                let post = Post {
-                    submission,
-                    expectation: Expectation::Any,
-                    author: author.clone(),
-                    common_protocol,
-                    id_scope,
-                };
+                let post =
+                    Post { submission, expectation: Expectation::Any, author: self.poster.author.clone(), id_scope };
                 if submitting::may_need_members(&self.plane, &post.submission.transition) {
                     remembered.whole = Some(post.submission.transition.clone());
                 }

@@ -10,10 +10,8 @@ use plimsoll_cluster::projection::catching_up::CaughtUp;
 use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::{Position, RepairJob, RepairMode, RepairOrder};
 use plimsoll_wire::http::v1::{EraseRequest, RepairStep, UndoRequest};
-use plimsoll_wire::peer::HAS_AMENDMENTS;
 use serde::de::DeserializeOwned;
 
 use super::place::{position_of, sequence_at};
@@ -25,7 +23,6 @@ use crate::http::page::{self, List};
 use crate::http::response::json;
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
-use crate::projections::routes::accepted_write;
 use crate::projections::routes::replication::{Replication, Written};
 
 const STEPS_LIST: List = List::with_letter(b's');
@@ -39,7 +36,7 @@ const EMPTY_SELECTION: &str =
     "must have at least one of author, since, until, prefix, artifact_id, transition_id and deletions";
 
 problems! {
-    OfRepair with JSON_BODY: PositionGone, ClockFenced, UpgradeNeeded, UnderReplicated, DiskFull;
+    OfRepair with JSON_BODY: PositionGone, ClockFenced, UnderReplicated, DiskFull;
 }
 
 /// Undo writes
@@ -218,10 +215,6 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
     let Intent { repair, selection, is_dry_run, after } = intent;
     let projections = &plane.app.projections;
     let _permit = plane.app.requests.limits.batches.acquire_as(&Caller::with_token(&tenant))?;
-    if !plane.all_members_speak(HAS_AMENDMENTS) {
-        let error = WriteError::UpgradeNeeded { feature: "undoing or erasing writes", protocol: HAS_AMENDMENTS };
-        return Err(accepted_write::problem(plane, error));
-    }
     let (progress, regions_missing) = match after {
         None => begin(plane).await,
         Some(text) => {

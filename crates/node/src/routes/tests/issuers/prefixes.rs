@@ -54,22 +54,23 @@ impl Teams {
             teams.post(ALL, &transition(artifact, artifact, "ours")).await;
         }
         assert_eq!(teams.send("DELETE", "/projections/z-marker%2F1", ALL, "").await.0, 204);
-        teams.add_conflicts().await;
+        teams.add_conflict().await;
         teams
     }
 
-    /// Another node has used two of the ids too. One was ours, for their artifact, as only a cluster with an earlier release keeps it.
-    async fn add_conflicts(&self) {
-        self.node.app.projections.watch_members_with(|| false);
-        for (artifact_id, id) in [(THEIRS[0], "id-of-a-marker/1"), (THEIRS[1], OURS[1])] {
-            let status = Some(format!("other {MARKER}"));
-            let draft = Draft { artifact_id: artifact_id.into(), transition_id: id.into(), status, ..Draft::default() };
-            let latest = self.node.app.projections.progress().latest;
-            let stamp = Timestamp { time: latest.after(Duration::from_nanos(1)), node: NodeId::new(9) };
-            let fact = Fact::new(FactBody::Transition(Submission::parse(draft).unwrap().transition), stamp);
-            let stored = StoredFact { tenant: TenantId::parse("acme").unwrap(), fact };
-            self.node.app.projections.absorb(vec![stored]).await.unwrap()[0].as_ref().unwrap();
-        }
+    /// Another node has used one of their ids too.
+    async fn add_conflict(&self) {
+        let draft = Draft {
+            artifact_id: THEIRS[0].into(),
+            transition_id: "id-of-a-marker/1".into(),
+            status: Some(format!("other {MARKER}")),
+            ..Draft::default()
+        };
+        let latest = self.node.app.projections.progress().latest;
+        let stamp = Timestamp { time: latest.after(Duration::from_nanos(1)), node: NodeId::new(9) };
+        let fact = Fact::new(FactBody::Transition(Submission::parse(draft).unwrap().transition), stamp);
+        let stored = StoredFact { tenant: TenantId::parse("acme").unwrap(), fact };
+        self.node.app.projections.absorb(vec![stored]).await.unwrap()[0].as_ref().unwrap();
     }
 
     /// The status, and the headers with as much of the body as arrives within a second.
