@@ -36,7 +36,7 @@ archive() {
     local folder=$name-$version-$platform
     install -D -m 755 "$file" "$work/$folder/$name"
     cp "$licenses" "$work/$folder/THIRD-PARTY-LICENSES"
-    (cd "$source" && cp -R --parents LICENSE CHANGELOG.md README.md UPGRADING.md crates/client/npm/README.md sim/SCENARIOS.md \
+    (cd "$source" && cp -R --parents LICENSE CHANGELOG.md README.md crates/client/npm/README.md sim/SCENARIOS.md \
         docs deploy "$work/$folder")
     tar --create --directory "$work" --format gnu --sort name --mtime "@$SOURCE_DATE_EPOCH" \
         --owner 0 --group 0 --numeric-owner --mode u=rwX,go=rX,a-s "$folder" | gzip -n > "$release/$folder.tar.gz"

@@ -109,7 +109,7 @@ def template(tmp_path_factory):
     need("cc", "dpkg-deb", "jq", "readelf", "unzip")
     builder = Builder(tmp_path_factory.mktemp("template"))
     shutil.copytree(ROOT / "deploy", builder.clone / "deploy")
-    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", "UPGRADING.md", *(f"{NPM}/{name}" for name in OF_NPM)]:
+    for name in [*VERSIONED, *PAGES, "LICENSE", "README.md", *(f"{NPM}/{name}" for name in OF_NPM)]:
         write(builder.clone / name, (ROOT / name).read_text().replace(WORKSPACE["version"], VERSION))
     write(builder.clone / "CHANGELOG.md", f"## {VERSION}\n")
     git(builder.clone, "init", "-q", "--template=")

@@ -66,7 +66,6 @@ fn the_top_level_has_only_the_allowed_entries() {
         "Cargo.toml",
         "LICENSE",
         "README.md",
-        "UPGRADING.md",
         "clippy.toml",
         "deny.toml",
         "rustfmt.toml",
