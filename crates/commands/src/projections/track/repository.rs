@@ -95,12 +95,8 @@ impl Repository {
         if timelines.artifacts.is_empty() || !is_field_used {
             report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
         }
-        // With a default status or in a shallow clone, a misspelled field would replace every status.
-        let has_documents = !(timelines.artifacts.is_empty() && timelines.without_status.is_empty());
-        if arguments.field.is_some() && has_documents && !is_field_used {
-            let detail =
-                format!("nothing was posted, because no document has \"{field}\". Correct --field, or leave it out");
-            return Err(Failure::Refused { detail });
+        if arguments.field.is_some() && !is_field_used {
+            refuse_unused_field(&field, &timelines)?;
         }
         reader.name_unknown_fields(wanted.into_keys().collect(), &field, &timelines, report).await.map_err(cannot)?;
         // This is only advice, so a clone that lacks those files does not fail the run.
@@ -113,6 +109,15 @@ impl Repository {
         let links = arguments.link.clone().or_else(|| Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref()));
         Ok((Self { timelines, line: Line::new(line), links, remote: origin.url, log: reader.log }, stored))
     }
+}
+
+/// With a default status or in a shallow clone, a misspelled field would replace every status.
+fn refuse_unused_field(field: &Field, timelines: &Timelines) -> Result<(), Failure> {
+    if timelines.artifacts.is_empty() && timelines.without_status.is_empty() {
+        return Ok(());
+    }
+    let detail = format!("nothing was posted, because no document has \"{field}\". Correct --field, or leave it out");
+    Err(Failure::Refused { detail })
 }
 
 /// Refuses a commit that may not be merged. A dry run publishes nothing, so it can preview a pull request.
