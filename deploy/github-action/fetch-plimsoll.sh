@@ -128,7 +128,7 @@ fetch_release() {
     [ -n "$release" ] || { say "$1/healthz does not name a version: check that this is the URL of a node" && return 5; }
     name=plimsoll-$release-$platform
     advice="Set PLIMSOLL_RELEASES to a URL below which v$release/$name.tar.gz and v$release/SHA256SUMS can be downloaded"
-    advice="$advice, such as https://github.com/OWNER/REPOSITORY/releases/download. Releases have that archive from 0.1.9 on"
+    advice="$advice, such as https://github.com/OWNER/REPOSITORY/releases/download"
     [ -n "${PLIMSOLL_RELEASES:-}" ] || { say "no node has a program that runs here. $advice" && return 5; }
     files=${PLIMSOLL_RELEASES%/}/v$release
     say "no node has a program that runs here, so trying the release's $name.tar.gz"
