@@ -41,7 +41,7 @@ pub(crate) struct Global {
     #[arg(long, global = true, value_enum, default_value_t = Format::Text, help_heading = GLOBAL)]
     pub(crate) output: Format,
     /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command retries for up to a minute, or for a few
-    /// seconds if no server has accepted a connection. `tokens` and `cluster init` try for 10 seconds, `undelete` for 25, `backup` for two
+    /// seconds if no server has accepted a connection. `tokens` and `cluster init` try for 10 seconds, `backup` for two
     /// minutes, and `import` for five.
     #[arg(long, global = true, default_value = "10", value_name = "SECONDS", value_parser = seconds, help_heading = GLOBAL)]
     pub(crate) timeout: Duration,

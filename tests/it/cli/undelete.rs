@@ -191,15 +191,6 @@ fn a_state_beyond_the_limits_comes_back_after_an_interruption_and_keeps_newer_va
 }
 
 #[test]
-fn an_artifact_without_attributes_comes_back_without_fields_that_earlier_releases_refuse() {
-    let (node, _data) = node();
-    retire_large(&node, 2, 1);
-    let fields = ["attributes", "removed_refs", "since", "exceed_limits"];
-    let earlier = |posted: &Value| fields.iter().find_map(|field| posted.get(field)).map(|_| Kind::InvalidField);
-    assert_eq!(through_proxy(&node, earlier, |url| undelete(url, &["spec"])).code, 0);
-}
-
-#[test]
 fn an_artifact_that_comes_back_during_the_undelete_is_left_alone() {
     let (node, _data) = node();
     retire_large(&node, 2, 1);
@@ -210,27 +201,6 @@ fn an_artifact_that_comes_back_during_the_undelete_is_left_alone() {
     let raced = through_proxy(&node, overtake, |url| undelete(url, &["spec"]));
     assert_eq!(outcomes(&raced), (0, "spec not_retired".to_owned()));
     assert_eq!(content(&node, "spec"), json!({"status": "draft", "produced_refs": []}));
-}
-
-#[test]
-fn undelete_posts_without_times_while_a_member_has_an_earlier_release() {
-    let (node, _data) = node();
-    let was = retire_large(&node, 3, 1);
-    let earlier = |posted: &Value| posted.get("occurred_at").map(|_| Kind::UpgradeNeeded);
-    assert_eq!(through_proxy(&node, earlier, |url| undelete(url, &["spec"])).code, 0);
-    assert!(content(&node, "spec") == was);
-
-    retire(&node, "spec");
-    let overtake = |posted: &Value| {
-        if is_part(posted, 2) {
-            node.post(&transition("spec", "newer", "merged", &[]));
-        }
-        earlier(posted)
-    };
-    let stopped = through_proxy(&node, overtake, |url| undelete(url, &["spec"]));
-    assert_eq!(outcomes(&stopped), (4, "spec incomplete".to_owned()));
-    assert_eq!(undelete(&node.url, &["spec"]).code, 0);
-    assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
 }
 
 #[test]

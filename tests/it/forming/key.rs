@@ -120,8 +120,7 @@ fn only_the_commands_of_operators_send_the_operator_token() {
         let refusal = tokyo.fails(&format!("{line} --url {url},http://tokyo.invalid"));
         assert_line(&refusal, &["tokyo.invalid", "https", "loopback"]);
     }
-    for line in ["get spec", "list", "set spec draft", "artifacts", "watch", "packages list", "status --token another"]
-    {
+    for line in ["get spec", "list", "set spec draft", "artifacts watch", "packages list", "status --token another"] {
         assert!(!sends_it(line), "{line}");
     }
 }

@@ -1,8 +1,7 @@
 //! Before an empty node joins the first seed that answers, it asks all of them for their clusters. It joins none while two are
 //! [rivals](super::rivals).
 //!
-//! The question is a `hello` that the seed refuses with its cluster id, so it changes nothing on either side. Releases before 0.1.8
-//! refuse a stranger in the same way, but may admit a node that they know.
+//! The question is a `hello` that the seed refuses with its cluster id, so it changes nothing on either side.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -208,7 +208,7 @@ impl Run<'_> {
         manifest.retention = retention::choose(self.options.keep, earlier_manifests, point.origin());
         if manifest.retention.is_none() && !self.options.removes_older {
             printer.remark(
-                "no backup is removed until you give --keep once: an earlier release has not recorded its number",
+                "no backup is removed until you give --keep once: the newest backup does not record its number",
             );
         }
         for file in saver.rescued.borrow().iter() {

@@ -58,7 +58,7 @@ const DELETIONS: &str = "deletions";
 pub enum Authors {
     /// Each line has `author` and `accepted_at`.
     Included,
-    /// Each line is a valid post, which the batch route and the `import` of earlier releases accept.
+    /// Each line is a valid post, which the batch route accepts.
     Omitted,
 }
 

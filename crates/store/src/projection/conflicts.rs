@@ -41,7 +41,7 @@ impl Projections {
         rows.map(|row| Ok(v1::decode_fact(&row?.1)?.fact)).collect()
     }
 
-    /// The rows of losing contents that still have values of their own, as releases before 0.1.9 wrote them, without those values.
+    /// The rows of losing contents that still have values of their own, as in store format 7, without those values.
     pub(super) async fn scrubbed_losing_contents(&self) -> Result<Vec<(Vec<u8>, Option<Vec<u8>>)>, ReadError> {
         let mut rows = Vec::new();
         for row in self.engine.scan(Table::Meta, KeyRange::prefix(layout::REUSE_PREFIX), Direction::Forward) {

@@ -13,7 +13,7 @@ use crate::compact::{self, Compact};
 
 const SCHEMA: u8 = 1;
 
-/// A token with prefixes. Releases before 0.1.9 cannot read it.
+/// A token with prefixes.
 const LIMITED_SCHEMA: u8 = 2;
 
 #[derive(Serialize, Deserialize)]

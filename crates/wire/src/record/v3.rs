@@ -1,7 +1,7 @@
 //! Version 3 of facts and heads: with the writer's time, callbacks and provenance.
 //!
 //! Each is the record of the version before, followed by the fields below. It is written only if it has something that the earlier version
-//! cannot hold. So a node writes no record of version 3 while a member has an earlier release.
+//! cannot hold.
 
 use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::{Fact, Place, Provenance};

@@ -1,7 +1,6 @@
 //! Version 4 of facts and heads: with a title or a URL.
 //!
-//! Each is the record of version 3, followed by the fields below. It is written only if it has a title or a URL. So a node writes no record
-//! of version 4 while a member has an earlier release.
+//! Each is the record of version 3, followed by the fields below. It is written only if it has a title or a URL.
 
 use plimsoll_domain::id::{DocumentUrl, Title};
 use plimsoll_domain::projection::{Fact, Metadata, Place, Placed, Projection};
