@@ -28,15 +28,11 @@ const ASK_BACK_OFF: BackOff = BackOff::new(Duration::from_millis(5), Duration::f
 /// Waits for the writes that this node has stamped, up to a sequence.
 pub(crate) async fn of_feed(context: &Context, sequence: u64) -> u32 {
     let mut acknowledged = context.roster.watch_acknowledged();
+    let copies = || context.roster.count_members(|peer| peer.confirmations.has(sequence));
     let confirming = async {
-        loop {
-            // Count last, because a neighbour may confirm and then disconnect.
-            let can_wait = can_wait(context);
-            let copies = context.roster.count_members(|peer| peer.confirmations.has(sequence));
-            if copies > 1 || !can_wait || acknowledged.changed().await.is_err() {
-                return copies;
-            }
-        }
+        while copies() == 1 && can_wait(context) && acknowledged.changed().await.is_ok() {}
+        // A neighbour may have confirmed just before it disconnected.
+        copies()
     };
     within_a_second(context, confirming).await
 }
