@@ -1,5 +1,7 @@
 //! The API of the kernel and the projection store, without any other product.
 
+pub(crate) mod old_conflict;
+
 use std::sync::Arc;
 
 use axum::Router;

@@ -2,9 +2,11 @@
 
 use plimsoll_domain::projection::{Body, Fact};
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_wire::record::v1::StoredFact;
+use plimsoll_wire::record::v1::{self, StoredFact};
 
 use super::*;
+use crate::engine::{Batch, Table};
+use crate::projection::layout;
 
 /// Merges a transition as anti-entropy does, stamped by a node at a time.
 pub(super) async fn absorb(store: &Fixture, draft: Draft, node: u64, time: u64) {
@@ -65,6 +67,29 @@ async fn only_replacements_of_own_writes_are_tracked_even_over_several_steps() {
         absorb(&store, draft("ours", "t-2", "x"), node, time).await;
         assert_eq!(store.projections.own_replacements_up_to(), store.projections.position().sequence);
     }
+}
+
+/// Only earlier releases stored such a conflict: the joined fact in the log, and the losing content with both artifacts.
+#[tokio::test]
+async fn an_artifact_that_has_lost_its_transition_to_another_is_in_the_feed() {
+    let store = Fixture::memory();
+    let start = store.projections.position();
+    let fact = |name, node, time| {
+        let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(node) };
+        Fact::new(Body::Transition(Submission::parse(draft(name, "t-1", "x")).unwrap().transition), stamp)
+    };
+    let lost = fact("loser", 1, 20);
+    let mut rows = Batch::default();
+    for name in ["loser", "winner"] {
+        let key = layout::reuse(&store.tenant, &artifact(name), &lost.transition().unwrap().id);
+        rows.put(Table::Meta, key, v1::encode_fact(&store.tenant, &lost));
+    }
+    store.projections.engine.commit(rows).unwrap();
+    let joined = StoredFact { tenant: store.tenant.clone(), fact: fact("winner", 2, 10).join(&lost).fact };
+    store.projections.absorb(vec![joined]).await.unwrap().remove(0).unwrap();
+    let changes = store.changes(start).await;
+    assert_eq!(names(&changes), ["loser", "winner"]);
+    assert_eq!(changes.changes[0].sequence, changes.changes[1].sequence);
 }
 
 #[tokio::test]

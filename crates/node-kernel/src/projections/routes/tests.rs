@@ -2,6 +2,7 @@
 
 mod attributes;
 mod batches;
+mod conflicts;
 mod events;
 mod filters;
 mod many_readers;

@@ -3,6 +3,7 @@
 use futures_util::future::join_all;
 
 use super::*;
+use crate::tests::old_conflict;
 
 /// <https://github.com/etcd-io/etcd/issues/18089>
 #[tokio::test(start_paused = true)]
@@ -35,6 +36,26 @@ async fn a_heartbeat_in_a_backlog_does_not_overtake_the_changes() {
         events.extend(feed.block().await);
         let heartbeat = events.last().filter(|event| event.change.is_none()).expect("a heartbeat is due");
         assert_eq!(heartbeat.id.position.sequence, artifacts_of(&events).len() as u64);
+    }
+}
+
+/// <https://github.com/kragniz/python-etcd3/issues/729>
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_stops_between_two_events_of_one_fact_gets_the_second() {
+    let mut sizes = Sizes::SMALL;
+    sizes.block_bytes = 1;
+    // After the first event the block is full, and the cache has the state of the second or lacks it.
+    for cached in [EVERYTHING, under(&["loser"])] {
+        let world = World::new(sizes);
+        old_conflict::store(&world.app.projections, &*world.disk, "winner", "loser").await;
+        let mut other = world.open_at(cached, 1);
+        other.drain().await;
+        let mut feed = world.open_at(EVERYTHING, 1);
+        feed.block().await;
+        let mut events = feed.block().await;
+        events.retain(|event| event.change.is_some());
+        assert_eq!(artifacts_of(&events), ["loser", "winner"], "{cached:?}");
+        assert!(artifacts_of(&world.open(EVERYTHING, &events[0].id).drain().await).contains(&"winner"), "{cached:?}");
     }
 }
 
