@@ -163,7 +163,9 @@ def test_arm_and_x86_64_form_a_cluster_and_open_each_others_data(tmp_path, engin
         members[0].run("cluster", "init")
         for member in members:
             member.run("set", f"specs/{member.region}", "in_review", "--attribute", "priority=2.5")
-        package = members[0].run("packages", "push", tmp_path / "site", "--producer", "ci", "--subject", "test").split()[-1]
+        package = (
+            members[0].run("packages", "push", tmp_path / "site", "--producer", "ci", "--subject", "test").split()[-1]
+        )
         until("all have the same data", lambda: len(digests(members)) == 1)
         lists = [member.ask("list") for member in members]
         assert len(lists[0]["items"]) == 3

@@ -44,7 +44,9 @@ class Cluster:
         self.nodes = []
         for region, host in zip(["eu", "us", "ap"], hosts, strict=True):
             tls = folder / f"tls-{region}"
-            subprocess.check_output([BINARY, "cluster", "tls", "node", "--ca", folder / "ca", "--out", tls, "--host", host])
+            subprocess.check_output(
+                [BINARY, "cluster", "tls", "node", "--ca", folder / "ca", "--out", tls, "--host", host]
+            )
             arguments = ["--region", region, "--tls", tls, "--peer-listen", f"{host}:17172"]
             arguments += ["--seed", ",".join(f"{seed}:17172" for seed in hosts)]
             arguments += ["--tenant-transitions-max", str(QUOTA), "--repository", folder / "web"]

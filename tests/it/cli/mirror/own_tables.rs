@@ -41,7 +41,8 @@ fn neither_a_copy_nor_a_reload_touches_what_the_user_has_added() {
     assert_eq!(once(&node, &file).code, 0);
     let (database, copy) = (Connection::open(&file).unwrap(), Connection::open_in_memory().unwrap());
     let copy_rows = || {
-        copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--sqlite", text(&file), "--sql"]).answers).unwrap();
+        copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--sqlite", text(&file), "--sql"]).answers)
+            .unwrap();
     };
     copy.execute_batch(&run(&node.url, &["artifacts", "mirror", "--migration"]).answers).unwrap();
     copy_rows();
