@@ -185,8 +185,10 @@ fn later_backups_are_incremental_and_prune_unreferenced_objects() {
     let older = restored(&backups, &folder.path().join("copy"), &["--backup", third["name"].as_str().unwrap()]);
     assert_eq!(contents(&older), before);
 
-    // The restored cluster can use the same place, and leaves the old one's backups alone.
-    (0..3).for_each(|_| drop(backup(&older)));
+    // The restored cluster lacks the later post. Once that is accepted, it uses the same place, and leaves the old one's backups alone.
+    assert_eq!(operate(&older.url, &["backup", text(&backups)]).code, 5);
+    succeeds(&operate(&older.url, &["backup", text(&backups), "--accept-missing-writes"]));
+    (0..2).for_each(|_| drop(backup(&older)));
     assert_eq!(operate(NOWHERE, &["restore", text(&backups), "--list"]).lines().len(), 4);
 }
 
