@@ -107,6 +107,18 @@ fn format_4_under_sled_is_intact_and_writable() {
     format_4_is_whole_and_goes_on("sled");
 }
 
+#[test]
+fn only_the_first_start_on_an_earlier_format_logs_that_the_format_has_changed() {
+    let [new, earlier] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    lay_out("format-4-fjall", earlier.path());
+    let logs_it = |data: &Path| {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        assert!(Start::on(data).log_to(log.path()).start().unwrap().stop().success());
+        fs::read_to_string(log.path()).unwrap().contains("the data directory now has format")
+    };
+    assert_eq!([new.path(), earlier.path(), earlier.path()].map(logs_it), [false, true, false]);
+}
+
 fn the_first_ledger_is_whole_and_goes_on(engine: &str) {
     let (name, data) = (format!("ledger-1-{engine}"), tempfile::tempdir().unwrap());
     lay_out(&name, data.path());

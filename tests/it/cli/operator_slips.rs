@@ -145,19 +145,3 @@ fn a_missing_ledger_is_pointed_to_cluster_init() {
     let remarks = finish(text_command(&node.url, &["packages", "list"]), "").remarks;
     assert!(remarks.contains("on any node: plimsoll cluster init"), "{remarks}");
 }
-
-#[test]
-fn only_a_node_with_earlier_data_logs_that_it_cannot_be_downgraded() {
-    let folder = tempfile::tempdir().unwrap();
-    let logs_it = |name: &str, arguments: &[&str]| {
-        let log = tempfile::NamedTempFile::new().unwrap();
-        let node = Start::on(&folder.path().join(name)).log_to(log.path()).start().unwrap();
-        assert_eq!(run(&node.url, arguments).code, 0);
-        assert!(node.stop().success());
-        fs::read_to_string(log.path()).unwrap().contains("earlier releases can no longer open")
-    };
-    let with_title = ["set", "spec", "draft", "--title", "Login"];
-    assert!(!logs_it("new", &with_title));
-    assert!(!logs_it("used", &["set", "spec", "draft"]));
-    assert!(logs_it("used", &with_title));
-}
