@@ -251,10 +251,12 @@ mod tests {
     #[test]
     fn the_timeout_of_a_wait_has_units_and_its_own_default_and_limit() {
         assert_eq!(timeout_s(&[]), Some(3_600));
-        for (text, seconds) in [("0", 0), ("90", 90), ("90s", 90), ("1.5m", 90), ("2h", 7_200), ("7d", 604_800)] {
+        for (text, seconds) in
+            [("0", 0), ("5ms", 0), ("90", 90), ("90s", 90), ("1.5m", 90), ("2h", 7_200), ("7d", 604_800)]
+        {
             assert_eq!(timeout_s(&["--timeout", text]), Some(seconds), "{text}");
         }
-        for text in ["", "m", "-1", "8d", "5ms", "nan", "inf"] {
+        for text in ["", "m", "-1", "8d", "5M", "nan", "inf"] {
             assert_eq!(timeout_s(&[&format!("--timeout={text}")]), None, "{text}");
         }
     }
