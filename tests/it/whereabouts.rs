@@ -157,7 +157,7 @@ fn a_branch_that_merges_another_gets_its_changes_and_its_reverts() {
     assert!(runs(SEVEN));
     let reported = team.push("Log out");
     team.succeeds(&[
-        "directive",
+        "directives",
         "report",
         "https://github.com/acme/web/pull/8",
         "merged",
