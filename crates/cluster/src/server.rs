@@ -189,7 +189,7 @@ async fn route(
         Endpoint::Held => facts::held(context, body).await,
         Endpoint::Covered => facts::covered(context, body).await,
         Endpoint::Compaction => facts::compact(context, peer, body).await,
-        Endpoint::Horizon => Ok(whole(horizon::answer(context))),
+        Endpoint::Horizon => Ok(whole(horizon::answer(context.projections.horizon()))),
 
         Endpoint::Ledger => ledger::answer_rpc(context, peer, body).await,
         Endpoint::LedgerTo(target) => ledger::relay_rpc(context, (peer, target), body).await,

@@ -8,7 +8,6 @@
 //! into digests while they are parsed. Those for GitHub are kept in a type that does not show them. No [`ConfigError`]
 //! has a secret.
 
-pub(crate) mod compared;
 mod exposure;
 mod file;
 mod loading;
@@ -39,7 +38,7 @@ use plimsoll_wire::peer::v1::{ROSTER_MAX, SPOKEN};
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
 use thiserror::Error;
 
-use self::compared::ComparedSettings;
+use crate::compared_settings::ComparedSettings;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::forges::options::WebhookSecrets;

@@ -21,6 +21,7 @@
 mod announcements;
 mod backup;
 mod cluster;
+mod compared_settings;
 pub mod config;
 mod directives;
 mod environments;
@@ -66,7 +67,7 @@ pub use plimsoll_store::directory::EngineKind;
 pub mod access {
     pub use plimsoll_node_kernel::http::access::{BearerToken, SECRET_BYTES_MAX, Scope, Scopes, TOKENS_MAX, TokenRule};
 
-    pub use crate::tokens::entropy::Entropy;
+    pub use crate::platform::entropy::Entropy;
 }
 
 /// TLS for clients.

@@ -13,7 +13,7 @@ use plimsoll_node_kernel::http::cors::CorsOrigins;
 use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
 use plimsoll_node_kernel::http::rate_limits::Rate;
 
-use crate::config::compared::ComparedSettings;
+use crate::compared_settings::ComparedSettings;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forge_api::account::Sessions;
 use crate::forges::github::GithubOptions;
@@ -24,7 +24,7 @@ use crate::repositories::real_setup::MirrorRoom;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
 
-/// The options of a node. [`NodeOptions::real`] makes them from a [`crate::config::Config`], which documents each setting.
+/// The options of a node. [`NodeOptions::real`] makes them from a `Config`, which documents each setting.
 #[derive(Debug)]
 pub struct NodeOptions {
     /// Its region.

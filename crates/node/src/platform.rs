@@ -3,6 +3,8 @@
 //! Time, randomness, disk and network enter a node here and nowhere else, so a simulation starts the same node as `plimsoll serve`, over a
 //! [`Platform`] of its own making. The runtime's timers are not here: a simulated runtime simulates them.
 
+pub(crate) mod entropy;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -26,7 +28,7 @@ pub use plimsoll_store::engine::{Engine, EngineError, EngineOptions, Plane};
 use plimsoll_store::ledger::LedgerDisk;
 use plimsoll_store::options::{FreeBytes, WallClock};
 
-use crate::tokens::entropy::Entropy;
+use self::entropy::Entropy;
 
 /// The disk of the ledger.
 #[derive(Clone)]

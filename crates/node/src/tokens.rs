@@ -2,8 +2,6 @@
 //!
 //! - [`routes`] creates, lists and revokes them.
 //! - `view` describes them for clients.
-//! - [`entropy`] is the source of their secrets.
 
-pub(crate) mod entropy;
 pub(crate) mod routes;
 mod view;

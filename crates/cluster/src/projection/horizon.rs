@@ -6,8 +6,6 @@
 use plimsoll_domain::projection::{Fingerprint, Horizon};
 use plimsoll_wire::peer::v1::{HorizonStatus, encode_standing};
 
-use crate::context::Context;
-
 pub(crate) const HEADER: &str = "plimsoll-horizon";
 
 /// The value of [`HEADER`]. A node without a horizon sends none.
@@ -17,6 +15,6 @@ pub(crate) fn header_of(horizon: Horizon) -> Option<String> {
 }
 
 /// Answers the question `horizon`.
-pub(crate) fn answer(context: &Context) -> Vec<u8> {
-    encode_standing(HorizonStatus { horizon: Some(context.projections.horizon()), taken: None })
+pub(crate) fn answer(horizon: Horizon) -> Vec<u8> {
+    encode_standing(HorizonStatus { horizon: Some(horizon), taken: None })
 }

@@ -10,9 +10,9 @@ use plimsoll_domain::id::{ClusterName, Region, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_node_kernel::http::prefix_access::slip_in;
 
-use super::compared::ComparedSettings;
 use super::settings::SETTINGS;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
+use crate::compared_settings::ComparedSettings;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::forges::options::WebhookSecrets;

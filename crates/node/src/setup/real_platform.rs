@@ -18,8 +18,8 @@ use tokio::net::{TcpListener, TcpSocket};
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
+use crate::platform::entropy::Entropy;
 use crate::platform::{DateHeader, LedgerStorage, Platform, Writing, system_time};
-use crate::tokens::entropy::Entropy;
 
 impl Platform {
     /// The machine's own: its clock, its entropy, the data directory and the addresses of the configuration.

@@ -29,8 +29,8 @@ use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::entropy::Entropy;
 use super::view;
+use crate::platform::entropy::Entropy;
 use crate::typo::is_typo_of;
 
 const TOKENS: List = List::with_letter(b'z');

@@ -35,13 +35,13 @@ pub(crate) struct ComparedSettings(BTreeMap<&'static str, blake3::Hash>);
 
 impl ComparedSettings {
     /// Notes a setting as a flag or a variable has it. The order of a list does not matter.
-    pub(super) fn note_text(&mut self, key: &str, text: &str) {
+    pub(crate) fn note_text(&mut self, key: &str, text: &str) {
         let sorted = Vec::from_iter(BTreeSet::from_iter(entries(text)));
         self.note(key, &sorted.join(","));
     }
 
     /// Notes a setting that consists of tables.
-    pub(super) fn note_tables(&mut self, key: &str, tables: &Value) {
+    pub(crate) fn note_tables(&mut self, key: &str, tables: &Value) {
         self.note(key, &canonical(tables));
     }
 
@@ -101,7 +101,7 @@ mod tests {
     fn compared(file: &str, variables: &[(&str, &str)]) -> ComparedSettings {
         let file = Some(("plimsoll.toml".into(), format!("anon_read = 'acme'\n{file}")));
         let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Config::load(&Sources { file, variables, flags: Vec::new() }).unwrap().compared
+        Config::load(&Sources { file, variables, flags: Vec::new() }).unwrap().node_options().compared
     }
 
     #[test]
