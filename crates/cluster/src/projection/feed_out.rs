@@ -28,6 +28,7 @@ use crate::members::roster::{Peer, Watermark};
 use crate::net::link::{FrameReader, LinkError};
 use crate::projection::feed_choice::{EarlierForms, is_wanted};
 use crate::projection::promises::Outbox;
+use crate::projection::second_copy;
 
 /// The target size of a page. It is small because a page is read and compressed on a thread that also serves clients.
 const PAGE_BYTES_MAX: usize = 32 << 10;
@@ -43,6 +44,10 @@ const HEARTBEAT_FIRST: Duration = Duration::from_millis(50);
 /// many heartbeats in each configured interval, but no more than two a second.
 const RELAY_HEARTBEATS: u32 = 4;
 const RELAY_INTERVAL_MIN: Duration = Duration::from_millis(500);
+
+/// The pause between pages for a neighbour that writes do not need. Larger pages cost both nodes less, and if the preferred neighbour
+/// stalls, a write waits only this much longer.
+const SPARE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Sends the feed until either side ends it.
 pub(crate) async fn send_feed(
@@ -198,6 +203,9 @@ impl<'a> FeedSender<'a> {
             let has_room = self.has_room(*acknowledged.borrow_and_update());
             if at.sequence < durable && has_room {
                 at = self.send_page(at).await?;
+                if at.sequence >= durable && self.is_spare() {
+                    tokio::time::sleep(SPARE_PAUSE).await;
+                }
                 continue;
             }
             tokio::select! {
@@ -306,6 +314,13 @@ impl<'a> FeedSender<'a> {
     fn is_awaited(&self) -> bool {
         let acks = &self.context.acks;
         acks.awaited.load(Ordering::SeqCst) > 0 || (!self.is_remote && acks.awaited_nearby.load(Ordering::SeqCst) > 0)
+    }
+
+    /// Whether writes wait only for a second copy, which another neighbour provides.
+    fn is_spare(&self) -> bool {
+        self.is_awaited()
+            && self.context.acks.awaited.load(Ordering::SeqCst) == 0
+            && second_copy::prefers_another(self.context, self.follower)
     }
 
     /// `clock` was read before `durable` was.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::{FutureExt as _, select_ok};
 use plimsoll_domain::back_off::BackOff;
+use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::FactKey;
 use plimsoll_store::error::ReadError;
 use plimsoll_wire::peer::v1::decode_held;
@@ -98,6 +99,11 @@ pub(crate) fn alone_for(context: &Context) -> Option<Duration> {
         *alone_since = None;
     }
     alone_since.map(|_| since.elapsed())
+}
+
+/// Whether another neighbour comes before this one, and is prompt. One second copy is enough, so this one can get its pages later.
+pub(crate) fn prefers_another(context: &Context, neighbour: NodeId) -> bool {
+    context.roster.view(|peers| peers.range(..neighbour).any(|(_, peer)| is_prompt_neighbour(context, peer)))
 }
 
 fn can_wait(context: &Context) -> bool {
