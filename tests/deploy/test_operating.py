@@ -359,7 +359,7 @@ def test_a_cluster_with_its_own_ca_gets_managed_tokens_by_adding_a_key(site, deb
 
 
 def test_the_page_lists_the_settings_that_members_compare():
-    source = (ROOT / "crates/node/src/config/compared.rs").read_text()
+    source = (ROOT / "crates/node/src/compared_settings.rs").read_text()
     compared = re.findall(r'"(\w+)"', "".join(re.findall(r"const OF_\w+: .*? = \[(.*?)]", source, re.DOTALL)))
     section = (ROOT / "docs/operate/cluster.md").read_text().split("## Members that differ\n")[1]
     table = section.split("\n\n")[1]
