@@ -16,7 +16,7 @@ const FORWARDS: &[&str] = &["plimsoll-domain", "plimsoll-store", "plimsoll-clust
 const MAY_PLANT: &str = "plimsoll-sim";
 
 /// The file that declares the bugs. The comment of each says what it breaks, and what a run needs to show it.
-const DECLARATIONS: &str = "crates/domain/src/planted.rs";
+const DECLARATIONS: &str = "crates/store/domain/src/planted.rs";
 
 fn packages() -> Vec<Value> {
     let output = command("cargo", &["metadata", "--format-version", "1", "--no-deps", "--offline"]).unwrap();

@@ -36,7 +36,7 @@ pub(crate) fn check_packed_program(program: &Path) -> Result<(), Trouble> {
 /// # Errors
 /// Like [`check_client`], but for nginx.
 pub(crate) fn check_console(program: &Path) -> Result<(), Trouble> {
-    check("tests/console", &["crates/node-console/src/assets"], &["lint", "test"], program)
+    check("tests/console", &["crates/console/src/assets"], &["lint", "test"], program)
 }
 
 /// Runs scripts in a copy of a package and of the `others` that it reads, so that nothing is written beside the source.

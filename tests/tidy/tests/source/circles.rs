@@ -31,7 +31,7 @@ fn crates() -> BTreeMap<String, BTreeMap<Module, String>> {
 
 #[test]
 fn the_modules_of_the_node_have_no_circle() {
-    for name in ["crates/node", "crates/node-kernel"] {
+    for name in ["crates/node", "crates/store/server"] {
         let found = circles(&module_imports(&crates()[name]));
         assert!(found.is_empty(), "these modules of {name} use each other: {found:?}");
     }
@@ -40,7 +40,7 @@ fn the_modules_of_the_node_have_no_circle() {
 /// The compiler keeps the other products out: they are in crates above it.
 #[test]
 fn the_kernel_does_not_use_the_routes_of_the_projection_store() {
-    for (module, used) in module_imports(&crates()["crates/node-kernel"]) {
+    for (module, used) in module_imports(&crates()["crates/store/server"]) {
         assert!(module == "projections" || !used.contains("projections"), "{module} uses projections");
     }
 }

@@ -72,26 +72,26 @@ const MAP: &[(&str, &[&str])] = &[
 
 /// What may be named below one place only: a word, and the path its uses must begin with.
 const ONLY_HERE: &[(&str, &[&str])] = &[
-    ("sled::", &["crates/store/src/engine/sled"]),
-    ("redb::", &["crates/store/src/engine/redb"]),
-    ("fjall::", &["crates/store/src/engine/fjall"]),
-    ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),
+    ("sled::", &["crates/store/storage/src/engine/sled"]),
+    ("redb::", &["crates/store/storage/src/engine/redb"]),
+    ("fjall::", &["crates/store/storage/src/engine/fjall"]),
+    ("bincode::", &["crates/store/wire/src/record", "crates/store/wire/src/peer.rs"]),
     (
         "SystemTime",
-        &["crates/node-kernel/src/system_clock.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"],
+        &["crates/store/server/src/system_clock.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"],
     ),
-    ("axum::", &["crates/node", "crates/commands/src/bench", "crates/commands/src/dev/run/issuer.rs"]),
-    ("foca::", &["crates/cluster/src/members/failure_detector"]),
+    ("axum::", &["crates/store/server", "crates/console", "crates/node", "crates/commands/src/bench", "crates/commands/src/dev/run/issuer.rs"]),
+    ("foca::", &["crates/store/cluster/src/members/failure_detector"]),
     (
         "rustls::",
         &[
-            "crates/cluster/src/net/tls",
+            "crates/store/cluster/src/net/tls",
             "crates/scm/tests",
             "crates/dial/src/https.rs",
-            "crates/node-kernel/src/http/https.rs",
+            "crates/store/server/src/http/https.rs",
         ],
     ),
-    ("rcgen::", &["crates/cluster/src/net/tls", "crates/scm/tests"]),
+    ("rcgen::", &["crates/store/cluster/src/net/tls", "crates/scm/tests"]),
     ("anyhow::", &["crates/commands/src"]),
 ];
 
@@ -136,7 +136,7 @@ fn no_dev_dependency_adds_a_feature_to_a_library() {
 #[test]
 fn the_crates_with_rules_have_only_pure_dependencies() {
     for (folder, pure) in [
-        ("domain", "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid"),
+        ("store/domain", "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid"),
         ("conventions", "blake3 percent-encoding plimsoll-domain quick-xml saphyr-parser serde_json thiserror toml"),
     ] {
         let manifest = fs::read_to_string(root().join("crates").join(folder).join("Cargo.toml")).unwrap();

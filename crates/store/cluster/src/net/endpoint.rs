@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_each_endpoint() {
-        let page = include_str!("../../../../docs/internals/protocol.md");
+        let page = include_str!("../../../../../docs/internals/protocol.md");
         for (_, name) in NAMES {
             assert!(page.contains(&format!("\n| `{name}` |")), "{name}");
         }
