@@ -6,7 +6,7 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use plimsoll_store::directory::free_bytes;
+use plimsoll_storage::directory::free_bytes;
 
 use crate::cluster::until;
 use crate::machine::command;

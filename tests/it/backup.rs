@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
-use plimsoll_store::directory;
+use plimsoll_storage::directory;
 use plimsoll_tests::bucket::{Bucket, KEY};
 use plimsoll_tests::cli::{Background, Run, command, finish, run, text};
 use plimsoll_tests::clock::Clock;

@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
-use plimsoll_store::directory::Directory;
-use plimsoll_store::engine::{Batch, Direction, EngineOptions, KeyRange, Table};
+use plimsoll_storage::directory::Directory;
+use plimsoll_storage::engine::{Batch, Direction, EngineOptions, KeyRange, Table};
 use plimsoll_tests::cluster::{BOUND, until};
 use plimsoll_tests::distant_nodes::DistantNodes;
 use plimsoll_tests::node::{Client, Start, binary};

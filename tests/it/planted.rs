@@ -10,7 +10,7 @@ use serde_json::Value;
 const FEATURE: &str = "planted";
 
 /// The crates that hand the feature on to those they depend on.
-const FORWARDS: &[&str] = &["plimsoll-domain", "plimsoll-store", "plimsoll-cluster", "plimsoll-node"];
+const FORWARDS: &[&str] = &["plimsoll-domain", "plimsoll-storage", "plimsoll-cluster", "plimsoll-node"];
 
 /// The one crate that may turn it on, in the product it runs.
 const MAY_PLANT: &str = "plimsoll-sim";

@@ -36,7 +36,7 @@ use show::{LEDGER_NODES_MIN, Stage, Tour};
 
 /// That a node is cut off is part of the show, and so is a conflict: neither is worth a warning.
 const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::unacknowledged_feed=off,\
-                   plimsoll_store::projection::commit::group=error";
+                   plimsoll_storage::projection::commit::group=error";
 
 /// What `dev` takes.
 #[derive(Debug, Args)]

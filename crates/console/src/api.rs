@@ -5,10 +5,10 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use http::{HeaderMap, Request};
-use plimsoll_node_kernel::http::access::Caller;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::passive_reads::passively;
-use plimsoll_node_kernel::http::prefix_access::Reader;
+use plimsoll_server::http::access::Caller;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::passive_reads::passively;
+use plimsoll_server::http::prefix_access::Reader;
 use plimsoll_wire::http::v1::{
     DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
 };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_node_kernel::http::freshness;
+use plimsoll_server::http::freshness;
 use plimsoll_wire::http::v1::{EventOrigin, FreshnessState, HistoryEntry, NodeList};
 
 use crate::api::{Api, Read};

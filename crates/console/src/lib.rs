@@ -43,8 +43,8 @@ use axum::response::{Redirect, Response};
 use axum::routing::{get, post};
 use http::request::Parts;
 use http::{HeaderValue, Method, header};
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::extract::accepted;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::extract::accepted;
 use tower_http::compression::CompressionLayer;
 
 pub use self::histories::{Histories, Signal};

@@ -17,12 +17,12 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::{Consensus, Progress as LedgerProgress};
 use plimsoll_cluster::status::Contacts;
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_kernel::http::app::stopped;
-use plimsoll_node_kernel::http::concurrency_limits::Permit;
-use plimsoll_node_kernel::http::response::event_stream;
-use plimsoll_node_kernel::http::scopes::Need;
-use plimsoll_node_kernel::projections::shared_scans::with_outdated_scans;
-use plimsoll_store::Progress;
+use plimsoll_server::http::app::stopped;
+use plimsoll_server::http::concurrency_limits::Permit;
+use plimsoll_server::http::response::event_stream;
+use plimsoll_server::http::scopes::Need;
+use plimsoll_server::projections::shared_scans::with_outdated_scans;
+use plimsoll_storage::Progress;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 

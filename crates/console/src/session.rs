@@ -12,10 +12,10 @@ use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use futures_util::future::OptionFuture;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use plimsoll_node_kernel::http::access::Scope;
-use plimsoll_node_kernel::http::api_token::session_secret;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::issuers::refusal::Refusal;
+use plimsoll_server::http::access::Scope;
+use plimsoll_server::http::api_token::session_secret;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::issuers::refusal::Refusal;
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 

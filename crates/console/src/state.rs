@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 
 use axum::Router;
-use plimsoll_node_kernel::http::access::Access;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::turns::Turns;
+use plimsoll_server::http::access::Access;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::turns::Turns;
 use plimsoll_wire::problem::Kind;
 
 use crate::histories::Histories;

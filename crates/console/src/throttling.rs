@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
 
-use plimsoll_node_kernel::projections::shared_scans::Outdated;
+use plimsoll_server::projections::shared_scans::Outdated;
 use tokio::time::{Instant, sleep};
 
 /// From this many writes a second, the node counts as busy.

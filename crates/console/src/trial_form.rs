@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::Redirect;
 use http::request::Parts;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::trial::{Action, Choice, STATUSES, Side};
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::trial::{Action, Choice, STATUSES, Side};
 use plimsoll_wire::problem::Kind;
 
 use crate::form::Form;

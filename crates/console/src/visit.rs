@@ -12,11 +12,11 @@ use http::{HeaderValue, StatusCode, header};
 use maud::{PreEscaped, html};
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::Token;
-use plimsoll_node_kernel::http::access::Caller;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::freshness;
-use plimsoll_node_kernel::http::idle_connections::Activity;
-use plimsoll_node_kernel::http::response_memory::{Recipient, WhenFull};
+use plimsoll_server::http::access::Caller;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::freshness;
+use plimsoll_server::http::idle_connections::Activity;
+use plimsoll_server::http::response_memory::{Recipient, WhenFull};
 use plimsoll_wire::problem::Problem;
 use tokio::time::timeout;
 

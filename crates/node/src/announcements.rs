@@ -15,7 +15,7 @@ mod webhook_event;
 
 use std::sync::Arc;
 
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+use plimsoll_server::tasks::supervisor::Supervisor;
 
 use self::announcer::Announcers;
 use crate::environments::state::AllEnvironments;

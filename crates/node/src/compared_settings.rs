@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use plimsoll_cluster::members::own_settings::OwnSettings;
-use plimsoll_node_kernel::settings::rules::entries;
+use plimsoll_server::settings::rules::entries;
 use toml::Value;
 
 const OF_ALL_NODES: [&str; 4] = ["retention_s", "max_drift_ms", "default_tenant", "issuers"];

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 
 use plimsoll_cluster::cluster::ClusterError;
 use plimsoll_cluster::net::tls::TlsError;
-use plimsoll_node_kernel::http::https::HttpsError;
-use plimsoll_store::directory::DirectoryError;
-use plimsoll_store::engine::EngineError;
-use plimsoll_store::format::FormatError;
+use plimsoll_server::http::https::HttpsError;
+use plimsoll_storage::directory::DirectoryError;
+use plimsoll_storage::engine::EngineError;
+use plimsoll_storage::format::FormatError;
 use thiserror::Error;
 
 use crate::cluster::members_file::UnreadableMembers;

@@ -38,7 +38,7 @@ pub(crate) mod webhook;
 
 use std::sync::Arc;
 
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+use plimsoll_server::tasks::supervisor::Supervisor;
 
 use self::state::{FORGES, Forges};
 

@@ -56,23 +56,23 @@ pub use forges::github;
 #[doc(hidden)]
 pub use observer::Observer;
 pub use plimsoll_cluster::net::{cluster_key, tls};
-pub use plimsoll_node_kernel::http::rate_limits::Rate;
+pub use plimsoll_server::http::rate_limits::Rate;
 #[doc(hidden)]
-pub use plimsoll_node_kernel::http::secret_forms;
-pub use plimsoll_node_kernel::http::trial;
-pub use plimsoll_node_kernel::projections::{check_transition, export};
-pub use plimsoll_store::directory::EngineKind;
+pub use plimsoll_server::http::secret_forms;
+pub use plimsoll_server::http::trial;
+pub use plimsoll_server::projections::{check_transition, export};
+pub use plimsoll_storage::directory::EngineKind;
 
 /// API tokens and their scopes.
 pub mod access {
-    pub use plimsoll_node_kernel::http::access::{BearerToken, SECRET_BYTES_MAX, Scope, Scopes, TOKENS_MAX, TokenRule};
+    pub use plimsoll_server::http::access::{BearerToken, SECRET_BYTES_MAX, Scope, Scopes, TOKENS_MAX, TokenRule};
 
     pub use crate::platform::entropy::Entropy;
 }
 
 /// TLS for clients.
 pub mod https {
-    pub use plimsoll_node_kernel::http::https::{Https, HttpsError};
+    pub use plimsoll_server::http::https::{Https, HttpsError};
 }
 
 /// The description of the HTTP API.

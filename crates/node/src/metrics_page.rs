@@ -7,11 +7,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::FutureExt as _;
 use http::{HeaderMap, header};
-use plimsoll_node_kernel::http::access::VisibleNames;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::mounted::Mounted;
-use plimsoll_node_kernel::metrics::text_format::gauge;
+use plimsoll_server::http::access::VisibleNames;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::mounted::Mounted;
+use plimsoll_server::metrics::text_format::gauge;
 use plimsoll_wire::problem::Problem;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -77,7 +77,7 @@ fn hide_names(page: &str, visible: &VisibleNames) -> String {
 
 async fn render(app: &App, products: &Products) -> String {
     let mut text = String::new();
-    plimsoll_node_kernel::http::metrics::render(app, &mut text);
+    plimsoll_server::http::metrics::render(app, &mut text);
     products.projections.render_metrics(&mut text);
     last_backup::render_metrics(app, &mut text);
     if let Some(cluster) = &app.cluster {

@@ -16,25 +16,25 @@ use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
-use plimsoll_node_kernel::http::access::Access;
-use plimsoll_node_kernel::http::app::{App, Inner, RequestState};
-use plimsoll_node_kernel::http::behind_mark::BehindMark;
-use plimsoll_node_kernel::http::issuers::{self, Issuers};
-use plimsoll_node_kernel::http::middleware::Api;
-use plimsoll_node_kernel::http::rate_limits::RateLimits;
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_node_kernel::http::server::{self, Server};
-use plimsoll_node_kernel::metrics::Metrics;
-use plimsoll_node_kernel::projections::plane::ProjectionSettings;
-use plimsoll_node_kernel::tasks::connections::ServerTask;
-pub use plimsoll_node_kernel::tasks::error::StopError;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
-use plimsoll_node_kernel::tasks::writer::WriterTask;
-use plimsoll_store::StoredIdentity;
-use plimsoll_store::directory::Directory;
-use plimsoll_store::format::{self, FormatError};
-use plimsoll_store::options::Options;
-use plimsoll_store::projection::Projections;
+use plimsoll_server::http::access::Access;
+use plimsoll_server::http::app::{App, Inner, RequestState};
+use plimsoll_server::http::behind_mark::BehindMark;
+use plimsoll_server::http::issuers::{self, Issuers};
+use plimsoll_server::http::middleware::Api;
+use plimsoll_server::http::rate_limits::RateLimits;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_server::http::server::{self, Server};
+use plimsoll_server::metrics::Metrics;
+use plimsoll_server::projections::plane::ProjectionSettings;
+use plimsoll_server::tasks::connections::ServerTask;
+pub use plimsoll_server::tasks::error::StopError;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_server::tasks::writer::WriterTask;
+use plimsoll_storage::StoredIdentity;
+use plimsoll_storage::directory::Directory;
+use plimsoll_storage::format::{self, FormatError};
+use plimsoll_storage::options::Options;
+use plimsoll_storage::projection::Projections;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -376,9 +376,9 @@ mod tests {
     use std::time::Duration;
 
     use plimsoll_domain::timestamp::UnixNanos;
-    use plimsoll_node_kernel::http::signature;
-    use plimsoll_store::engine::memory::Memory;
-    use plimsoll_store::options::{FreeBytes, WallClock};
+    use plimsoll_server::http::signature;
+    use plimsoll_storage::engine::memory::Memory;
+    use plimsoll_storage::options::{FreeBytes, WallClock};
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
     use tokio::sync::mpsc;
 
@@ -386,7 +386,7 @@ mod tests {
     use crate::config::{Config, Sources};
     use crate::forges::github::Secret;
     use crate::platform::fixture::in_memory;
-    use plimsoll_node_kernel::fixture::Handed;
+    use plimsoll_server::fixture::Handed;
 
     const NOW: UnixNanos = UnixNanos::new(1_776_000_000_000_000_000);
 

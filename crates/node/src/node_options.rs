@@ -8,10 +8,10 @@ use std::time::Duration;
 use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
-use plimsoll_node_kernel::http::access::BearerToken;
-use plimsoll_node_kernel::http::cors::CorsOrigins;
-use plimsoll_node_kernel::http::issuers::options::IssuerOptions;
-use plimsoll_node_kernel::http::rate_limits::Rate;
+use plimsoll_server::http::access::BearerToken;
+use plimsoll_server::http::cors::CorsOrigins;
+use plimsoll_server::http::issuers::options::IssuerOptions;
+use plimsoll_server::http::rate_limits::Rate;
 
 use crate::compared_settings::ComparedSettings;
 use crate::environments::settings::ConfiguredEnvironments;
@@ -65,7 +65,7 @@ pub struct HttpOptions {
 /// API tokens, issuers and anonymous reads.
 #[derive(Debug)]
 pub struct AccessOptions {
-    /// The tokens the node knows, at most [`plimsoll_node_kernel::http::access::TOKENS_MAX`].
+    /// The tokens the node knows, at most [`plimsoll_server::http::access::TOKENS_MAX`].
     pub tokens: Vec<BearerToken>,
     /// The issuers whose signed tokens it accepts.
     pub issuers: Vec<IssuerOptions>,

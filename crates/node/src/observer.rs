@@ -2,8 +2,8 @@
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::projection::Body;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_store::projection::Position;
+use plimsoll_server::http::app::App;
+use plimsoll_storage::projection::Position;
 use plimsoll_wire::record::v1::decode_fact;
 
 /// A read-only view of a running node. Drop it before the node is stopped, which waits for all handles to its store.

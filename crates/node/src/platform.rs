@@ -12,21 +12,21 @@ use std::sync::Arc;
 pub use object_store::ObjectStore;
 pub use plimsoll_cluster::net::Security;
 pub use plimsoll_cluster::net::{Connecting, Connector, Listener, Network, Stream, Tcp};
-use plimsoll_node_kernel::http::https::Https;
-pub use plimsoll_node_kernel::http::server::DateHeader;
-pub use plimsoll_node_kernel::system_clock::system_time;
-pub use plimsoll_node_kernel::tasks::writer::{SimulatedSync, Writing};
-pub use plimsoll_store::blobs::Blobs;
+use plimsoll_server::http::https::Https;
+pub use plimsoll_server::http::server::DateHeader;
+pub use plimsoll_server::system_clock::system_time;
+pub use plimsoll_server::tasks::writer::{SimulatedSync, Writing};
+pub use plimsoll_storage::blobs::Blobs;
 /// The file system of package files, which a simulation replaces.
-pub use plimsoll_store::blobs::disk::BlobDisk;
-use plimsoll_store::directory::Directory;
+pub use plimsoll_storage::blobs::disk::BlobDisk;
+use plimsoll_storage::directory::Directory;
 /// A disk in memory that forgets what was not synced when it crashes: for simulations.
-pub use plimsoll_store::engine::memory::Memory;
+pub use plimsoll_storage::engine::memory::Memory;
 /// redb over pages of the simulation's own.
-pub use plimsoll_store::engine::redb::{Redb, StorageBackend};
-pub use plimsoll_store::engine::{Engine, EngineError, EngineOptions, Plane};
-use plimsoll_store::ledger::LedgerDisk;
-use plimsoll_store::options::{FreeBytes, WallClock};
+pub use plimsoll_storage::engine::redb::{Redb, StorageBackend};
+pub use plimsoll_storage::engine::{Engine, EngineError, EngineOptions, Plane};
+use plimsoll_storage::ledger::LedgerDisk;
+use plimsoll_storage::options::{FreeBytes, WallClock};
 
 use self::entropy::Entropy;
 
@@ -105,7 +105,7 @@ impl fmt::Debug for Platform {
 
 #[cfg(test)]
 pub(crate) mod fixture {
-    use plimsoll_node_kernel::fixture::Handed;
+    use plimsoll_server::fixture::Handed;
 
     use super::*;
 

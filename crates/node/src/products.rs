@@ -6,12 +6,12 @@ use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::net::Connector;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_node_kernel::projections::plane::{ProjectionPlane, ProjectionSettings};
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
-use plimsoll_store::blobs::Blobs;
-use plimsoll_store::error::ReadError;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_server::projections::plane::{ProjectionPlane, ProjectionSettings};
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_storage::blobs::Blobs;
+use plimsoll_storage::error::ReadError;
 
 use crate::cluster::state::{Overview, OverviewSettings};
 use crate::directives::comparison_cache::ComparisonCache;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use plimsoll_cluster::net::cluster_key::{ClusterKey, ClusterKeys};
-use plimsoll_node_kernel::http::access::BearerToken;
-use plimsoll_node_kernel::http::app::App;
+use plimsoll_server::http::access::BearerToken;
+use plimsoll_server::http::app::App;
 
 use crate::settings::{CLUSTER_KEY_FILE, TOKENS};
 

@@ -17,17 +17,17 @@ use axum::middleware::map_request;
 use axum::response::Redirect;
 use axum::routing::any;
 use http::{HeaderMap, Method, Uri};
+use plimsoll_console::{Histories, Signal};
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_console::{Histories, Signal};
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::cors::CorsOrigins;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::accepted;
-use plimsoll_node_kernel::http::middleware::{self, Api, Shortcuts};
-use plimsoll_node_kernel::http::mounted::Mounted;
-use plimsoll_node_kernel::http::probes;
-use plimsoll_node_kernel::projections::{self, artifact_in_query};
-use plimsoll_node_kernel::tasks::health::{LEDGER, Product};
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::cors::CorsOrigins;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::accepted;
+use plimsoll_server::http::middleware::{self, Api, Shortcuts};
+use plimsoll_server::http::mounted::Mounted;
+use plimsoll_server::http::probes;
+use plimsoll_server::projections::{self, artifact_in_query};
+use plimsoll_server::tasks::health::{LEDGER, Product};
 use plimsoll_wire::problem::Kind;
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
@@ -109,7 +109,7 @@ impl Routes {
 
     /// The methods and paths that have metrics of their own: those of the description, and those of the console.
     pub(crate) fn measured(&self) -> impl Iterator<Item = (Method, String)> {
-        described(&self.description).into_iter().chain(plimsoll_node_console::routes())
+        described(&self.description).into_iter().chain(plimsoll_console::routes())
     }
 }
 
@@ -154,7 +154,7 @@ fn described(description: &OpenApi) -> Vec<(Method, String)> {
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
 fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins) -> Router {
     let console =
-        plimsoll_node_console::router(app, Box::new(products.repositories.clone()), |app| ROUTES.mount(app, products));
+        plimsoll_console::router(app, Box::new(products.repositories.clone()), |app| ROUTES.mount(app, products));
     let kernel = app.clone();
     let once_joined =
         map_request(move |request: Request| std::future::ready(kernel.require_cluster().map(|()| request)));

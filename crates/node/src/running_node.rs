@@ -9,16 +9,16 @@ use std::time::Duration;
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
 use plimsoll_domain::id::NodeId;
-use plimsoll_node_kernel::http::access::BearerToken;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::trial::Trial;
-use plimsoll_node_kernel::tasks::connections::ServerTask;
-use plimsoll_node_kernel::tasks::error::StopError;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
-use plimsoll_node_kernel::tasks::writer::WriterTask;
-use plimsoll_store::StoredIdentity;
-use plimsoll_store::directory::Directory;
-use plimsoll_store::format::Format;
+use plimsoll_server::http::access::BearerToken;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::trial::Trial;
+use plimsoll_server::tasks::connections::ServerTask;
+use plimsoll_server::tasks::error::StopError;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_server::tasks::writer::WriterTask;
+use plimsoll_storage::StoredIdentity;
+use plimsoll_storage::directory::Directory;
+use plimsoll_storage::format::Format;
 use tokio::sync::watch;
 
 use crate::backup::empty_ledger;
@@ -158,7 +158,7 @@ impl RunningNode {
     /// Replaces the API tokens. The sessions and event streams of a token that is gone end at once.
     ///
     /// # Panics
-    /// If there are more than [`TOKENS_MAX`](plimsoll_node_kernel::http::access::TOKENS_MAX).
+    /// If there are more than [`TOKENS_MAX`](plimsoll_server::http::access::TOKENS_MAX).
     pub fn set_tokens(&self, tokens: Vec<BearerToken>) {
         self.reloader.set_tokens(tokens);
     }

@@ -4,7 +4,7 @@
 
 pub(crate) mod git;
 
-use plimsoll_node_kernel::settings::BrokenRule;
+use plimsoll_server::settings::BrokenRule;
 
 /// The prefix of the environment variables of settings.
 pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";

@@ -9,7 +9,7 @@
 //!   `source` tells both which commit a package or a deployment names.
 //! - `metrics` measures each environment with such comparisons, which `merge_times` caches.
 //! - `rollout` has overviews of many environments and many changes.
-//! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `plimsoll_node_kernel::projections::artifact_index` and
+//! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `plimsoll_server::projections::artifact_index` and
 //!   `package_index`.
 //!
 //! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_conventions::history`.
@@ -42,7 +42,7 @@ pub(crate) mod state;
 mod tests;
 mod verdict;
 
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::http::v1::Whereabouts;
 
 use self::answer_builder::AnswerBuilder;

@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Lines, Write as _};
 use std::net::TcpStream;
 
-use plimsoll_store::projection::Bookmark;
+use plimsoll_storage::projection::Bookmark;
 use plimsoll_tests::cli::{run, text};
 use plimsoll_tests::cluster::{BOUND, until};
 use plimsoll_tests::distant_nodes::DistantNodes;

@@ -9,7 +9,7 @@ const QUICK_RELEASE: [&str; 5] = [
     "profile.release.lto=\"off\"",
     "profile.release.codegen-units=16",
     "profile.release.package.plimsoll-node.opt-level=0",
-    "profile.release.package.plimsoll-node-console.opt-level=0",
+    "profile.release.package.plimsoll-console.opt-level=0",
     "profile.release.package.plimsoll-scm.opt-level=0",
 ];
 

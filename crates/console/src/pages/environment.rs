@@ -1,7 +1,7 @@
 //! One environment: what runs there, what waits for it, and what each deployment brought.
 
 use maud::{Markup, html};
-use plimsoll_node_kernel::http::passive_reads::passively;
+use plimsoll_server::http::passive_reads::passively;
 use plimsoll_wire::http::v1::{
     Comparison, Deployment, DeploymentPage, RolloutEnvironment, RolloutEnvironmentList, SideKind,
 };

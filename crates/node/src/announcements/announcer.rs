@@ -14,8 +14,8 @@ use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
 use thiserror::Error;
 use tokio::task::yield_now;

@@ -11,7 +11,7 @@ use plimsoll_conventions::history::{Change, Difference, Direction, Number};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::EnvironmentPrefix;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 use tokio::time::sleep;
 

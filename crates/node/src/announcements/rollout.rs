@@ -9,7 +9,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::announcements::Consumer;
 use plimsoll_domain::ledger::environments::{Environment, EnvironmentName};
 use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use tokio::time::{Instant, sleep};
 
 use crate::environments::order::repository_of;

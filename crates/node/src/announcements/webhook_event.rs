@@ -2,7 +2,7 @@
 
 use plimsoll_conventions::history::Direction;
 use plimsoll_domain::ledger::environments::Environment;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::{ComparedChange, Deployment};
 use serde::Serialize;
 use serde_json::json;

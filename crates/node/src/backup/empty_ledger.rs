@@ -5,8 +5,8 @@
 //!
 //! The note exists only while the ledger is closed. So no crash can leave it beside a ledger that has events.
 
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_store::projection::Projections;
+use plimsoll_server::http::app::App;
+use plimsoll_storage::projection::Projections;
 
 const NOTE: &str = "ledger-is-empty";
 

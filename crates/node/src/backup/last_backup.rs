@@ -1,10 +1,10 @@
 //! The time of the last verified backup that was read from this node. It is a note in the store, so it outlives a restart.
 
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::metrics::text_format::{gauge, or_nan};
-use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::Projections;
+use plimsoll_server::http::app::App;
+use plimsoll_server::metrics::text_format::{gauge, or_nan};
+use plimsoll_storage::error::WriteError;
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::record::v1::{decode_number, encode_number};
 
 const NOTE: &str = "last-backup";

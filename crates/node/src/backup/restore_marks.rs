@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use plimsoll_store::directory::{Directory, DirectoryError};
+use plimsoll_storage::directory::{Directory, DirectoryError};
 
 /// The folder of a restore that is not complete.
 pub(super) const UNFINISHED: &str = "restoring";

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_node_kernel::http::app::App;
+use plimsoll_server::http::app::App;
 use tokio::time::sleep;
 
 const READINESS_INTERVAL: Duration = Duration::from_millis(100);

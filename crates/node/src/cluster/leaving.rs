@@ -5,8 +5,8 @@ use std::time::Duration;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::QuorumRisk;
 use plimsoll_cluster::members::leaving::LeaveError;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{sleep, timeout};
 

@@ -1,7 +1,7 @@
 //! Metrics of the ledger.
 
 use plimsoll_cluster::consensus::{Consensus, LedgerState};
-use plimsoll_node_kernel::metrics::text_format::{counter, gauge, or_nan};
+use plimsoll_server::metrics::text_format::{counter, gauge, or_nan};
 
 /// `None` is a ledger that could not be opened.
 pub(crate) fn render(ledger: Option<&Consensus>, text: &mut String) {

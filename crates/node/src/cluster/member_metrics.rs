@@ -4,7 +4,7 @@
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
-use plimsoll_node_kernel::metrics::text_format::{counter, gauge, or_nan};
+use plimsoll_server::metrics::text_format::{counter, gauge, or_nan};
 
 pub(crate) fn render(cluster: &Cluster, text: &mut String) {
     let counts = cluster.counts();

@@ -10,7 +10,7 @@ mod ledger;
 mod members;
 mod nodes;
 
-use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_server::http::mounted::Mounted;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask};
 use plimsoll_domain::id::{NodeId, Region};
-use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
 use tokio::task::JoinSet;
 
 pub(crate) const NODE: NodeId = NodeId::new(1);

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::BlobStore;
-use plimsoll_node_kernel::projections::artifact_index::ArtifactIndex;
+use plimsoll_server::projections::artifact_index::ArtifactIndex;
 
 use super::own_program::OwnProgram;
 use crate::reports::state::Reports;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use plimsoll_node_kernel::http::api_token::SECRET_BYTES_SAFE;
+use plimsoll_server::http::api_token::SECRET_BYTES_SAFE;
 
 use super::{Config, ConfigError};
 

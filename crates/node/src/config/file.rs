@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use plimsoll_node_kernel::http::access::{BearerToken, Scopes, TokenRule};
-use plimsoll_node_kernel::http::{issuers, secret_forms};
-use plimsoll_node_kernel::settings::BrokenRule;
+use plimsoll_server::http::access::{BearerToken, Scopes, TokenRule};
+use plimsoll_server::http::{issuers, secret_forms};
+use plimsoll_server::settings::BrokenRule;
 use toml::{Table, Value};
 
 use super::settings::SETTINGS;

@@ -8,7 +8,7 @@ use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
-use plimsoll_node_kernel::http::prefix_access::slip_in;
+use plimsoll_server::http::prefix_access::slip_in;
 
 use super::settings::SETTINGS;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};

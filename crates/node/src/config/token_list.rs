@@ -3,10 +3,10 @@
 //! Its fields have no names, so a slip can give a valid token that nobody meant, with a word for a secret. Such tokens are refused on any
 //! address, unlike those whose secrets are merely short.
 
-use plimsoll_node_kernel::http::access::{BearerToken, Scopes};
-use plimsoll_node_kernel::http::api_token::SECRET_BYTES_SAFE;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::rules::entries;
+use plimsoll_server::http::access::{BearerToken, Scopes};
+use plimsoll_server::http::api_token::SECRET_BYTES_SAFE;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::rules::entries;
 
 use crate::typo::is_typo_of;
 

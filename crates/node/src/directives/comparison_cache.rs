@@ -3,7 +3,7 @@
 use axum::body::Bytes;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
-use plimsoll_node_kernel::http::concurrency_limits::ConcurrencyLimit;
+use plimsoll_server::http::concurrency_limits::ConcurrencyLimit;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 

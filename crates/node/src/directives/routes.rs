@@ -6,7 +6,7 @@ mod pull_requests;
 mod revisions;
 mod tree;
 
-use plimsoll_node_kernel::http::mounted::Mounted;
+use plimsoll_server::http::mounted::Mounted;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 

@@ -9,9 +9,9 @@ use plimsoll_domain::ledger::environments::{
 use plimsoll_domain::ledger::packages::{PackageId, Subject};
 use plimsoll_domain::ledger::{self, CommandId, Digest, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
 use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_store::error::{Fence, WriteError};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_storage::error::{Fence, WriteError};
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;

@@ -12,7 +12,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{CommitRef, RepositoryName, TagRef};
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, timeout};
 

@@ -8,9 +8,9 @@ use plimsoll_domain::id::{TenantId, TextRule};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_node_kernel::http::remote_server::Url;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::fields::{Fields, each, tables};
+use plimsoll_server::http::remote_server::Url;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::fields::{Fields, each, tables};
 use toml::Value;
 
 /// The key of the tables.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_node_kernel::tasks::health::Product;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_server::tasks::health::Product;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
 
 use super::settings::ConfiguredEnvironments;

@@ -14,7 +14,7 @@ use plimsoll_domain::ledger::{
     rows,
 };
 use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_store::ledger::{Ledger, LedgerError, merge_histories};
+use plimsoll_storage::ledger::{Ledger, LedgerError, merge_histories};
 use plimsoll_wire::http::v1;
 use tokio::task::yield_now;
 

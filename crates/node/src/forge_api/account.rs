@@ -4,8 +4,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use plimsoll_node_kernel::http::remote_server::Connection;
-use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_server::http::remote_server::Connection;
+use plimsoll_server::http::secret::Secret;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use http::Uri;
-use plimsoll_node_kernel::http::remote_server::{Url, plain_address};
+use plimsoll_server::http::remote_server::{Url, plain_address};
 use thiserror::Error;
 
 /// Where the REST API of a forge is. No request goes to another host.

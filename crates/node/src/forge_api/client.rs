@@ -11,9 +11,9 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, Request, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::remote_server::{Answer, Dialer, Keep, Unanswered};
-use plimsoll_node_kernel::http::secret::Secret;
-use plimsoll_store::options::WallClock;
+use plimsoll_server::http::remote_server::{Answer, Dialer, Keep, Unanswered};
+use plimsoll_server::http::secret::Secret;
+use plimsoll_storage::options::WallClock;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until};
 

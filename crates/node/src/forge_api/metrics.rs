@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_kernel::metrics::text_format::{counter, gauge};
+use plimsoll_server::metrics::text_format::{counter, gauge};
 
 /// The outcome of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

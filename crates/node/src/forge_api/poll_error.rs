@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 use plimsoll_domain::back_off::BackOff;
-use plimsoll_node_kernel::http::remote_server::Answer;
+use plimsoll_server::http::remote_server::Answer;
 use thiserror::Error;
 
 use super::client::{API_VERSION, Call, Client, Response, SendError, concerns_one_request, error_message, location};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::remote_server::Answer;
+use plimsoll_server::http::remote_server::Answer;
 use tokio::time::Instant;
 
 use super::response_class::{Allowance, Limit, ResponseClass, limited, until_reset};

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use plimsoll_domain::ledger::validation::{Colour, CommitId, Label, LinePosition, Queue};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 
 use super::github::checks::KnownJobs;
 use super::listing::Listing;

@@ -22,7 +22,7 @@ mod workflow_runs;
 
 pub use options::GithubOptions;
 pub(crate) use options::{repositories, secrets, tokens};
-pub use plimsoll_node_kernel::http::secret::Secret;
+pub use plimsoll_server::http::secret::Secret;
 pub use repository::ListedRepositories;
 
 pub use crate::forge_api::address::{ApiAddress, NotAnApi};

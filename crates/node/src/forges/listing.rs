@@ -12,7 +12,7 @@ use std::time::Duration;
 use http::{HeaderValue, StatusCode, header};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::remote_server::Answer;
+use plimsoll_server::http::remote_server::Answer;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use plimsoll_wire::http::v1::SourceKind;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};

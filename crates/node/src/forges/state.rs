@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_node_kernel::tasks::health::Product;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_server::tasks::health::Product;
 
 use super::github::GithubOptions;
 use super::options::WebhookSecrets;

@@ -1,7 +1,7 @@
 //! The problems that any read of the ledger may answer with.
 
-use plimsoll_node_kernel::http::documented_problems::Responses;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::documented_problems::Responses;
+use plimsoll_server::problems;
 use utoipa::IntoResponses;
 use utoipa::openapi::response::Response;
 

@@ -3,7 +3,7 @@
 use http::{HeaderName, HeaderValue, header};
 use plimsoll_cluster::consensus::{LedgerState, SubmitError};
 use plimsoll_domain::ledger::{Refusal, Version};
-use plimsoll_node_kernel::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY, STORE_RETRY};
+use plimsoll_server::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY, STORE_RETRY};
 use plimsoll_wire::problem::Kind;
 
 pub(crate) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");

@@ -8,19 +8,19 @@ use http::{HeaderMap, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Epochs, Sequence, epochs};
-use plimsoll_node_kernel::http::access::{Caller, Scope};
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::concurrency_limits::Permit;
-use plimsoll_node_kernel::http::error::{ApiError, OPERATOR_RETRY};
-use plimsoll_node_kernel::http::extract::{
+use plimsoll_server::http::access::{Caller, Scope};
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::concurrency_limits::Permit;
+use plimsoll_server::http::error::{ApiError, OPERATOR_RETRY};
+use plimsoll_server::http::extract::{
     BODY_BYTES_MAX, IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json,
     optional_header, read_up_to, wants_latest,
 };
-use plimsoll_node_kernel::http::freshness::{STALENESS_MS, staleness_header};
-use plimsoll_node_kernel::http::mounted::Mounted;
-use plimsoll_node_kernel::http::response::{APPLICATION_JSON, CACHE_CONTROL};
-use plimsoll_store::error::Fence;
-use plimsoll_store::ledger::{LedgerDisk, LedgerError};
+use plimsoll_server::http::freshness::{STALENESS_MS, staleness_header};
+use plimsoll_server::http::mounted::Mounted;
+use plimsoll_server::http::response::{APPLICATION_JSON, CACHE_CONTROL};
+use plimsoll_storage::error::Fence;
+use plimsoll_storage::ledger::{LedgerDisk, LedgerError};
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;

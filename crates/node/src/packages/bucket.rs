@@ -24,9 +24,9 @@ use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use plimsoll_cluster::net::{Connector, Stream, Tcp};
 use plimsoll_dial::https::Https;
-use plimsoll_node_kernel::http::remote_server::{connect, plain_address};
-use plimsoll_node_kernel::http::secret::Secret;
-use plimsoll_node_kernel::settings::BrokenRule;
+use plimsoll_server::http::remote_server::{connect, plain_address};
+use plimsoll_server::http::secret::Secret;
+use plimsoll_server::settings::BrokenRule;
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 

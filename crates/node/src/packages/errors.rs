@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use plimsoll_cluster::blobs::BlobError;
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 
 pub(crate) fn blob_error(error: BlobError) -> ApiError {

@@ -13,8 +13,8 @@ use plimsoll_domain::ledger::packages::{
 };
 use plimsoll_domain::ledger::{Actor, Command, CommandBody};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::Fence;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::error::Fence;
+use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::time::Instant;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use tokio::time::Instant;
 
 /// How long bytes of refused files count. They are removed from the disks of nodes in about this time, from a bucket within two days, and from

@@ -3,7 +3,7 @@
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{Manifest, Package, Texts};
 use plimsoll_domain::ledger::{Digest, TEXT_WITHIN_BYTES_MAX};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::manifest::{Form, pieces};
 
 /// How many files are read before others get their turn.

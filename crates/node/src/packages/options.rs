@@ -6,7 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::duration;
 use plimsoll_domain::ledger::packages::RetentionClass;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::settings::rules::entries;
+use plimsoll_server::settings::rules::entries;
 
 use super::bucket::BucketOptions;
 

@@ -11,7 +11,7 @@ use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};
 use plimsoll_domain::whereabouts::{CommitRef, TagRef};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::coop::consume_budget;

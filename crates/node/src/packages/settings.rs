@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::rules::number;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::rules::number;
 
 use super::PackageOptions;
 use crate::settings::{Has, MIB, Setting};

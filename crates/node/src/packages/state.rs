@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use plimsoll_cluster::blobs::{BlobStore, Bucket};
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::concurrency_limits::ConcurrencyLimit;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::turns::Turns;
-use plimsoll_node_kernel::metrics::text_format::{counter, gauge};
-use plimsoll_node_kernel::tasks::health::Product;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
-use plimsoll_store::blobs::Blobs;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::concurrency_limits::ConcurrencyLimit;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::turns::Turns;
+use plimsoll_server::metrics::text_format::{counter, gauge};
+use plimsoll_server::tasks::health::Product;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_storage::blobs::Blobs;
 use plimsoll_wire::problem::Kind;
 
 use super::PackageOptions;

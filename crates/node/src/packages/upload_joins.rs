@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Blob, UploadId};
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::error::ApiError;
 use tokio::time::Instant;
 
 /// The maximum number of results that wait for a retry.

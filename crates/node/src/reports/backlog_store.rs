@@ -7,8 +7,8 @@ use std::ops::Range;
 use plimsoll_domain::ledger::Command;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::{ReadError, WriteError};
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::error::{ReadError, WriteError};
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::peer::ledger::{
     decode_backlog_bounds, decode_kept_command, encode_backlog_bounds, encode_kept_command,
 };

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use plimsoll_domain::ledger::environments::counts_from;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_store::error::{Fence, WriteError};
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_storage::error::{Fence, WriteError};
 
 /// How far a known report may lie in the future because the clocks of two members differ.
 const SKEW_MAX: Duration = Duration::from_secs(5);

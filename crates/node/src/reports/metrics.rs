@@ -1,8 +1,8 @@
 //! Metrics of the backlog and of the sources.
 
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::metrics::text_format::{counter, escaped, gauge};
+use plimsoll_server::http::app::App;
+use plimsoll_server::metrics::text_format::{counter, escaped, gauge};
 use plimsoll_wire::http::v1::SourceStatus;
 
 use super::state::Reports;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
-use plimsoll_store::error::ReadError;
+use plimsoll_server::http::app::App;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_storage::error::ReadError;
 
 use super::backlog::Backlog;
 use super::sources::Sources;

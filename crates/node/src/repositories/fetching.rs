@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use plimsoll_conventions::history::Refs;
-use plimsoll_node_kernel::tasks::health::Product;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{ScmError, Upstream, host_of};
-use plimsoll_store::options::WallClock;
+use plimsoll_server::tasks::health::Product;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_storage::options::WallClock;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
 

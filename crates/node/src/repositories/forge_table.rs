@@ -4,9 +4,9 @@
 
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::fields::{Fields, texts};
-use plimsoll_node_kernel::settings::rules::path;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::fields::{Fields, texts};
+use plimsoll_server::settings::rules::path;
 use toml::Value;
 
 use super::RepositorySettings;

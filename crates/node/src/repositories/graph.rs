@@ -7,7 +7,7 @@ use std::sync::Arc;
 use plimsoll_conventions::history::{Commits, Findings, History, Refs};
 use plimsoll_domain::ledger::validation::{Commit, CommitId, LinePosition};
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
 use crate::validation::queue_handle::{LocalState, QueueHandle};

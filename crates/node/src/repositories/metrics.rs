@@ -1,6 +1,6 @@
 //! Metrics of the repositories that this node follows.
 
-use plimsoll_node_kernel::metrics::text_format::{counter, escaped, gauge};
+use plimsoll_server::metrics::text_format::{counter, escaped, gauge};
 
 use super::all::Repositories;
 use super::followed::Followed;

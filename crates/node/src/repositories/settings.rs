@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::fields::{Fields, each, tables};
-use plimsoll_node_kernel::settings::rules::{entries, path};
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::fields::{Fields, each, tables};
+use plimsoll_server::settings::rules::{entries, path};
 use toml::Value;
 
 use super::forge_table;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
 use plimsoll_scm::{FakeRepository, Git, Upstream};
-use plimsoll_store::options::WallClock;
+use plimsoll_server::tasks::supervisor::Supervisor;
+use plimsoll_storage::options::WallClock;
 use plimsoll_wire::http::v1::RepositoryState;
 use tokio::time::{Instant, sleep};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_node_kernel::http::documented_problems::component;
+use plimsoll_server::http::documented_problems::component;
 use plimsoll_wire::http::v1::{BatchLine, Change, FeedHeartbeat, NewTransition, TokenAndTime};
 use plimsoll_wire::problem::Problem;
 use utoipa::openapi::path::{Operation, ParameterIn};

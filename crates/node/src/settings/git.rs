@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_scm::check_location;
+use plimsoll_server::settings::BrokenRule;
 
 /// The access to a repository. Queues with equal options share a mirror.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

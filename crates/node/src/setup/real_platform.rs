@@ -9,10 +9,10 @@ use plimsoll_cluster::cluster::ClusterError;
 use plimsoll_cluster::net::cluster_key::ClusterKeys;
 use plimsoll_cluster::net::tls::Tls;
 use plimsoll_cluster::net::{Connector, Listener, Network, Security, Tcp};
-use plimsoll_node_kernel::http::https::{Https, HttpsListener, Protocol};
-use plimsoll_store::blobs::Blobs;
-use plimsoll_store::directory::{self, Ballast, Directory};
-use plimsoll_store::engine::EngineOptions;
+use plimsoll_server::http::https::{Https, HttpsListener, Protocol};
+use plimsoll_storage::blobs::Blobs;
+use plimsoll_storage::directory::{self, Ballast, Directory};
+use plimsoll_storage::engine::EngineOptions;
 use tokio::net::{TcpListener, TcpSocket};
 
 use crate::backup::restore_marks;

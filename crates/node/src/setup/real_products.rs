@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use plimsoll_cluster::net::Tcp;
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_server::http::secret::Secret;
 
 use crate::backup::restore_marks;
 use crate::config::Config;

@@ -2,7 +2,7 @@
 
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::TokenEntry;
-use plimsoll_node_kernel::http::access::{Access, Scopes};
+use plimsoll_server::http::access::{Access, Scopes};
 use plimsoll_wire::http::v1::{ApiToken, TokenSource, TokenState};
 
 /// `None` if only the revocation is known.

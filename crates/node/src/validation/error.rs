@@ -5,7 +5,7 @@ use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_scm::ScmError;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 
 /// An operation on a queue has failed. All operations may be repeated.

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use plimsoll_domain::ledger::validation::{LineVerdict, Queue, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::metrics::text_format::{counter, escaped, gauge};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::metrics::text_format::{counter, escaped, gauge};
+use plimsoll_storage::ledger::LedgerError;
 use tokio::time::{Instant, timeout_at};
 
 use super::leader::webhooks::Webhook;

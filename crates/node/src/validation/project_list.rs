@@ -1,7 +1,7 @@
 //! Lists the verdicts of one request for its projects. A project without a verdict is left out.
 
 use plimsoll_domain::ledger::validation::{Colour, Degree, Layers, ProjectIndex, ProjectName, ProjectNumber, Request};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::ProjectVerdict;
 
 use super::queue_handle::{LocalState, QueueHandle};

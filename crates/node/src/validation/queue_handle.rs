@@ -9,7 +9,7 @@ use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::ledger::validation::{self, Action, ProjectIndex, Queue, QueueState};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
 use plimsoll_scm::Repository;
-use plimsoll_store::ledger::{LedgerError, TenantState};
+use plimsoll_storage::ledger::{LedgerError, TenantState};
 use plimsoll_wire::http::v1::RunnerKind;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::sleep;

@@ -8,7 +8,7 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::validation::QueueName;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::QUEUE_SUBJECT;
 use tokio::sync::{Mutex, Semaphore, watch};
 

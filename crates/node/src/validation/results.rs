@@ -4,7 +4,7 @@ use plimsoll_domain::ledger::Actor;
 use plimsoll_domain::ledger::validation::{
     Action, BuildId, CommitId, Degree, KNOWN_PROJECTS_MAX, Label, NewResults, ProjectName, ProjectNumber, ResultsFile,
 };
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::BuildResults;
 use plimsoll_wire::results_file::{self, FILE_BYTES_MAX};
 

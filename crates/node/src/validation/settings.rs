@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
-use plimsoll_node_kernel::http::remote_server::Url;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::fields::{Fields, each, texts};
-use plimsoll_node_kernel::settings::rules::path;
+use plimsoll_server::http::remote_server::Url;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::fields::{Fields, each, texts};
+use plimsoll_server::settings::rules::path;
 use toml::Value;
 
 use super::QueueSettings;

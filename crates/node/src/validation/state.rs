@@ -5,10 +5,10 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::tasks::health::Product;
-use plimsoll_node_kernel::tasks::supervisor::Supervisor;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::tasks::health::Product;
+use plimsoll_server::tasks::supervisor::Supervisor;
 
 use super::leader::webhooks::Webhook;
 use super::metrics::{render_queues, render_webhooks};

@@ -3,7 +3,7 @@
 use plimsoll_domain::ledger::validation::{
     self, CommitId, Degree, LinePosition, LineVerdict, ProjectName, ProjectVerdicts, Queue, Verdict, Why,
 };
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 
 use super::queue_handle::{LocalState, QueueHandle};
 

@@ -2,7 +2,7 @@
 
 use plimsoll_domain::ledger::validation::{Attempt, CommitId, LinePosition, LineVerdict, QueueName, Request, Results};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1;
 
 use super::queue_handle::LocalState;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::ProducedRef;
 use plimsoll_domain::whereabouts::{PullRequestId, RepositoryName};
-use plimsoll_store::ledger::LedgerError;
-use plimsoll_store::projection::Whole;
+use plimsoll_storage::ledger::LedgerError;
+use plimsoll_storage::projection::Whole;
 use plimsoll_wire::http::v1::{RefKind, StepKind, StepState, WhereArtifact, WhereRef, Whereabouts};
 use tokio::task::yield_now;
 

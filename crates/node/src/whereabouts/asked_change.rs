@@ -5,7 +5,7 @@ use plimsoll_domain::ledger::directives::{MergeCommit, MergeDescription, PullReq
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 
 use super::lookup::Lookup;
 use crate::packages::package_index::Source;

@@ -3,7 +3,7 @@
 use plimsoll_conventions::history::{ChangeStatus, Presence, Vertex, is_release_branch, matches_pattern};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 
 use super::answer_builder::{AnswerBuilder, Need};

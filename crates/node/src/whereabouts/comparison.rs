@@ -5,7 +5,7 @@ use std::sync::Arc;
 use plimsoll_conventions::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason};
 
 use super::explanation::{doubt, evidence, undone_revert};

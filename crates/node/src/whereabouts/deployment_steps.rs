@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 

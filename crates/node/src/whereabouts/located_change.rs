@@ -6,7 +6,7 @@ use plimsoll_conventions::history::{ChangeStatus, Containment, Doubt, History, N
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
 use super::asked_change::{AskedChange, number_of};

@@ -13,10 +13,10 @@ use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::projection::{ProducedRef, RefMark};
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, is_issue_url};
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::projections::artifact_index::ArtifactIndex;
-use plimsoll_store::ledger::{Ledger, LedgerError};
-use plimsoll_store::projection::{Projections, Whole};
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::projections::artifact_index::ArtifactIndex;
+use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_storage::projection::{Projections, Whole};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 

@@ -8,7 +8,7 @@ use plimsoll_conventions::history::{Direction, Vertex};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use tokio::time::Instant;
 
 use super::comparison::Comparer;

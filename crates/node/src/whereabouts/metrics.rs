@@ -10,9 +10,9 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::metrics::text_format::{escaped, gauge};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::http::app::App;
+use plimsoll_server::metrics::text_format::{escaped, gauge};
+use plimsoll_storage::ledger::LedgerError;
 use tokio::time::Instant;
 
 use super::comparison::Comparer;

@@ -1,8 +1,8 @@
 //! Says why a text matches nothing.
 
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef, pasted_url};
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::RepositoryState;
 use plimsoll_wire::problem::Kind;
 

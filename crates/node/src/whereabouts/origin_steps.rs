@@ -2,8 +2,8 @@
 
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::directives::Directive;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_store::projection::Whole;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_storage::projection::Whole;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 
 use super::answer_builder::{AnswerBuilder, Need};

@@ -7,7 +7,7 @@ use plimsoll_conventions::history::{Changes, History, Number, ReportedMerge, Rep
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{PullRequestId, PullRequestName};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 
 use super::asked_change::number_of;
 use crate::repositories::followed::Followed;

@@ -7,9 +7,9 @@ pub(super) mod environments;
 
 use std::time::Duration;
 
-use plimsoll_node_kernel::http::extract::any_text;
-use plimsoll_node_kernel::http::page::Limit;
-use plimsoll_node_kernel::parameters;
+use plimsoll_server::http::extract::any_text;
+use plimsoll_server::http::page::Limit;
+use plimsoll_server::parameters;
 
 /// Each item costs a pass over a part of the history.
 const ITEMS_MAX: usize = 100;

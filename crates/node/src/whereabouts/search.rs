@@ -11,9 +11,9 @@ use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::projection::{Conditions, GroupFilter};
 use plimsoll_domain::whereabouts::{CommitRef, DocumentPath, PullRequestId, PullRequestName, TagRef, pasted_url};
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_store::ledger::LedgerError;
-use plimsoll_store::projection::{ListFilter, PAGE_ROWS_MAX, SCANNED_MAX, Whole};
+use plimsoll_server::http::error::ApiError;
+use plimsoll_storage::ledger::LedgerError;
+use plimsoll_storage::projection::{ListFilter, PAGE_ROWS_MAX, SCANNED_MAX, Whole};
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
 use super::asked_change::number_of;

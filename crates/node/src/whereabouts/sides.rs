@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::environments::{Deployment, Environment, Environment
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, TagRef};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::{ComparisonSide, SideKind};
 
 use super::comparison::Comparer;

@@ -5,7 +5,7 @@
 use plimsoll_conventions::history::{History, Presence, Vertex};
 use plimsoll_domain::ledger::directives::MergeDescription;
 use plimsoll_domain::whereabouts::PullRequestName;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 
 use super::lookup::Lookup;
 

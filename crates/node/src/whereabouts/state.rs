@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 
 use super::comparisons_in_progress::ComparisonsInProgress;

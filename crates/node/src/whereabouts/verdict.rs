@@ -2,7 +2,7 @@
 
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, LineVerdict, Reason, RequestNumber};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::StepState;
 
 use crate::validation::queue_handle::LocalState;

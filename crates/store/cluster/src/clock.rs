@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use plimsoll_domain::checked_clock::{CheckedClock, Comparison, Step};
 use plimsoll_domain::skew::{Moment, Skew, SteadyNanos};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use tokio::time::Instant;
 
 use crate::ticker::Ticker;

@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use plimsoll_domain::id::ClusterName;
-use plimsoll_store::error::{ReadError, WriteError};
+use plimsoll_storage::error::{ReadError, WriteError};
 use plimsoll_wire::peer::FrameError;
 use thiserror::Error;
 

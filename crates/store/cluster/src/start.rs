@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use plimsoll_store::error::Fence;
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::error::Fence;
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::v1::{Kept, Member, decode_kept};
 use thiserror::Error;

@@ -9,7 +9,7 @@ use plimsoll_domain::id::{ClusterId, ClusterName, NodeId};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::Skew;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use plimsoll_wire::peer::v1::Member;
 use tokio::sync::watch;
 

@@ -10,10 +10,10 @@ use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::{Connecting, Listener, Stream};
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::StoredIdentity;
-use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::options::{FreeBytes, Options};
-use plimsoll_store::projection::{Projections, Writer};
+use plimsoll_storage::StoredIdentity;
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::options::{FreeBytes, Options};
+use plimsoll_storage::projection::{Projections, Writer};
 use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
 

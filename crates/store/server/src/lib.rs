@@ -5,8 +5,6 @@
 //!
 //! The crate `node` adds the products of the ledger and the console.
 
-// The name of this crate begins with that of `node`, so the log filter `plimsoll_node=debug` includes it.
-
 pub mod fixture;
 pub mod http;
 pub mod metrics;

@@ -13,15 +13,12 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-wire", &["plimsoll-domain"]),
     ("plimsoll-dial", &[]),
     ("plimsoll-scm", &["plimsoll-conventions", "plimsoll-domain"]),
-    ("plimsoll-store", &["plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-cluster", &["plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"]),
+    ("plimsoll-storage", &["plimsoll-domain", "plimsoll-wire"]),
+    ("plimsoll-cluster", &["plimsoll-dial", "plimsoll-domain", "plimsoll-storage", "plimsoll-wire"]),
+    ("plimsoll-server", &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-storage", "plimsoll-wire"]),
     (
-        "plimsoll-node-kernel",
-        &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"],
-    ),
-    (
-        "plimsoll-node-console",
-        &["plimsoll-cluster", "plimsoll-domain", "plimsoll-node-kernel", "plimsoll-store", "plimsoll-wire"],
+        "plimsoll-console",
+        &["plimsoll-cluster", "plimsoll-domain", "plimsoll-server", "plimsoll-storage", "plimsoll-wire"],
     ),
     (
         "plimsoll-node",
@@ -30,10 +27,10 @@ const MAP: &[(&str, &[&str])] = &[
             "plimsoll-conventions",
             "plimsoll-dial",
             "plimsoll-domain",
-            "plimsoll-node-console",
-            "plimsoll-node-kernel",
+            "plimsoll-console",
+            "plimsoll-server",
             "plimsoll-scm",
-            "plimsoll-store",
+            "plimsoll-storage",
             "plimsoll-wire",
         ],
     ),
@@ -63,7 +60,7 @@ const MAP: &[(&str, &[&str])] = &[
     ),
     (
         "plimsoll-tests",
-        &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-tidy", "plimsoll-wire"],
+        &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-storage", "plimsoll-tidy", "plimsoll-wire"],
     ),
     ("plimsoll-test-clock", &[]),
     ("plimsoll-test-size", &[]),
@@ -80,7 +77,16 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
         "SystemTime",
         &["crates/store/server/src/system_clock.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"],
     ),
-    ("axum::", &["crates/store/server", "crates/console", "crates/node", "crates/commands/src/bench", "crates/commands/src/dev/run/issuer.rs"]),
+    (
+        "axum::",
+        &[
+            "crates/store/server",
+            "crates/console",
+            "crates/node",
+            "crates/commands/src/bench",
+            "crates/commands/src/dev/run/issuer.rs",
+        ],
+    ),
     ("foca::", &["crates/store/cluster/src/members/failure_detector"]),
     (
         "rustls::",
@@ -136,7 +142,10 @@ fn no_dev_dependency_adds_a_feature_to_a_library() {
 #[test]
 fn the_crates_with_rules_have_only_pure_dependencies() {
     for (folder, pure) in [
-        ("store/domain", "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid"),
+        (
+            "store/domain",
+            "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid",
+        ),
         ("conventions", "blake3 percent-encoding plimsoll-domain quick-xml saphyr-parser serde_json thiserror toml"),
     ] {
         let manifest = fs::read_to_string(root().join("crates").join(folder).join("Cargo.toml")).unwrap();

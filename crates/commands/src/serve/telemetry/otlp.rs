@@ -117,7 +117,7 @@ mod tests {
         let spans = Spans { provider: SdkTracerProvider::builder().with_batch_exporter(exporter).build() };
         let subscriber = tracing_subscriber::registry().with(spans.layer());
         tracing::subscriber::with_default(subscriber, || {
-            tracing::debug_span!(target: "plimsoll_node_kernel::http", "request").in_scope(|| {});
+            tracing::debug_span!(target: "plimsoll_node::requests", "request").in_scope(|| {});
         });
         spans.end();
         let seen = collector.join().unwrap();

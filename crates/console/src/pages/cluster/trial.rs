@@ -3,7 +3,7 @@
 mod stage;
 
 use maud::{Markup, html};
-use plimsoll_node_kernel::http::trial::{Choice, SAMPLE_ID, SAMPLE_TITLE, STATUSES, Side, Trial};
+use plimsoll_server::http::trial::{Choice, SAMPLE_ID, SAMPLE_TITLE, STATUSES, Side, Trial};
 
 use self::stage::{Field, Merge, Stage, Write};
 use crate::context::{self, Context};

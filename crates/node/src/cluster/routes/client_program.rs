@@ -9,10 +9,10 @@ use axum::response::{IntoResponse as _, Response};
 use data_encoding::{BASE64, HEXLOWER};
 use http::StatusCode;
 use http::request::Parts;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{Query, any_text, matches_none};
-use plimsoll_node_kernel::{parameters, problems};
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{Query, any_text, matches_none};
+use plimsoll_server::{parameters, problems};
 use plimsoll_wire::problem::Kind;
 
 use crate::cluster::state::Overview;

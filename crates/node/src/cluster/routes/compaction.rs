@@ -2,11 +2,11 @@
 
 use axum::response::Response;
 use plimsoll_cluster::projection::compaction::carry_out;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{NoQuery, Operator};
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{NoQuery, Operator};
+use plimsoll_server::http::response::json;
+use plimsoll_server::problems;
 use plimsoll_wire::http::v1::{ClusterCompaction, CompactionState, MemberCompaction, MemberName};
 use plimsoll_wire::peer::compaction::{Answer, Question, State};
 

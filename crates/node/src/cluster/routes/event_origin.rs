@@ -2,9 +2,9 @@
 
 use axum::response::Response;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{Query, any_text, time};
-use plimsoll_node_kernel::parameters;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{Query, any_text, time};
+use plimsoll_server::parameters;
 use plimsoll_wire::http::v1::EventOrigin;
 
 use crate::ledger::documented_problems::OfLedgerRead;

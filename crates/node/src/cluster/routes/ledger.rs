@@ -3,11 +3,11 @@
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitError};
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY};
-use plimsoll_node_kernel::http::extract::{NoQuery, Operator};
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY};
+use plimsoll_server::http::extract::{NoQuery, Operator};
+use plimsoll_server::http::response::json;
+use plimsoll_server::problems;
 use plimsoll_wire::http::v1::{LedgerFormed, LedgerVerification};
 use plimsoll_wire::problem::Kind;
 

@@ -14,13 +14,13 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::{NodeId, NotHex};
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{NoQuery, Operator, Query, any_text};
-use plimsoll_node_kernel::http::probes::trouble;
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::{parameters, problems};
-use plimsoll_store::format;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{NoQuery, Operator, Query, any_text};
+use plimsoll_server::http::probes::trouble;
+use plimsoll_server::http::response::json;
+use plimsoll_server::{parameters, problems};
+use plimsoll_storage::format;
 use plimsoll_wire::http::v1::{
     self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, OldestRelease, UnreachableSeed,
 };

@@ -5,12 +5,12 @@ use http::request::Parts;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::status::MemberStatus;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::documented_problems::OfListing;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::Query;
-use plimsoll_node_kernel::http::probes;
-use plimsoll_node_kernel::http::response::cacheable_json;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::documented_problems::OfListing;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::Query;
+use plimsoll_server::http::probes;
+use plimsoll_server::http::response::cacheable_json;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
 

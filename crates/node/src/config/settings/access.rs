@@ -2,8 +2,8 @@
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::rules::entries;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::rules::entries;
 
 use crate::config::AnonRead;
 use crate::config::{Setting, token_list};

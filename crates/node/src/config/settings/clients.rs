@@ -1,9 +1,9 @@
 //! Settings of the API for clients.
 
 use http::HeaderValue;
-use plimsoll_node_kernel::http::cors::CorsOrigins;
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::rules::{entries, path, socket_address};
+use plimsoll_server::http::cors::CorsOrigins;
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::rules::{entries, path, socket_address};
 
 use crate::config::Setting;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::consensus::VoterReplacement;
 use plimsoll_domain::id::{ClusterName, Region};
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::rules::{entries, host_and_port, number, path, socket_address};
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::rules::{entries, host_and_port, number, path, socket_address};
 
 use crate::config::Setting;
 use crate::settings::{BOOTSTRAP, CLUSTER_KEY_FILE, SEED, SEEDS_MAX};

@@ -1,6 +1,6 @@
 //! Settings of the limits of clients and tenants.
 
-use plimsoll_node_kernel::settings::rules::{number, number_from, number_u32};
+use plimsoll_server::settings::rules::{number, number_from, number_u32};
 
 use crate::config::Setting;
 use crate::settings::MIB;

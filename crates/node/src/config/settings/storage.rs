@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_node_kernel::settings::rules::{number, path};
+use plimsoll_server::settings::rules::{number, path};
 
 use crate::config::Setting;
 use crate::settings::MIB;
@@ -25,7 +25,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         has_flag: true,
         set: |config, text| {
             config.engine =
-                Some(text.parse().map_err(|error: plimsoll_store::directory::NoSuchEngine| error.to_string())?);
+                Some(text.parse().map_err(|error: plimsoll_storage::directory::NoSuchEngine| error.to_string())?);
             Ok(())
         },
     },

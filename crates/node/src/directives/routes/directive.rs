@@ -6,12 +6,12 @@ use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Patch, WriteDraft};
 use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber};
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json};
-use plimsoll_node_kernel::http::page::{self, List, Paging};
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::{parameters, problems};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json};
+use plimsoll_server::http::page::{self, List, Paging};
+use plimsoll_server::http::response::json;
+use plimsoll_server::{parameters, problems};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{
     Directive, DirectivePage, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective,
 };

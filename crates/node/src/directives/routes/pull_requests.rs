@@ -4,9 +4,9 @@ use axum::extract::Request;
 use axum::response::Response;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::NoQuery;
-use plimsoll_node_kernel::http::response::json;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::NoQuery;
+use plimsoll_server::http::response::json;
 use plimsoll_wire::http::v1::PutPullRequestState;
 
 use crate::directives::routes::directive::OfLedgerWrite;

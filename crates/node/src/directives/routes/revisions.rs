@@ -4,11 +4,11 @@ use axum::response::Response;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::RevisionNumber;
 use plimsoll_domain::ledger::directives::{DirectiveId, PullRequestState, Revision};
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{NoQuery, Query, any_text, true_or_false};
-use plimsoll_node_kernel::http::page::{self, Limit, List, Paging};
-use plimsoll_node_kernel::parameters;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{NoQuery, Query, any_text, true_or_false};
+use plimsoll_server::http::page::{self, Limit, List, Paging};
+use plimsoll_server::parameters;
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
 use plimsoll_wire::problem::Kind;
 

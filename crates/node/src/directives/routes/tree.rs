@@ -2,10 +2,10 @@
 
 use axum::response::Response;
 use plimsoll_domain::ledger::directives::DirectiveId;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{Query, any_text};
-use plimsoll_node_kernel::http::page::{self, List, Paging};
-use plimsoll_node_kernel::parameters;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{Query, any_text};
+use plimsoll_server::http::page::{self, List, Paging};
+use plimsoll_server::parameters;
 use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf};
 
 use crate::ledger::documented_problems::OfTaggedRead;

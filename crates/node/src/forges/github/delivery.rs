@@ -3,7 +3,7 @@
 use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, Report, RepositoryId};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_server::http::error::{ApiError, invalid};
 use serde::Deserialize;
 use utoipa::ToSchema;
 

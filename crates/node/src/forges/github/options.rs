@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_node_kernel::http::secret::{self, Secret};
-use plimsoll_node_kernel::settings::BrokenRule;
-use plimsoll_node_kernel::settings::rules::entries;
+use plimsoll_server::http::secret::{self, Secret};
+use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::rules::entries;
 
 use super::repository::{ListedRepositories, Repository};
 use crate::forge_api::address::ApiAddress;

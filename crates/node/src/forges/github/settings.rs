@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_node_kernel::settings::rules::number;
+use plimsoll_server::settings::rules::number;
 
 use super::ApiAddress;
 use super::GithubOptions;

@@ -5,7 +5,7 @@
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Report};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 
 /// The reports to record for a report from GitHub. With `is_of_state`, the state of the pull request has changed, which
 /// is recorded even if no directive has named the pull request yet.

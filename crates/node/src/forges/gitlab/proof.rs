@@ -4,7 +4,7 @@
 
 use data_encoding::BASE64;
 use http::{HeaderMap, HeaderValue};
-use plimsoll_node_kernel::http::secret::Secret;
+use plimsoll_server::http::secret::Secret;
 use ring::hmac;
 use subtle::ConstantTimeEq as _;
 

@@ -9,7 +9,7 @@ use http::Request;
 use plimsoll_cluster::net::Connector;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

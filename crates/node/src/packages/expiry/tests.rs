@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
-use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::engine::{Batch, Direction, Engine as _, KeyRange, Table};
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::engine::{Batch, Direction, Engine as _, KeyRange, Table};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 

@@ -15,11 +15,11 @@ use plimsoll_domain::ledger::packages::{
 };
 use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Key, Rows as _, Sequence};
 use plimsoll_domain::text::without_mark;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json};
-use plimsoll_node_kernel::http::page::{self, List, Paging};
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::parameters;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json};
+use plimsoll_server::http::page::{self, List, Paging};
+use plimsoll_server::http::response::json;
+use plimsoll_server::parameters;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;

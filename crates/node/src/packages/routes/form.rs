@@ -12,7 +12,7 @@ use futures_util::{Stream, StreamExt as _, stream};
 use http::header;
 use multer::{Constraints, Field, Multipart, SizeLimit};
 use plimsoll_domain::text::decode;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
+use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 

@@ -7,7 +7,7 @@ use plimsoll_cluster::blobs::Receiving;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::packages::{Blob, Command};
 use plimsoll_domain::ledger::{CommandId, Digest, Refusal, Sequence};
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tokio::time::sleep;
 

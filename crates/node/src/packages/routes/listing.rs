@@ -7,11 +7,11 @@ use axum::response::Response;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{NoQuery, Parameters, Query, Texts, any_text, time};
-use plimsoll_node_kernel::http::page::{self, List, Paging};
-use plimsoll_node_kernel::http::search_text::SearchText;
-use plimsoll_node_kernel::parameters;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{NoQuery, Parameters, Query, Texts, any_text, time};
+use plimsoll_server::http::page::{self, List, Paging};
+use plimsoll_server::http::search_text::SearchText;
+use plimsoll_server::parameters;
 use plimsoll_wire::http::v1;
 
 use super::package::shown;

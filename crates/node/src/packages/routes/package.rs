@@ -12,11 +12,11 @@ use plimsoll_domain::ledger::packages::{
 };
 use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{NoQuery, any_text};
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::{parameters, problems};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{NoQuery, any_text};
+use plimsoll_server::http::response::json;
+use plimsoll_server::{parameters, problems};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 

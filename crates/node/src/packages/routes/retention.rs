@@ -6,10 +6,10 @@ use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::packages::{Command, PackageId, Reason, Retention};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::NoQuery;
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::NoQuery;
+use plimsoll_server::http::response::json;
+use plimsoll_server::problems;
 use plimsoll_wire::http::v1;
 
 use super::package::{PackagePath, known_package, shown};

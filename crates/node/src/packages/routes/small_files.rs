@@ -12,8 +12,8 @@ use plimsoll_domain::ledger::packages::{
     self, Blob, Command, File, MediaType as FileType, NewFile, PackageId, RelativePath,
 };
 use plimsoll_domain::ledger::{CommandId, Digest, Refusal};
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{MediaType, NoQuery, check_media_type, from_json};
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{MediaType, NoQuery, check_media_type, from_json};
 use plimsoll_wire::http::v1::{self, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX};
 use plimsoll_wire::problem::Kind;
 

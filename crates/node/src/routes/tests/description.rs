@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::body::Body;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt as _;
-use plimsoll_node_kernel::http::app::App;
-use plimsoll_node_kernel::http::cors::CorsOrigins;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::cors::CorsOrigins;
 use serde_json::Value;
 
 use crate::products::Products;

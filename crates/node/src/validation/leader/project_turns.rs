@@ -8,7 +8,7 @@ use std::sync::Arc;
 use plimsoll_domain::ledger::validation::{
     Action, Colour, Degree, Layers, ProjectIndex, ProjectNumber, ProjectSet, ProjectTurns,
 };
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use tokio::time::sleep;
 
 use crate::validation::error::QueueError;

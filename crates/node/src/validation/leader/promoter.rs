@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::ledger::validation::{Action, Colour, CommitId, Label, Promotion};
 use plimsoll_scm::ScmError;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use tokio::time::sleep;
 
 use crate::validation::error::{QueueError, is_same_cause};

@@ -4,10 +4,10 @@ use axum::response::Response;
 use http::Uri;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
 use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{Query, any_text};
-use plimsoll_node_kernel::http::page::{self, List, Paging};
-use plimsoll_node_kernel::parameters;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{Query, any_text};
+use plimsoll_server::http::page::{self, List, Paging};
+use plimsoll_server::parameters;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 

@@ -7,10 +7,10 @@ use axum::extract::Request;
 use axum::response::Response;
 use http::Uri;
 use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::NoQuery;
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::NoQuery;
+use plimsoll_server::http::response::json;
+use plimsoll_server::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 

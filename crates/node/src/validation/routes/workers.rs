@@ -7,10 +7,10 @@ use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run};
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::{NoQuery, Wait, preferred_wait};
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{NoQuery, Wait, preferred_wait};
+use plimsoll_server::http::response::json;
+use plimsoll_server::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 

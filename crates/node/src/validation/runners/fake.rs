@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Run};
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 

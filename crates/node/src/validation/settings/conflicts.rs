@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use plimsoll_node_kernel::http::remote_server::Url;
-use plimsoll_node_kernel::settings::BrokenRule;
+use plimsoll_server::http::remote_server::Url;
+use plimsoll_server::settings::BrokenRule;
 
 use crate::validation::leader::webhooks::{DEPLOYED, WebhookOptions};
 use crate::validation::options::QueueOptions;

@@ -1,8 +1,8 @@
 //! The rules for the names of repositories, refs and workflows. They become arguments of git, and parts of URLs.
 
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_node_kernel::settings::BrokenRule;
 use plimsoll_scm::check_location;
+use plimsoll_server::settings::BrokenRule;
 
 /// Git stores a ref as a file, and file names have this limit.
 const REF_BYTES_MAX: usize = 255;

@@ -4,7 +4,7 @@
 
 use plimsoll_domain::ledger::validation::{CommitId, QueueName, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 
 use super::proto::history_event::Occurrence;
 use super::proto::history_event_data::Payload;

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use plimsoll_domain::ledger::validation::RequestNumber;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use tonic::Status;
 
 use super::history::{millis, summary};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use plimsoll_node_kernel::metrics::text_format::counter;
+use plimsoll_server::metrics::text_format::counter;
 use tonic::Code;
 
 /// The names of gRPC's status codes, by their numbers.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use http::{Request, Response};
 use hyper::body::Incoming;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::{Code, Status};

@@ -11,11 +11,11 @@ use futures_util::FutureExt as _;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use plimsoll_node_kernel::http::app::stopped;
-use plimsoll_node_kernel::http::https::{HttpsListener, Protocol};
-use plimsoll_node_kernel::http::server::accept;
-use plimsoll_node_kernel::tasks::connections::Connections;
-use plimsoll_store::options::WallClock;
+use plimsoll_server::http::app::stopped;
+use plimsoll_server::http::https::{HttpsListener, Protocol};
+use plimsoll_server::http::server::accept;
+use plimsoll_server::tasks::connections::Connections;
+use plimsoll_storage::options::WallClock;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 

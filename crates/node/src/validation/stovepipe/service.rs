@@ -7,11 +7,11 @@ use http::{HeaderMap, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Actor;
 use plimsoll_domain::ledger::validation::{CommitId, ProjectName, QueueName, RequestNumber};
-use plimsoll_node_kernel::http::access::{Caller, Scope};
-use plimsoll_node_kernel::http::extract::wants_latest;
-use plimsoll_node_kernel::tasks::health::LEDGER;
-use plimsoll_store::ledger::LedgerError;
-use plimsoll_store::options::WallClock;
+use plimsoll_server::http::access::{Caller, Scope};
+use plimsoll_server::http::extract::wants_latest;
+use plimsoll_server::tasks::health::LEDGER;
+use plimsoll_storage::ledger::LedgerError;
+use plimsoll_storage::options::WallClock;
 use tonic::{Request, Response, Status};
 
 use super::history::{histories_of_commit, history, millis};

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_node_kernel::http::error::ApiError;
+use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Response, Status};

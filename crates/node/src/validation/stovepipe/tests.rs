@@ -16,7 +16,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_scm::FakeRepository;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
@@ -32,7 +32,7 @@ use crate::platform::fixture::in_memory;
 use crate::platform::{Platform, Writing};
 use crate::validation::options::RunnerOptions;
 use crate::validation::{FakeRunner, QueueSetup};
-use plimsoll_node_kernel::fixture::Handed;
+use plimsoll_server::fixture::Handed;
 
 /// An hour after the first commit of a fake repository.
 const START_S: u64 = 1_700_003_600;

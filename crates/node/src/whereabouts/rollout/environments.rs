@@ -7,10 +7,10 @@ use axum::extract::State;
 use axum::response::Response;
 use plimsoll_conventions::history::Direction;
 use plimsoll_domain::ledger::environments::Environment;
-use plimsoll_node_kernel::http::error::ApiError;
-use plimsoll_node_kernel::http::extract::{Query, any_text};
-use plimsoll_node_kernel::parameters;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::{Query, any_text};
+use plimsoll_server::parameters;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
 use tokio::time::Instant;
 

@@ -15,9 +15,9 @@ use plimsoll_domain::ledger::{Actor, Command, CommandBody, Digest, Expected, Ver
 use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Submission};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_scm::FakeRepository;
-use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::options::{Options, WallClock};
-use plimsoll_store::projection::{Post, Projections};
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::options::{Options, WallClock};
+use plimsoll_storage::projection::{Post, Projections};
 use plimsoll_wire::http::v1::Whereabouts;
 use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::watch;

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::directives::{self, PullRequestState, PullRequestUrl
 use plimsoll_domain::ledger::packages::{self, PackageId, Retention};
 use plimsoll_domain::ledger::validation::{self, AttemptOutcome, Cause, CommitId};
 use plimsoll_domain::ledger::{EventBody, Sequence, environments};
-use plimsoll_store::projection::Position;
+use plimsoll_storage::projection::Position;
 use plimsoll_wire::http::v1::Whereabouts;
 use plimsoll_wire::record::v1::decode_fact;
 

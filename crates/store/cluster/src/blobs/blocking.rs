@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
-use plimsoll_store::blobs::Blobs;
+use plimsoll_storage::blobs::Blobs;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::spawn_blocking;

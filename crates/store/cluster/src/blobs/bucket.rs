@@ -16,7 +16,7 @@ use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::FormerLedger;
 use thiserror::Error;
 use tokio::sync::Semaphore;

@@ -6,7 +6,7 @@ use parking_lot::MutexGuard;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_store::blobs::Blobs;
+use plimsoll_storage::blobs::Blobs;
 use tokio::time::{Instant, sleep};
 
 use super::blocking::{on_disk, without_deadline};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_store::blobs::Blobs;
-use plimsoll_store::blobs::pieces::PieceHashes;
+use plimsoll_storage::blobs::Blobs;
+use plimsoll_storage::blobs::pieces::PieceHashes;
 use plimsoll_wire::peer::blobs::{WantedBlob, encode_wanted_blob};
 use tokio::time::{Instant, timeout};
 

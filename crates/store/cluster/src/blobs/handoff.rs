@@ -8,7 +8,7 @@ use http::StatusCode;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::peer::blobs::{OfferedBlob, encode_offered_blob};
 
 use super::blocking::blocking;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
-use plimsoll_store::blobs::Blobs;
+use plimsoll_storage::blobs::Blobs;
 use plimsoll_wire::peer::blobs::{BlobCopy, BlobPart, CopyProgress, encode_copy_progress};
 use thiserror::Error;
 use tokio::sync::mpsc::Sender;

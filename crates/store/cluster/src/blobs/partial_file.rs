@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
-use plimsoll_store::blobs::pieces::PieceHashes;
+use plimsoll_storage::blobs::pieces::PieceHashes;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, timeout};
 

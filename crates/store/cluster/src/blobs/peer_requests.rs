@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
 use hyper::body::Incoming;
 use plimsoll_domain::ledger::{Digest, Sequence};
-use plimsoll_store::blobs::Blobs;
+use plimsoll_storage::blobs::Blobs;
 use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
 use plimsoll_wire::peer::FrameError;
 use plimsoll_wire::peer::blobs::{

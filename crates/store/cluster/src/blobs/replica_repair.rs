@@ -6,7 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::peer::management::Files;
 use tokio::time::Instant;
 

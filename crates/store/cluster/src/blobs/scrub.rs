@@ -9,9 +9,9 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::blobs::Blobs;
-use plimsoll_store::blobs::holding::Due;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::blobs::Blobs;
+use plimsoll_storage::blobs::holding::Due;
+use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout_at};
 

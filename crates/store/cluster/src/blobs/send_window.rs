@@ -87,7 +87,7 @@ mod tests {
     use std::cell::Cell;
 
     use futures_util::future::join_all;
-    use plimsoll_store::blobs::pieces::PIECE_BYTES;
+    use plimsoll_storage::blobs::pieces::PIECE_BYTES;
     use tokio::time::sleep_until;
 
     use super::*;

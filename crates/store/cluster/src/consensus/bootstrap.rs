@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::LedgerWriter;
+use plimsoll_storage::ledger::LedgerWriter;
 use plimsoll_wire::peer::ledger::{Answer, Question};
 use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::{sleep, timeout};

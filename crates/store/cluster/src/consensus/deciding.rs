@@ -16,7 +16,7 @@ use plimsoll_domain::ledger::{
 };
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::{LedgerError, TenantState};
+use plimsoll_storage::ledger::{LedgerError, TenantState};
 use plimsoll_wire::peer::ledger::Decided;
 use plimsoll_wire::record::BODY_BYTES_MAX;
 use plimsoll_wire::record::ledger::{Entry, RecordedEvent, TextPart, encode_entry};

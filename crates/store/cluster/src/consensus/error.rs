@@ -2,7 +2,7 @@
 
 use plimsoll_domain::id::{LedgerId, NodeId};
 use plimsoll_domain::ledger::Refusal;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 
 use super::status::LedgerState;

@@ -9,7 +9,7 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, RaftLogReader};
 use plimsoll_domain::id::SeatId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_wire::record::ledger::{Ballot, LogEntry, LogPlace};
 
 use super::log_writes::LogWrites;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::peer::ledger::{Answer, Reached};
 use plimsoll_wire::record::ledger::{Ballot, LogEntry, LogPlace};
 

@@ -16,7 +16,7 @@ use openraft::raft::{
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::LedgerDisk;
+use plimsoll_storage::ledger::LedgerDisk;
 use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
 use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::timeout;

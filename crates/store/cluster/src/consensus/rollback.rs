@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::peer::ledger::Question;
 use plimsoll_wire::record::ledger::{Ballot, LogPlace, StoredSeat};
 use tokio::time::timeout;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::{Command, FOLD_VERSION, Sequence};
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
 use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::{LedgerError, ReadEvent};
+use plimsoll_storage::ledger::{LedgerError, ReadEvent};
 use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
 use plimsoll_wire::record::ledger::{Ballot, RecordedEvent, StoredSeat, TextPart};
 

@@ -14,8 +14,8 @@ use plimsoll_domain::ledger::{
     Actor, Command, CommandBody, CommandId, Expected, IdempotencyKey, Refusal, Sequence, Text, Version,
 };
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::ledger::{Question, decode_answer, decode_question, encode_answer, encode_question};

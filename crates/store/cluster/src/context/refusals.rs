@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::management::Frame as _;
 use plimsoll_wire::peer::membership::{Remover, Removers};

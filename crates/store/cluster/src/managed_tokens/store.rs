@@ -5,8 +5,8 @@ use std::ops::Deref;
 
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::tokens::{TokenEntry, TokenId, TokenSet};
-use plimsoll_store::error::{ReadError, StoreFailure, WriteError};
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::error::{ReadError, StoreFailure, WriteError};
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::record::token::{decode_token_entry, encode_token_entry};
 use tokio::sync::watch;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_domain::checked_clock::{Comparison, Step, Verdict};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::skew::Skew;
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::clock::{Now, POLL_INTERVAL};

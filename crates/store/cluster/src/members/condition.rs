@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use plimsoll_wire::peer::management::{AskReport, Files, Frame as _, Report};
 use plimsoll_wire::peer::v1::{Condition, PostsRefused};
 use tokio::time::{sleep, timeout};

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use plimsoll_domain::id::{ClusterId, LedgerId, NodeId};
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use plimsoll_wire::peer::management::{Frame as _, InitPromise, InitRequest};
 use plimsoll_wire::peer::v1::{HelloRefusal, Member};
 use tokio::time::{Instant, sleep};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::error::{Fence, WriteError};
+use plimsoll_storage::error::{Fence, WriteError};
 use plimsoll_wire::peer::v1::{RosterEntry, encode_fingerprint, encode_roster};
 use thiserror::Error;
 use tokio::time::{sleep, timeout};

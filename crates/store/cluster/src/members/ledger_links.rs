@@ -13,7 +13,7 @@ use http::StatusCode;
 use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
 use tokio::task::JoinSet;
 use tokio::time::Instant;

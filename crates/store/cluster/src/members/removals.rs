@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use plimsoll_wire::peer::v1::{Hello, PostsRefused, ROSTER_MAX};
 
 use crate::context::Context;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::split_mix::mix;
-use plimsoll_store::error::{Fence, WriteError};
+use plimsoll_storage::error::{Fence, WriteError};
 use plimsoll_wire::peer::management::Frame as _;
 use plimsoll_wire::peer::membership::{AskDeparted, Departed, DepartedMember, Removers};
 use plimsoll_wire::peer::v1::{Kept, RosterEntry, decode_roster, encode_cluster_id, encode_kept, encode_roster};

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use plimsoll_domain::id::Region;
 use plimsoll_domain::projection::{FactKey, Transition};
-use plimsoll_store::error::ReadError;
+use plimsoll_storage::error::ReadError;
 use plimsoll_wire::peer::FRAME_BYTES_MAX;
 use plimsoll_wire::peer::v1::{HELD_MAX, decode_held, encode_ask_covered, encode_ask_held};
 use plimsoll_wire::record::v1::StoredFact;

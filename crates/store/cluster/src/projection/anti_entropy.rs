@@ -14,7 +14,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::reconcile::{self, Answer, Question, Range, Reconciliation};
 use plimsoll_domain::projection::{Fingerprint, Transition};
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_store::error::{ReadError, WriteError};
+use plimsoll_storage::error::{ReadError, WriteError};
 use plimsoll_wire::peer::v1::{ANSWER_BYTES_MAX, Tip, decode_answer, decode_tip, encode_answer, encode_question};
 use plimsoll_wire::record::v1::StoredFact;
 use thiserror::Error;

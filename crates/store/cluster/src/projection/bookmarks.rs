@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::ReadError;
-use plimsoll_store::projection::{Bookmark, ClosedTime, Portable, Position};
+use plimsoll_storage::error::ReadError;
+use plimsoll_storage::projection::{Bookmark, ClosedTime, Portable, Position};
 use thiserror::Error;
 use tokio::time::sleep;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::projection::{CompactionState, Projections};
+use plimsoll_storage::projection::{CompactionState, Projections};
 use plimsoll_wire::peer::compaction::{Answer, Question, State};
 use plimsoll_wire::peer::v1::Member;
 

@@ -12,7 +12,7 @@
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::mix;
-use plimsoll_store::projection::Stamps;
+use plimsoll_storage::projection::Stamps;
 use plimsoll_wire::peer::v1::Wanted;
 
 /// The filter with which node `here` follows a peer, or `None` if it does not. `near` has the nodes of this region that `here` can reach,

@@ -12,8 +12,8 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{Moment, Offset, RoundTrip, Skew, SteadyNanos, SuspendDetector};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::{Delivery, Position};
+use plimsoll_storage::error::WriteError;
+use plimsoll_storage::projection::{Delivery, Position};
 use plimsoll_wire::peer::v1::{
     Downstream, Echo, Follow, Page, Promise, Pulse, Recent, Relayed, Upstream, Wanted, decode_downstream,
     encode_follow, encode_upstream,

@@ -14,8 +14,8 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::Moment;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::ReadError;
-use plimsoll_store::projection::{FactPage, Position};
+use plimsoll_storage::error::ReadError;
+use plimsoll_storage::projection::{FactPage, Position};
 use plimsoll_wire::peer::v1::{
     Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Tip, Wanted, decode_upstream, encode_downstream, encode_tip,
 };

@@ -13,8 +13,8 @@ use futures_util::future::{BoxFuture, MaybeDone, join_all, maybe_done};
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::skew::Moment;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::{Delivery, Projections};
+use plimsoll_storage::error::WriteError;
+use plimsoll_storage::projection::{Delivery, Projections};
 
 use crate::members::roster::Watermark;
 

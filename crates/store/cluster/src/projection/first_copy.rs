@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::projection::Delivery;
+use plimsoll_storage::projection::Delivery;
 use plimsoll_wire::peer::v1::{Tip, Wanted};
 use tokio::time::sleep;
 

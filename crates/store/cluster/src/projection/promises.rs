@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::ClosedTime;
+use plimsoll_storage::projection::ClosedTime;
 use plimsoll_wire::peer::v1::{Promise, Wanted};
 
 use crate::context::{Abbreviation, Context};

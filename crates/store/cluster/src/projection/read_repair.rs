@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{Body, Fact, RefKey};
-use plimsoll_store::error::WriteError;
+use plimsoll_storage::error::WriteError;
 use plimsoll_wire::peer::FRAME_BYTES_MAX;
 use plimsoll_wire::peer::v1::{AskRefs, BareFacts, decode_facts, encode_ask_refs, encode_facts};
 use plimsoll_wire::record::v1::{StoredFact, decode_fact, encode_fact};
@@ -72,7 +72,7 @@ fn read(facts: &BareFacts) -> Result<Vec<StoredFact>, LinkError> {
 }
 
 /// Returns the facts of an artifact that name one of the refs.
-pub(crate) async fn answer(context: &Context, ask: AskRefs) -> Result<Vec<u8>, plimsoll_store::error::ReadError> {
+pub(crate) async fn answer(context: &Context, ask: AskRefs) -> Result<Vec<u8>, plimsoll_storage::error::ReadError> {
     let AskRefs { tenant, artifact, refs } = ask;
     let refs: BTreeSet<(&str, &str)> =
         refs.iter().map(|(target_repo, key)| (target_repo.as_str(), key.as_str())).collect();

@@ -11,7 +11,7 @@ use futures_util::future::{FutureExt as _, select_ok};
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::FactKey;
-use plimsoll_store::error::ReadError;
+use plimsoll_storage::error::ReadError;
 use plimsoll_wire::peer::v1::decode_held;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
-use plimsoll_store::error::{ReadError, WriteError};
+use plimsoll_storage::error::{ReadError, WriteError};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
 use thiserror::Error;
 

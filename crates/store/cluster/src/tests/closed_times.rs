@@ -1,6 +1,6 @@
 //! Promises, closed times, and reads that wait for another member's position.
 
-use plimsoll_store::projection::{Bookmark, ClosedTime};
+use plimsoll_storage::projection::{Bookmark, ClosedTime};
 use tokio::time::{sleep, timeout};
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Two nodes with one node id, and one that only looks like two.
 
-use plimsoll_store::error::{Fence, WriteError};
+use plimsoll_storage::error::{Fence, WriteError};
 
 use super::meeting::{is_connected, met};
 use super::*;

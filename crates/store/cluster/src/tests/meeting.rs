@@ -1,7 +1,7 @@
 //! Membership: which nodes connect to each other.
 
 use plimsoll_domain::projection::reconcile::{Question, Range};
-use plimsoll_store::error::{Fence, WriteError};
+use plimsoll_storage::error::{Fence, WriteError};
 use plimsoll_wire::peer::v1::encode_question;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Members with different releases.
 
 use plimsoll_domain::projection::{Fingerprint, Horizon};
-use plimsoll_store::engine::{Batch, Engine as _, Table};
+use plimsoll_storage::engine::{Batch, Engine as _, Table};
 use plimsoll_wire::peer::v1::decode_standing;
 use plimsoll_wire::peer::{NEWEST, OLDEST};
 use plimsoll_wire::record::v1::{StoredHorizon, encode_horizon};

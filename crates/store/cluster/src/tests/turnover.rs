@@ -1,7 +1,7 @@
 //! More members come and go than the roster has room for.
 
 use plimsoll_domain::split_mix::mix;
-use plimsoll_store::projection::Bookmark;
+use plimsoll_storage::projection::Bookmark;
 use plimsoll_test_size::small_or_full;
 use plimsoll_wire::http::v1::FreshnessState;
 use tokio::time::sleep;

@@ -12,8 +12,8 @@ use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::members::own_settings::OwnSettings;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::ledger::Actor;
-use plimsoll_store::options::FreeBytes;
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::options::FreeBytes;
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 

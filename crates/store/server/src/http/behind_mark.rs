@@ -78,8 +78,8 @@ mod tests {
     use plimsoll_cluster::consensus::{Alone, ConsensusOptions};
     use plimsoll_domain::id::{NodeId, Region};
     use plimsoll_domain::timestamp::UnixNanos;
-    use plimsoll_store::engine::memory::Memory;
-    use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+    use plimsoll_storage::engine::memory::Memory;
+    use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
     use tokio::time::timeout;
 
     use super::*;

@@ -6,9 +6,9 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::projection::{Invalid, Refusal, Token};
-use plimsoll_store::engine::{BadRow, EngineError};
-use plimsoll_store::error::{Fence, ReadError, StoreFailure, WriteError};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::engine::{BadRow, EngineError};
+use plimsoll_storage::error::{Fence, ReadError, StoreFailure, WriteError};
+use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::problem::{self, Kind, Problem, ProblemDocument};
 
 use super::issuers::refusal::Refusal as TokenRefusal;

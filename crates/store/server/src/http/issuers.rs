@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use jsonwebtoken::dangerous::insecure_decode_claims;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use plimsoll_wire::http::v1::{IssuerStatus, RefusedTokens};
 use quick_cache::sync::Cache;
 use tokio::time::{sleep, timeout};

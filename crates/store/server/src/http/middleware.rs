@@ -25,7 +25,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
 use plimsoll_cluster::members::proxy::ProxiedRequest;
-use plimsoll_store::engine::BadRow;
+use plimsoll_storage::engine::BadRow;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -47,6 +47,8 @@ use crate::metrics::RequestMetrics;
 use crate::tasks::health::LEDGER;
 
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
+/// The manual gives the log filter `plimsoll_node=debug` for logging every request.
+const REQUEST_LOG: &str = "plimsoll_node::requests";
 
 /// The prefixes of the paths whose responses have staleness headers.
 const READS: [&str; 2] = ["/projections", "/writes"];
@@ -371,7 +373,7 @@ impl RequestContext {
     }
 
     fn span(&self) -> tracing::Span {
-        tracing::debug_span!("request", method = %self.method, route = self.route(), request_id = self.id())
+        tracing::debug_span!(target: REQUEST_LOG, "request", method = %self.method, route = self.route(), request_id = self.id())
     }
 
     fn panicked(&self, panic: &(dyn Any + Send)) -> Response {
@@ -421,7 +423,7 @@ impl RequestContext {
         } else if took > SLOW && !self.may_wait {
             tracing::warn!(%method, route, request_id = self.id(), status = status_code, ?took, "a request was slow");
         } else {
-            tracing::debug!(%method, route, request_id = self.id(), status = status_code, ?took, "a request was answered");
+            tracing::debug!(target: REQUEST_LOG, %method, route, request_id = self.id(), status = status_code, ?took, "a request was answered");
         }
     }
 }

@@ -8,7 +8,7 @@ use http::{StatusCode, header};
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::{Consensus, LedgerState};
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::error::Fence;
+use plimsoll_storage::error::Fence;
 use plimsoll_wire::http::v1::{Health, Readiness};
 use plimsoll_wire::problem::Kind;
 use serde::Serialize;

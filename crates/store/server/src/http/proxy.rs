@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Request, header};
 use plimsoll_cluster::consensus::Unanswered;
 use plimsoll_cluster::members::proxy::BODY_BYTES_MAX;
-use plimsoll_store::ledger::LedgerDisk;
+use plimsoll_storage::ledger::LedgerDisk;
 
 use super::access::Scope;
 use super::error::ApiError;

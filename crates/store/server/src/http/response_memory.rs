@@ -19,7 +19,7 @@ use http::header;
 use http_body::{Body as _, Frame, SizeHint};
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_store::blobs::pieces::PIECE_BYTES;
+use plimsoll_storage::blobs::pieces::PIECE_BYTES;
 
 use super::access::Caller;
 use super::body_memory::{FREE_BYTES, overloaded};

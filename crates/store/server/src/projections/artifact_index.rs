@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_store::error::ReadError;
-use plimsoll_store::projection::{Position, Projections};
+use plimsoll_storage::error::ReadError;
+use plimsoll_storage::projection::{Position, Projections};
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
 use tokio::sync::{Mutex, watch};
 use tokio::task::yield_now;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_domain::projection::Repair;
-use plimsoll_store::Accepted;
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::Accepted;
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::problem::{Kind, Problem};
 
 use super::artifact_index::ArtifactIndex;

@@ -7,7 +7,7 @@ use http::HeaderMap;
 use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::purge_until;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{CompactionState, Projections};
+use plimsoll_storage::projection::{CompactionState, Projections};
 
 use super::artifact_index::ArtifactIndex;
 use super::feed::source::{Sizes, Source};

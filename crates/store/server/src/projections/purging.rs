@@ -7,9 +7,9 @@ use plimsoll_cluster::ticker::Ticker;
 use plimsoll_domain::clock_history::ClockHistory;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::purge_until;
-use plimsoll_store::error::Fence;
-use plimsoll_store::options::WallClock;
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::error::Fence;
+use plimsoll_storage::options::WallClock;
+use plimsoll_storage::projection::Projections;
 use tokio::time::{Instant, sleep};
 
 /// The number of checks in one retention period, and the bounds of their interval.
@@ -86,9 +86,9 @@ mod tests {
     use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
     use plimsoll_domain::projection::{Body, Draft, Fact, Submission};
     use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-    use plimsoll_store::StoredIdentity;
-    use plimsoll_store::engine::memory::Memory;
-    use plimsoll_store::options::Options;
+    use plimsoll_storage::StoredIdentity;
+    use plimsoll_storage::engine::memory::Memory;
+    use plimsoll_storage::options::Options;
     use plimsoll_wire::record::v1::StoredFact;
 
     use super::*;

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use http::header;
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use serde::Serialize;
 use tokio::sync::Notify;

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::thread;
 
-use plimsoll_store::projection::Writer;
+use plimsoll_storage::projection::Writer;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 

@@ -3,8 +3,8 @@
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::projection::{Body, Fact, FactKey, Metadata, Transition};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_store::engine::{Batch, Engine, Table};
-use plimsoll_store::projection::Projections;
+use plimsoll_storage::engine::{Batch, Engine, Table};
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::record::v1::{self, StoredFact};
 
 /// Stores two facts of the tenant `one`: an older status of `loser`, and the transition that it has lost to `winner`.

@@ -1,6 +1,6 @@
 //! How far a visitor has come in the trial. It follows from the cut, and from the history of the sample spec in each region.
 
-use plimsoll_node_kernel::http::trial::Side;
+use plimsoll_server::http::trial::Side;
 use plimsoll_wire::http::v1::HistoryEntry;
 
 use crate::context::{self, Context};

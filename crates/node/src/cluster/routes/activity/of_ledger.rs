@@ -7,7 +7,7 @@ use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{Cause, Notice};
 use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, packages, validation};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState, LOG_PRODUCER};
 use plimsoll_wire::record::ledger::{PACKAGE_FINALIZED, RecordedEvent};
 

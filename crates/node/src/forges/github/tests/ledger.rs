@@ -13,8 +13,8 @@ use plimsoll_domain::ledger::directives::{
 };
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Expected, Sequence};
-use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::options::WallClock;
 use plimsoll_wire::peer::NEWEST;
 use plimsoll_wire::peer::ledger::Question;
 use tokio::task::JoinSet;

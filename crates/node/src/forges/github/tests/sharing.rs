@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use http::StatusCode;
 use plimsoll_domain::ledger::validation::{Label, Run};
-use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_server::http::remote_server::Dialer;
 use tempfile::NamedTempFile;
 use tokio::sync::watch;
 use tokio::time::Instant;

@@ -12,11 +12,11 @@ use plimsoll_domain::ledger::packages::{
     self, Blob, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
 };
 use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Refusal, Sequence};
-use plimsoll_node_kernel::http::app::stopped;
-use plimsoll_node_kernel::http::error::{ApiError, invalid};
-use plimsoll_node_kernel::http::extract::NoQuery;
-use plimsoll_node_kernel::http::response::json;
-use plimsoll_node_kernel::problems;
+use plimsoll_server::http::app::stopped;
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::NoQuery;
+use plimsoll_server::http::response::json;
+use plimsoll_server::problems;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, timeout};

@@ -1,7 +1,7 @@
 //! The rules and limits of the routes below `/tokens`.
 
 use plimsoll_domain::tokens::{TokenEntry, TokenId, VALID_TOKENS_MAX};
-use plimsoll_node_kernel::http::api_token::session_secret;
+use plimsoll_server::http::api_token::session_secret;
 
 use super::*;
 

@@ -172,7 +172,7 @@ fn body_without(text: &str, artifact: &str) -> String {
 async fn no_route_shows_or_changes_anything_outside_the_prefixes() {
     let teams = Teams::start().await;
     let before = teams.writes_of_theirs().await;
-    let start_of_feed = plimsoll_store::projection::Position { sequence: 0, ..teams.node.app.projections.position() };
+    let start_of_feed = plimsoll_storage::projection::Position { sequence: 0, ..teams.node.app.projections.position() };
     for (method, path) in routes_with_tokens() {
         for token in &teams.limited {
             let mut texts = Vec::new();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use http::Request;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::options::WallClock;
+use plimsoll_storage::options::WallClock;
 use serde_json::{Value, json};
 
 use crate::fake_server::{Handler, Reply, error, tagged};

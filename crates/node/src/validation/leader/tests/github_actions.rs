@@ -11,7 +11,7 @@ use plimsoll_domain::ledger::validation::AttemptOutcome::{
     self, Cancelled, Failed, Lost, NotStarted, Succeeded, TimedOut,
 };
 use plimsoll_domain::ledger::validation::{Attempt, Request, RequestState};
-use plimsoll_node_kernel::http::remote_server::Dialer;
+use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_test_size::small_or_full;
 use rawzip::{CompressionMethod, ZipArchiveWriter};
 use serde_json::{Value, json};

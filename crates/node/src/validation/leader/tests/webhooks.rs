@@ -11,10 +11,10 @@ use plimsoll_domain::ledger::validation::AttemptOutcome::{self, Cancelled, Faile
 use plimsoll_domain::ledger::validation::{
     Action, AttemptEnd, AttemptId, BuildId, CommitId, Label, QueueName, QueueState, Request,
 };
-use plimsoll_node_kernel::http::remote_server::Dialer;
-use plimsoll_node_kernel::http::remote_server::Url;
-use plimsoll_node_kernel::http::secret::Secret;
-use plimsoll_node_kernel::http::signature;
+use plimsoll_server::http::remote_server::Dialer;
+use plimsoll_server::http::remote_server::Url;
+use plimsoll_server::http::secret::Secret;
+use plimsoll_server::http::signature;
 use plimsoll_wire::http::v1::BuildResults;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;

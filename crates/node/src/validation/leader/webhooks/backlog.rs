@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::validation::{Cause, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use tokio::task::coop::consume_budget;
 
 use crate::validation::queue_handle::QueueHandle;

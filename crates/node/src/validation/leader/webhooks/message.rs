@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::validation::{
 };
 use plimsoll_domain::ledger::{Rows as _, epochs};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_storage::ledger::LedgerError;
 use serde_json::{Value, json};
 
 use crate::validation::queue_handle::{LocalState, QueueHandle};

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use plimsoll_domain::ledger::validation::Label;
-use plimsoll_node_kernel::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
-use plimsoll_store::options::WallClock;
+use plimsoll_server::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
+use plimsoll_storage::options::WallClock;
 use serde::de::DeserializeOwned;
 
 use crate::forge_api::account::{Account, Sessions};

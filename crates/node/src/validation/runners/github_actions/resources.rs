@@ -2,7 +2,7 @@
 
 use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Mark, Run};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node_kernel::http::remote_server::Url;
+use plimsoll_server::http::remote_server::Url;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

@@ -11,7 +11,7 @@ use object_store::{
     PutResult, Result,
 };
 use plimsoll_domain::ledger::packages::Sha256;
-use plimsoll_store::blobs::Blobs;
+use plimsoll_storage::blobs::Blobs;
 use tokio::time::sleep;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Parts of a node that fail while the rest goes on.
 
 use plimsoll_domain::id::LedgerId;
-use plimsoll_store::engine::{Batch, Direction, Engine as _, KeyRange, Table};
+use plimsoll_storage::engine::{Batch, Direction, Engine as _, KeyRange, Table};
 use plimsoll_wire::peer::ledger::Answer;
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use plimsoll_store::error::WriteError;
+use plimsoll_storage::error::WriteError;
 use plimsoll_wire::peer::management::{InitLedger, InitPromise, InitRequest, InitStage};
 use tokio::time::timeout;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use plimsoll_domain::id::NodeId;
-use plimsoll_store::projection::{FormerIds, Projections};
+use plimsoll_storage::projection::{FormerIds, Projections};
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::management::Frame as _;
 use plimsoll_wire::peer::membership::{Departed, DepartedMember};
@@ -88,7 +88,7 @@ fn note_name(number: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use plimsoll_store::projection::NOTE_BYTES_MAX;
+    use plimsoll_storage::projection::NOTE_BYTES_MAX;
 
     use super::*;
 

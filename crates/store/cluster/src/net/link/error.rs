@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use http::StatusCode;
-use plimsoll_store::error::{ReadError, WriteError};
+use plimsoll_storage::error::{ReadError, WriteError};
 use plimsoll_wire::peer::v1::{HelloRefusal, ROSTER_MAX};
 use plimsoll_wire::peer::{FrameError, OLDEST, OLDEST_RELEASE};
 use thiserror::Error;

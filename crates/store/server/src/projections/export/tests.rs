@@ -1,6 +1,6 @@
 use plimsoll_domain::projection::{Body, Fact, IdScope, Metadata, RefDraft, Submission, Transition};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_store::engine::memory::Memory;
+use plimsoll_storage::engine::memory::Memory;
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
 use serde_json::Value;
 

@@ -8,7 +8,7 @@
 
 use std::str::FromStr;
 
-use plimsoll_store::projection::{Bookmark, NotABookmark};
+use plimsoll_storage::projection::{Bookmark, NotABookmark};
 use plimsoll_wire::peer::BINDS_POSITIONS;
 use plimsoll_wire::problem::Kind;
 

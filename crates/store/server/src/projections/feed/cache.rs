@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_store::projection::{Change, Changes};
+use plimsoll_storage::projection::{Change, Changes};
 use tokio::time::Instant;
 
 use super::filter::key_of;

@@ -19,7 +19,7 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::ClusterId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::ReadError;
+use plimsoll_storage::error::ReadError;
 use plimsoll_wire::http::v1;
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep_until, timeout_at};

@@ -2,7 +2,7 @@
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::projection::bookmarks::{PeerPosition, Unusable};
-use plimsoll_store::projection::Bookmark;
+use plimsoll_storage::projection::Bookmark;
 use plimsoll_wire::problem::Kind;
 
 use crate::http::app::App;

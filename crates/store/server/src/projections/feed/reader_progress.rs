@@ -5,7 +5,7 @@
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_store::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
+use plimsoll_storage::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
 use plimsoll_wire::http::v1;
 
 use super::binding::{self, Binding};

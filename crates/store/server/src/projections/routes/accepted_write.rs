@@ -2,8 +2,8 @@
 
 use plimsoll_domain::id::{ArtifactId, TransitionId};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::Accepted;
-use plimsoll_store::error::WriteError;
+use plimsoll_storage::Accepted;
+use plimsoll_storage::error::WriteError;
 use plimsoll_wire::http::v1;
 
 use crate::http::error::ApiError;

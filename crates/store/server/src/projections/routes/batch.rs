@@ -24,7 +24,7 @@ use bytes::Bytes;
 use futures_util::{Stream, stream};
 use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::projection::Submission;
-use plimsoll_store::projection::Series;
+use plimsoll_storage::projection::Series;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};

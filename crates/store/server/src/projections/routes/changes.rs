@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use futures_util::StreamExt as _;
 use http::{HeaderMap, HeaderName};
-use plimsoll_store::error::ReadError;
+use plimsoll_storage::error::ReadError;
 
 use super::filters::Prefix;
 use crate::http::app::{App, stopped};

@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::{HeaderMap, Uri};
 use plimsoll_domain::projection::AttributeName;
-use plimsoll_store::projection::GroupCount;
+use plimsoll_storage::projection::GroupCount;
 use plimsoll_wire::http::v1::{AttributeValues, NameList, StatusGroup, StatusGroups, ValueCount};
 
 use super::filter_warnings::FilterCheck;

@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::response::Response;
 use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_store::projection::CursorEntry;
+use plimsoll_storage::projection::CursorEntry;
 use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
 use super::accepted_write::updated_at;

@@ -5,7 +5,7 @@ use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, RefMark, Token, Why, explain};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::PAGE_ROWS_MAX;
+use plimsoll_storage::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
 
 use super::artifact_path::{ArtifactPath, ArtifactReader};

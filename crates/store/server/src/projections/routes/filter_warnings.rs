@@ -6,7 +6,7 @@
 use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions};
-use plimsoll_store::projection::{ListFilter, ScanObserver, Summary};
+use plimsoll_storage::projection::{ListFilter, ScanObserver, Summary};
 use plimsoll_wire::http::v1::FilterWarning;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::ScannedHead;

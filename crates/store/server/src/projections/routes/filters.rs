@@ -3,7 +3,7 @@
 use http::Uri;
 use plimsoll_domain::id::{Status, TenantId};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions, GroupFilter, SearchTerm};
-use plimsoll_store::projection::{AsOf, ListFilter};
+use plimsoll_storage::projection::{AsOf, ListFilter};
 
 use crate::http::error::ApiError;
 use crate::http::extract::any_text;

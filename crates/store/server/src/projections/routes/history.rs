@@ -5,7 +5,7 @@ use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{Decider, Place, RefMark, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Past, Undone};
+use plimsoll_storage::projection::{Past, Undone};
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, RefName, Said};
 
 use super::amendments::amendments;

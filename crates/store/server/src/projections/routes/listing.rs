@@ -9,7 +9,7 @@ use http::{HeaderMap, Uri};
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{AttributeName, SortDirection, SortKey, split_attribute_order, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{ListFilter, ListPage, SinceOrder, Summary};
+use plimsoll_storage::projection::{ListFilter, ListPage, SinceOrder, Summary};
 use plimsoll_wire::http::v1::{ProjectionPage, ProjectionSummary};
 
 use super::accepted_write::updated_at;

@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{AsOf, UnknownArtifacts};
+use plimsoll_storage::projection::{AsOf, UnknownArtifacts};
 use plimsoll_wire::http::v1::UnknownPast;
 
 use crate::http::access::{Caller, Scope};

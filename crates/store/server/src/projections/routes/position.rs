@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
-use plimsoll_store::projection::Bookmark;
+use plimsoll_storage::projection::Bookmark;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, sleep_until};
 use utoipa::IntoParams;

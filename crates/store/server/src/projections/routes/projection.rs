@@ -8,7 +8,7 @@ use http::{HeaderMap, header};
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{ProducedRef, RefMark};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{AsOf, Then, Whole};
+use plimsoll_storage::projection::{AsOf, Then, Whole};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 

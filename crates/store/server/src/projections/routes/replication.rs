@@ -8,7 +8,7 @@ use axum::response::{IntoResponseParts, ResponseParts};
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::projection::acknowledging::{Ack, Awaiting};
 use plimsoll_domain::projection::FactKey;
-use plimsoll_store::Accepted;
+use plimsoll_storage::Accepted;
 use plimsoll_wire::problem::Kind;
 
 use crate::http::error::ApiError;

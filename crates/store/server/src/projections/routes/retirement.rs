@@ -10,8 +10,8 @@ use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
 use plimsoll_domain::projection::{Expectation, FactKey};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::Retirement;
+use plimsoll_storage::error::WriteError;
+use plimsoll_storage::projection::Retirement;
 use plimsoll_wire::http::v1::{self, RetirementPage};
 
 use super::accepted_write;

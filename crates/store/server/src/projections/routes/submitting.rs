@@ -10,8 +10,8 @@ use plimsoll_cluster::projection::read_repair::Asked;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{RefKey, Refusal, Transition};
-use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::{Outcome, Post};
+use plimsoll_storage::error::WriteError;
+use plimsoll_storage::projection::{Outcome, Post};
 use plimsoll_wire::peer::v1::REFS_MAX;
 use plimsoll_wire::problem::Kind;
 

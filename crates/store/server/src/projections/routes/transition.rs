@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::TenantId;
-use plimsoll_store::projection::Post;
+use plimsoll_storage::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
 use super::replication::{Replication, Written};

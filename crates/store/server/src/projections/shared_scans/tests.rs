@@ -2,7 +2,7 @@ use futures_util::future::join_all;
 use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::{Erasure, Expectation, Field, Repair, Selection};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Post, RepairJob, RepairMode, RepairOrder};
+use plimsoll_storage::projection::{Post, RepairJob, RepairMode, RepairOrder};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 

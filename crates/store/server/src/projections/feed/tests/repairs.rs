@@ -1,7 +1,7 @@
 //! What feeds send after an undo, a redo and an erasure.
 
 use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
-use plimsoll_store::projection::{RepairJob, RepairMode, RepairOrder};
+use plimsoll_storage::projection::{RepairJob, RepairMode, RepairOrder};
 
 use super::*;
 

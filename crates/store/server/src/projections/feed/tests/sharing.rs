@@ -1,6 +1,6 @@
 //! What feeds cost when many are behind, and what they skip when they come from another member.
 
-use plimsoll_store::projection::{ClosedTime, Portable};
+use plimsoll_storage::projection::{ClosedTime, Portable};
 
 use super::super::source::Publisher;
 use super::*;

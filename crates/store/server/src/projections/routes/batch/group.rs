@@ -12,9 +12,9 @@ use futures_util::future::join_all;
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::{ArtifactId, TransitionId};
 use plimsoll_domain::projection::{Expectation, FactKey, Transition};
-use plimsoll_store::Accepted;
-use plimsoll_store::error::WriteError;
-use plimsoll_store::projection::{Enqueued, Outcome, Post, Series};
+use plimsoll_storage::Accepted;
+use plimsoll_storage::error::WriteError;
+use plimsoll_storage::projection::{Enqueued, Outcome, Post, Series};
 use plimsoll_wire::http::v1::{BatchBody, BatchLine};
 
 use super::Line;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
 use plimsoll_domain::projection::Selection;
-use plimsoll_store::projection::Logged;
+use plimsoll_storage::projection::Logged;
 use plimsoll_wire::http::v1::{LoggedWrite, WriteFeedPage};
 use tokio::time::{Instant, sleep, sleep_until};
 

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::HeaderMap;
-use plimsoll_store::projection::LogOrder;
+use plimsoll_storage::projection::LogOrder;
 use plimsoll_wire::http::v1::WritePage;
 
 use super::place::{position_of, sequence_at};

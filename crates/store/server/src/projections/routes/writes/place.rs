@@ -1,6 +1,6 @@
 //! A place in this node's log, where the next page or step begins. Each node has its own order of writes, so no other node can use it.
 
-use plimsoll_store::projection::{Position, Projections};
+use plimsoll_storage::projection::{Position, Projections};
 use plimsoll_wire::problem::Kind;
 
 use crate::http::error::ApiError;

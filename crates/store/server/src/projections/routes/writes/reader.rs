@@ -4,7 +4,7 @@ use http::header::WWW_AUTHENTICATE;
 use http::{HeaderMap, HeaderValue};
 use plimsoll_domain::projection::{RefMark, Selection};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::Logged;
+use plimsoll_storage::projection::Logged;
 use plimsoll_wire::http::v1::{LoggedWrite, RefName};
 use plimsoll_wire::problem::Kind;
 

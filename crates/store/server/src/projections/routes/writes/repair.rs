@@ -10,7 +10,7 @@ use plimsoll_cluster::projection::catching_up::CaughtUp;
 use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Position, RepairJob, RepairMode, RepairOrder};
+use plimsoll_storage::projection::{Position, RepairJob, RepairMode, RepairOrder};
 use plimsoll_wire::http::v1::{EraseRequest, RepairStep, UndoRequest};
 use serde::de::DeserializeOwned;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{Field, Projection};
-use plimsoll_store::projection::{Example, Remainder};
+use plimsoll_storage::projection::{Example, Remainder};
 use plimsoll_wire::http::v1::{self, FieldChange, RemainderReason, RepairExample};
 use serde_json::Value;
 
