@@ -228,7 +228,7 @@ fn a_file_that_no_node_has_is_taken_from_an_earlier_backup_or_else_left_out() {
     let ([file, backups, first], before) =
         (["backup.tar", "backups", "first.tar"].map(|name| folder.path().join(name)), contents(&node));
     [&file, &backups].into_iter().for_each(|destination| succeeds(&operate(&node.url, &["backup", text(destination)])));
-    let hash = plimsoll_domain::ledger::Digest::of(b"Hello").to_string().replace("blake3:", "");
+    let hash = plimsoll_domain::digest::Digest::of(b"Hello").to_string().replace("blake3:", "");
     fs::remove_file(folder.path().join(format!("data/blobs/tenant-acme/{}/{hash}", &hash[..2]))).unwrap();
     // Side by side, as each run asks for that file for a minute.
     let back_up = |destination| operate(&node.url, &["backup", text(destination), "--full", "--keep", "1"]);

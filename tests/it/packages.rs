@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::thread;
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::clock::Clock;
 use plimsoll_tests::cluster::until;

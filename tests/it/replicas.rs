@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use data_encoding::BASE64;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::distant_nodes::DistantNodes;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::{Answer, Node};

@@ -115,7 +115,7 @@ pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
 // For the waits of the command line; not part of the API.
 #[doc(hidden)]
 pub use plimsoll_domain::back_off::BackOff;
-pub use plimsoll_domain::ledger::Digest;
+pub use plimsoll_domain::digest::Digest;
 pub use plimsoll_domain::ledger::packages::{
     LINK_TARGET_BYTES_MAX, PathRule, RelativePath, SYMBOLIC_LINK, Texts, TextsRule, link_target,
 };

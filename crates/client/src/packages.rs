@@ -11,7 +11,7 @@ use http::header::{ACCEPT, CONTENT_TYPE, RANGE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::RelativePath;
 use plimsoll_wire::canonical::Value;
 use plimsoll_wire::http::v1::{

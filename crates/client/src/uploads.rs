@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::Stream;
 use http::header::CONTENT_RANGE;
 use http::{HeaderMap, HeaderValue, Method};
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_wire::http::v1::{CompleteUpload, NewPackageFile, PackageFile, PostUpload, Upload};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;

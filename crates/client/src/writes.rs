@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_wire::http::v1::{LoggedWrite, Projection, WriteFeedPage, WritePage, WriteSelection};
 use plimsoll_wire::problem::Kind;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 
 use super::Run;
 use crate::history::packages::{Closed, Pulled, Stuck};

@@ -81,7 +81,7 @@ fn a_stopped_run_leaves_no_files_and_those_of_a_killed_one_are_removed_by_the_ne
     fs::create_dir(&place).unwrap();
     let file = place.join("backup.tar");
     // The run begins its file, and then waits for a file of a package that is a pipe without a writer.
-    let hash = plimsoll_domain::ledger::Digest::of(b"Hello").to_string().replace("blake3:", "");
+    let hash = plimsoll_domain::digest::Digest::of(b"Hello").to_string().replace("blake3:", "");
     let blob = folder.path().join(format!("data/blobs/tenant-acme/{}/{hash}", &hash[..2]));
     fs::remove_file(&blob).unwrap();
     plimsoll_tests::machine::command("mkfifo", &[text(&blob)]).unwrap();

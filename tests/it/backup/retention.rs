@@ -95,7 +95,7 @@ fn the_backups_of_an_earlier_release_stay_until_keep_is_given() {
         let mut manifest: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
         manifest.as_object_mut().unwrap().remove("retention").unwrap();
         let bytes = manifest.to_string();
-        let hash = plimsoll_domain::ledger::Digest::of(bytes.as_bytes()).to_string().replace("blake3:", "");
+        let hash = plimsoll_domain::digest::Digest::of(bytes.as_bytes()).to_string().replace("blake3:", "");
         let (time, _) = text(&path).rsplit_once('-').unwrap();
         fs::write(format!("{time}-{hash:.12}.json"), bytes).unwrap();
         fs::remove_file(path).unwrap();

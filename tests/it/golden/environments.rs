@@ -1,13 +1,12 @@
 //! The commands, events and rows of environments and merge commits.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::directives::{self, PullRequestUrl};
 use plimsoll_domain::ledger::environments::{Command, EnvironmentName, EnvironmentUrl, Target};
 use plimsoll_domain::ledger::packages::{self, Manifest, Subject, Texts};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{
-    CommandBody, Decision, Digest, Expected, Refusal, Row, State, Version, begin_epoch, decide,
-};
+use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Refusal, Row, State, Version, begin_epoch, decide};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
     Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question,

@@ -1,6 +1,7 @@
 //! What the ledger keeps and sends, as a small story makes it.
 
-use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::directives::{
     Command as Directives, DirectiveId, PullRequestUrl, Report, RepositoryId, WriteDraft,
 };
@@ -9,8 +10,8 @@ use plimsoll_domain::ledger::packages::{
     RelativePath, Retention, Sha256, Texts, UploadCommand, UploadId,
 };
 use plimsoll_domain::ledger::{
-    Actor, Command, CommandBody, CommandId, Decision, Digest, Event, Expected, IdempotencyKey, Refusal, Row, Sequence,
-    State, Version, decide,
+    Command, CommandBody, CommandId, Decision, Event, Expected, IdempotencyKey, Refusal, Row, Sequence, State, Version,
+    decide,
 };
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::timestamp::UnixNanos;

@@ -1,7 +1,7 @@
 //! Managed API tokens, and the frames with which members form a cluster and compare their settings.
 
-use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, LedgerId};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::tokens::{ManagedToken, TokenEntry, TokenId, TokenSet};
 use plimsoll_wire::peer::management::{

@@ -1,10 +1,11 @@
 //! What the ledger keeps and sends of packages since version 7 of the conversation.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::packages::{
     Blob, Command as Packages, MediaType, NewFile, PackageId, Reason, RelativePath, Retention, Sha256,
 };
-use plimsoll_domain::ledger::{Decision, Digest, Event, Refusal, Row, Sequence, State, decide};
+use plimsoll_domain::ledger::{Decision, Event, Refusal, Row, Sequence, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
     Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question,

@@ -1,12 +1,13 @@
 //! The commands, events and rows of a validation queue.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::validation::{
     Action, AttemptEnd, AttemptId, AttemptOutcome, BuildId, CheckResult, Colour, Command, Commit, CommitId, Degree,
     Label, LinePosition, LineUpdate, Mark, NewResults, ProjectName, ProjectSet, ProjectTurns, Promotion, QueueName,
     RequestNumber, Run,
 };
-use plimsoll_domain::ledger::{Decision, Digest, Refusal, Row, Sequence, State, decide};
+use plimsoll_domain::ledger::{Decision, Refusal, Row, Sequence, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
     Answer, Decided, LeaseCall, Question, decode_answer, decode_question, encode_answer, encode_question,

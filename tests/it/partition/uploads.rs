@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::node::{Answer, TOKEN};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Files of packages, as they are sent.
 
 use futures_util::stream;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_wire::http::v1::{NewPackageFile, Package};
 use plimsoll_wire::problem::Kind;
 use serde_json::json;

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use plimsoll_cluster::managed_tokens::TokenStore;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{ClusterId, LedgerId, NodeId, SeatId, TenantId};
-use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::StoredIdentity;

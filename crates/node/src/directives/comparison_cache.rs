@@ -1,8 +1,8 @@
 //! A cache of the differences between texts: each open page of a directive asks for the same ones again and again.
 
 use axum::body::Bytes;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Digest;
 use plimsoll_server::http::concurrency_limits::ConcurrencyLimit;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;

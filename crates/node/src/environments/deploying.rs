@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::environments::{
     Command, Effect, Environment, EnvironmentName, EnvironmentUrl, Event, Source, Target,
 };
 use plimsoll_domain::ledger::packages::{PackageId, Subject};
-use plimsoll_domain::ledger::{self, CommandId, Digest, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
+use plimsoll_domain::ledger::{self, CommandId, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
 use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_storage::error::{Fence, WriteError};

@@ -7,11 +7,11 @@ use std::time::Duration;
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_cluster::ticker::Ticker;
 use plimsoll_domain::clock_history::ClockHistory;
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::id::{Actor, TenantId};
 use plimsoll_domain::ledger::packages::{
     self, DROPPED_AT_ONCE, EXPIRY_DELAY_MAX, Package, Retention, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{Actor, Command, CommandBody};
+use plimsoll_domain::ledger::{Command, CommandBody};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::error::Fence;
 use plimsoll_storage::ledger::LedgerError;

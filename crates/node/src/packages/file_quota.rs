@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Digest;
 use plimsoll_storage::ledger::{Ledger, LedgerError};
 use tokio::time::Instant;
 

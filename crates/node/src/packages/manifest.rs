@@ -1,8 +1,9 @@
 //! Computes the manifest of a package.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::TEXT_WITHIN_BYTES_MAX;
 use plimsoll_domain::ledger::packages::{Manifest, Package, Texts};
-use plimsoll_domain::ledger::{Digest, TEXT_WITHIN_BYTES_MAX};
 use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_wire::manifest::{Form, pieces};
 

@@ -86,7 +86,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
-    use plimsoll_domain::ledger::Digest;
+    use plimsoll_domain::digest::Digest;
     use plimsoll_domain::ledger::packages::Sha256;
     use tokio::time::{sleep, timeout};
 

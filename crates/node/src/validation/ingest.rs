@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::id::Actor;
 use plimsoll_domain::ledger::validation::{
     Action, Cause, CommitId, LINE_COMMITS_MAX, Label, LinePosition, LineUpdate, Request, through_merged_commits,
 };
-use plimsoll_domain::ledger::{Actor, CommandId, Refusal, Sequence};
+use plimsoll_domain::ledger::{CommandId, Refusal, Sequence};
 use plimsoll_scm::ScmError;
 use tokio::time::timeout;
 

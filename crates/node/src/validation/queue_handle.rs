@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_domain::id::Actor;
 use plimsoll_domain::ledger::validation::{self, Action, ProjectIndex, Queue, QueueState};
-use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
+use plimsoll_domain::ledger::{Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
 use plimsoll_scm::Repository;
 use plimsoll_storage::ledger::{LedgerError, TenantState};
 use plimsoll_wire::http::v1::RunnerKind;

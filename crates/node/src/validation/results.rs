@@ -1,6 +1,6 @@
 //! Records the results file of a build. A file that cannot be read is recorded too, so that `why` can name the cause.
 
-use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::id::Actor;
 use plimsoll_domain::ledger::validation::{
     Action, BuildId, CommitId, Degree, KNOWN_PROJECTS_MAX, Label, NewResults, ProjectName, ProjectNumber, ResultsFile,
 };

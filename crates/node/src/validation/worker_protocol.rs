@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::Actor;
+use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::validation::{
     Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Label, Request, RequestNumber, Results, Run,
 };
-use plimsoll_domain::ledger::{Actor, Digest, Refusal};
 use plimsoll_wire::http::v1::BuildResults;
 use plimsoll_wire::peer::ledger::LeaseCall;
 use tokio::time::{Instant, sleep_until};

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::slice;
 
 use plimsoll_conventions::history::has_version;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
 use plimsoll_domain::projection::REMOVED;

@@ -144,6 +144,17 @@ text_newtype! {
     ClusterName, 64, check_name
 }
 
+text_newtype! {
+    /// The caller: the configured name of an API token. 1 to 64 bytes, no control characters.
+    Actor, 64, check_plain
+}
+
+impl From<Actor> for Author {
+    fn from(actor: Actor) -> Self {
+        Self::parse(actor.0).expect("an actor is a plain text, and shorter than the longest author")
+    }
+}
+
 hex_id! {
     /// A node, for the life of its data directory: the tie-break of every stamp. Its text is 16 hex digits.
     NodeId, NotHex

@@ -31,7 +31,7 @@ mod text;
 pub mod validation;
 
 pub use clock::{BELIEVED_AFTER, LedgerClock, SET_BY_MAX};
-pub use command::{Actor, Command, CommandBody, CommandId, IdempotencyKey};
+pub use command::{Command, CommandBody, CommandId, IdempotencyKey};
 pub use decide::{Decision, decide};
 pub use epochs::begin_epoch;
 pub use event::{Event, EventBody, Origin};
@@ -40,7 +40,7 @@ pub use numbers::{Epoch, Epochs, Expected, RevisionNumber, Sequence, Version};
 pub use rows::{Key, PathUse, RetryAnswer, Row, RowChange, Rows, Stored, StreamHead, Unnamed, UsedBlob, epochs};
 pub use ruling::Refusal;
 pub use state::State;
-pub use text::{Digest, NotADigest, TEXT_WITHIN_BYTES_MAX, Text};
+pub use text::{TEXT_WITHIN_BYTES_MAX, Text};
 
 #[cfg(test)]
 mod laws;

@@ -24,6 +24,7 @@ pub mod clock;
 pub mod clock_history;
 pub mod command_ids;
 pub mod coverage;
+pub mod digest;
 mod digester;
 pub mod duration;
 pub mod id;

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use crate::id::{NotHex, TenantId};
-use crate::ledger::{Actor, Digest};
+use crate::digest::Digest;
+use crate::id::{Actor, NotHex, TenantId};
 use crate::newtype::hex_id;
 use crate::prefixes::PrefixLimits;
 use crate::timestamp::UnixNanos;

@@ -16,9 +16,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Blob, Sha256};
-use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::planted::{self, Bug};
 use ring::digest::{Context, SHA256};
 

@@ -58,7 +58,7 @@ pub enum LedgerError {
     Event(#[from] EventError),
     /// A text, or a part of one, is not what its digest names, or not there.
     #[error("the text {0} is missing or damaged")]
-    Text(plimsoll_domain::ledger::Digest),
+    Text(plimsoll_domain::digest::Digest),
     /// Rows of the state contradict each other, or their keys.
     #[error("the state of tenant {tenant} is damaged: {what}")]
     State { tenant: plimsoll_domain::id::TenantId, what: &'static str },

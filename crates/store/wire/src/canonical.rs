@@ -102,7 +102,7 @@ impl Value {
 
 #[cfg(test)]
 mod tests {
-    use plimsoll_domain::ledger::Digest;
+    use plimsoll_domain::digest::Digest;
     use proptest::prelude::*;
 
     use super::*;

@@ -5,9 +5,10 @@
 //!
 //! The payloads of events, which clients read too, have digests and times as texts instead: see `record::ledger::form`.
 
-use plimsoll_domain::id::{ArtifactId, ClusterId, LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, ArtifactId, ClusterId, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_domain::ledger::{Actor, Digest, IdempotencyKey, Sequence, Version};
+use plimsoll_domain::ledger::{IdempotencyKey, Sequence, Version};
 use plimsoll_domain::projection::{FactHash, FactKey, Fingerprint, Horizon};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::{TokenId, TokenSummary};

@@ -98,10 +98,11 @@ fn around_json(package: &Package, provenance: &Texts) -> (Vec<u8>, Vec<u8>) {
 mod tests {
     use std::convert::Infallible;
 
+    use plimsoll_domain::digest::Digest;
     use plimsoll_domain::ledger::packages::{
         Blob, MediaType, PackageId, PackageName, Producer, RelativePath, RetentionClass, Sha256, Subject,
     };
-    use plimsoll_domain::ledger::{Digest, Sequence, Version};
+    use plimsoll_domain::ledger::{Sequence, Version};
     use plimsoll_domain::timestamp::UnixNanos;
 
     use super::*;

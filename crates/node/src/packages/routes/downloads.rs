@@ -16,7 +16,7 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use plimsoll_cluster::blobs::reader::BlobReader;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{Blob, Finalized, Package, Sha256};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, any_text};

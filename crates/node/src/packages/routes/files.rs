@@ -10,10 +10,11 @@ use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use multer::Field;
 use plimsoll_cluster::blobs::{BlobError, Receiving};
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{
     self, Blob, Command, File, FileId, MediaType as FileType, NewFile, PackageId, RelativePath,
 };
-use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Key, Rows as _, Sequence};
+use plimsoll_domain::ledger::{CommandId, IdempotencyKey, Key, Rows as _, Sequence};
 use plimsoll_domain::text::without_mark;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json};

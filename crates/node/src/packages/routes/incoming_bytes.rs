@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use plimsoll_cluster::blobs::Receiving;
 use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{Blob, Command};
-use plimsoll_domain::ledger::{CommandId, Digest, Refusal, Sequence};
+use plimsoll_domain::ledger::{CommandId, Refusal, Sequence};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tokio::time::sleep;

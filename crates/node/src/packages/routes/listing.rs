@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_server::http::error::ApiError;

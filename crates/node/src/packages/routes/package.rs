@@ -6,11 +6,12 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
     self, Command, CreateDraft, Manifest, Package, PackageId, RetentionClass, Texts,
 };
-use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence};
+use plimsoll_domain::ledger::{EventBody, Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{NoQuery, any_text};

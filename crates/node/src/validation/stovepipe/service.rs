@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use http::{HeaderMap, header};
-use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::id::{Actor, TenantId};
 use plimsoll_domain::ledger::validation::{CommitId, ProjectName, QueueName, RequestNumber};
 use plimsoll_server::http::access::{Caller, Scope};
 use plimsoll_server::http::extract::wants_latest;

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
-use plimsoll_domain::id::{ArtifactId, Author, TenantId};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, ArtifactId, Author, TenantId};
 use plimsoll_domain::ledger::directives::{self, DirectiveId, PullRequestState, PullRequestUrl, WriteDraft};
 use plimsoll_domain::ledger::environments::{self, EnvironmentName, Target};
 use plimsoll_domain::ledger::packages::{self, CreateDraft, Manifest, PackageId, Reason, Retention, Subject, Texts};
 use plimsoll_domain::ledger::validation::{Action, AttemptEnd, AttemptId, AttemptOutcome, CommitId, Label, QueueName};
-use plimsoll_domain::ledger::{Actor, Command, CommandBody, Digest, Expected, Version};
+use plimsoll_domain::ledger::{Command, CommandBody, Expected, Version};
 use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Submission};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_scm::FakeRepository;

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, stream};
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Digest;
 use plimsoll_storage::blobs::pieces::{PIECE_BYTES, PieceHasher, PieceHashes, is_damage, is_unreadable};
 use plimsoll_storage::blobs::{Blobs, HeldFile};
 use plimsoll_wire::peer::blobs::piece_head;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{NodeId, Region};
-use plimsoll_domain::ledger::Digest;
 use plimsoll_wire::peer::management::Files;
 
 use crate::context::Context;

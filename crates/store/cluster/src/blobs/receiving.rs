@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_storage::blobs::pieces::PieceHashes;
 use plimsoll_storage::blobs::{Blobs, IncomingBlob};
 use plimsoll_wire::peer::blobs::OfferedBlob;

@@ -5,8 +5,8 @@ use std::io;
 use std::time::Duration;
 
 use plimsoll_domain::clock_history::{ClockHistory, REMEMBERED_FOR};
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::blobs::Blobs;

@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use openraft::errors::{ClientWriteError, RaftError};
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{LedgerId, NodeId, Region, TenantId};
 use plimsoll_domain::ledger::{
-    Applied, Command, CommandId, Decision, Digest, Draft, EventBody, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX,
-    begin_epoch, decide,
+    Applied, Command, CommandId, Decision, Draft, EventBody, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, begin_epoch,
+    decide,
 };
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;

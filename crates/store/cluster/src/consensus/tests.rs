@@ -8,10 +8,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use plimsoll_domain::id::{NodeId, Region, SeatId, TenantId};
+use plimsoll_domain::id::{Actor, NodeId, Region, SeatId, TenantId};
 use plimsoll_domain::ledger::directives::{self, Content, DirectiveId};
 use plimsoll_domain::ledger::{
-    Actor, Command, CommandBody, CommandId, Expected, IdempotencyKey, Refusal, Sequence, Text, Version,
+    Command, CommandBody, CommandId, Expected, IdempotencyKey, Refusal, Sequence, Text, Version,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::engine::memory::Memory;

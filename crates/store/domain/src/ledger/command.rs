@@ -6,19 +6,8 @@ use std::sync::Arc;
 use super::text::TEXT_WITHIN_BYTES_MAX;
 use super::{announcements, directives, environments, packages, validation};
 use crate::digester::Digester;
-use crate::id::{Author, TenantId, check_plain, check_printable_ascii};
+use crate::id::{Actor, TenantId, check_printable_ascii};
 use crate::newtype::text_newtype;
-
-text_newtype! {
-    /// The caller: the configured name of an API token. 1 to 64 bytes, no control characters.
-    Actor, 64, check_plain
-}
-
-impl From<Actor> for Author {
-    fn from(actor: Actor) -> Self {
-        Self::parse(actor.0).expect("an actor is a plain text, and shorter than the longest author")
-    }
-}
 
 text_newtype! {
     /// A client's name for one command, for the time of its retries: 1 to 128 bytes of printable ASCII.

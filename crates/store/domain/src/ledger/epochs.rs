@@ -6,11 +6,11 @@
 //! The floor is the Unix time in milliseconds. No number grows that fast, so it is above those of every history that was lost, also if
 //! one backup is restored twice.
 
-use super::command::{Actor, CommandId};
+use super::command::CommandId;
 use super::event::{Event, EventBody, Origin};
 use super::numbers::{Epoch, Version};
 use super::rows::{self, Row, RowChange, Rows};
-use crate::id::LedgerId;
+use crate::id::{Actor, LedgerId};
 use crate::timestamp::UnixNanos;
 
 /// The event that has to precede any other of a tenant in `ledger`, which continues an earlier one. `None` if it has happened.

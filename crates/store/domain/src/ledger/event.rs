@@ -1,10 +1,10 @@
 //! Events: the immutable changes of the ledger.
 
-use super::command::{Actor, CommandId};
+use super::command::CommandId;
 use super::numbers::Sequence;
 use super::text::Text;
 use super::{announcements, directives, environments, packages, validation};
-use crate::id::LedgerId;
+use crate::id::{Actor, LedgerId};
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -15,8 +15,8 @@ use super::numbers::{Epochs, RevisionNumber, Sequence};
 use super::packages::{
     Blob, ComparedPath, DeletedPackage, Facet, File, Package, PackageId, RelativePath, Sha256, Upload, UploadId,
 };
-use super::text::Digest;
 use super::validation::{CommitId, Label, QueueKey, QueueName, QueueRow};
+use crate::digest::Digest;
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

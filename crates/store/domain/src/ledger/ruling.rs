@@ -4,8 +4,8 @@ use thiserror::Error;
 
 use super::event::EventBody;
 use super::numbers::{Expected, Sequence, Version};
-use super::text::Digest;
 use super::{directives, packages, validation};
+use crate::digest::Digest;
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

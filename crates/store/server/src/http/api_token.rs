@@ -6,8 +6,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use plimsoll_cluster::net::cluster_key::ClusterKey;
-use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, TenantId};
 use plimsoll_domain::prefixes::PrefixLimits;
 
 use super::prefix_access::{PrefixError, PrefixLists};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 
 use super::api_token::{BearerToken, SecretKind};
 use super::scopes::Grant;

@@ -5,7 +5,7 @@
 
 use data_encoding::HEXLOWER;
 use plimsoll_cluster::managed_tokens::KnownTokens;
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::TokenId;
 

@@ -3,8 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use plimsoll_domain::id::{TenantId, TextRule};
-use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::id::{Actor, TenantId, TextRule};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use thiserror::Error;
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use blake3::Hasher;
 use blake3::hazmat::{ChainingValue, HasherExt as _, Mode, merge_subtrees_non_root, merge_subtrees_root};
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use rustix::io::Errno;
 
 /// The length of a piece. Each download holds one in memory. It is a power of two, or a piece would be no part of BLAKE3's tree.

@@ -10,12 +10,13 @@
 //!
 //! Numbers are big-endian, so that keys are in their order. No name has a zero byte.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{SeatId, TenantId};
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_domain::ledger::environments::{EnvironmentName, ReportId};
 use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
 use plimsoll_domain::ledger::validation::{QueueKey, QueueName};
-use plimsoll_domain::ledger::{CommandId, Digest, Key, Sequence};
+use plimsoll_domain::ledger::{CommandId, Key, Sequence};
 
 pub(super) const FORMAT: &[u8] = b"format";
 /// The ledger and the seat of this copy.

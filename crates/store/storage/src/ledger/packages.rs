@@ -2,11 +2,12 @@
 
 use std::iter;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
     Blob, DeletedPackage, Event, Facet, File, FileId, Package, PackageId, RelativePath, Sha256, UploadEvent,
 };
-use plimsoll_domain::ledger::{Digest, EventBody, Key, Row, Sequence, Stored, rows};
+use plimsoll_domain::ledger::{EventBody, Key, Row, Sequence, Stored, rows};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::ledger::{EventError, RecordedEvent, decode_row};
 
@@ -271,8 +272,9 @@ impl Ledger {
 mod tests {
     use std::sync::Arc;
 
+    use plimsoll_domain::id::Actor;
     use plimsoll_domain::ledger::packages::{self, CreateDraft, Manifest, MediaType, NewFile, Producer, Texts};
-    use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId};
+    use plimsoll_domain::ledger::{Command, CommandBody, CommandId};
     use plimsoll_wire::record::ledger::Entry;
 
     use super::super::tests::{decided, entry, tenant};

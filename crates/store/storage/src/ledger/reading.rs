@@ -4,8 +4,9 @@ use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{SeatId, TenantId};
-use plimsoll_domain::ledger::{Digest, Row, Rows as _, Sequence, StreamHead, Text, rows};
+use plimsoll_domain::ledger::{Row, Rows as _, Sequence, StreamHead, Text, rows};
 use plimsoll_wire::record::ledger::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, StoredApplied, StoredSeat, TextPart, decode_applied,
     decode_ballot, decode_event, decode_former, decode_log_entry, decode_log_place, decode_row, decode_seat,

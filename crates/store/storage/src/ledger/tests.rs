@@ -1,10 +1,10 @@
 use std::sync::Arc;
 
-use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::directives::{self, Content, DirectiveId, PullRequestState, PullRequestUrl};
 use plimsoll_domain::ledger::{
-    Actor, Applied, Command, CommandBody, CommandId, Decision, Digest, Draft, Expected, RevisionNumber, Sequence, Text,
-    decide,
+    Applied, Command, CommandBody, CommandId, Decision, Draft, Expected, RevisionNumber, Sequence, Text, decide,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::ledger::{

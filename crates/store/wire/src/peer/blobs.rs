@@ -10,8 +10,9 @@
 //!
 //! A piece is a frame of bytes alone.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Digest, Sequence};
+use plimsoll_domain::ledger::Sequence;
 use serde::{Deserialize, Serialize};
 
 use super::{FRAME_BYTES_MAX, FrameError, decode, encode};

@@ -16,7 +16,9 @@ pub(crate) mod validation;
 
 use std::borrow::Cow;
 
-use plimsoll_domain::ledger::{Actor, CommandId, Digest, IdempotencyKey, Origin};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::Actor;
+use plimsoll_domain::ledger::{CommandId, IdempotencyKey, Origin};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

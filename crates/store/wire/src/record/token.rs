@@ -1,7 +1,7 @@
 //! A managed API token or its revocation, as notes, backups and peers have it.
 
-use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::ledger::{Actor, Digest};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, ArtifactId, TenantId};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::{ManagedToken, TokenEntry, TokenId};

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use futures_util::future::join_all;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, Peers};
-use plimsoll_domain::id::{NodeId, Region, TenantId};
+use plimsoll_domain::id::{Actor, NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{
     Command as Directives, DirectiveId, Event, PullRequest, PullRequestState, PullRequestUrl, WriteDraft,
 };
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Expected, Sequence};
+use plimsoll_domain::ledger::{Command, CommandBody, EventBody, Expected, Sequence};
 use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::options::WallClock;
 use plimsoll_wire::peer::NEWEST;

@@ -8,10 +8,11 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join;
 use http::StatusCode;
 use plimsoll_cluster::blobs::BlobError;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{
     self, Blob, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Refusal, Sequence};
+use plimsoll_domain::ledger::{CommandId, IdempotencyKey, Refusal, Sequence};
 use plimsoll_server::http::app::stopped;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::NoQuery;

@@ -1,6 +1,6 @@
 //! Forming, joining and recovering a ledger, and changes of its membership.
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_wire::record::ledger::TextPart;
 
 use super::*;

@@ -1,11 +1,10 @@
 //! An environment and its deployments.
 
 use super::timing::{ReportId, Source};
-use crate::id::check_plain;
-use crate::ledger::command::Actor;
+use crate::digest::Digest;
+use crate::id::{Actor, check_plain};
 use crate::ledger::numbers::{Epochs, Sequence, Version};
 use crate::ledger::packages::{PackageId, PackageName, Subject};
-use crate::ledger::text::Digest;
 use crate::newtype::text_newtype;
 use crate::timestamp::UnixNanos;
 

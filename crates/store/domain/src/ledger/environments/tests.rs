@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::id::TenantId;
+use crate::digest::Digest;
+use crate::id::{Actor, TenantId};
 use crate::ledger::packages::{self, CreateDraft, Manifest, PackageId, Retention, Subject, Texts};
 use crate::ledger::{
-    self, Actor, CommandBody, CommandId, Decision, Digest, Expected, Refusal, Sequence, State, Version, decide, rows,
+    self, CommandBody, CommandId, Decision, Expected, Refusal, Sequence, State, Version, decide, rows,
 };
 use crate::timestamp::UnixNanos;
 

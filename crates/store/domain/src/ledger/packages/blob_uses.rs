@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::file::Blob;
+use crate::digest::Digest;
 use crate::ledger::numbers::Sequence;
 use crate::ledger::rows::{self, Key, Row, RowChange, Rows, Stored, UsedBlob};
-use crate::ledger::text::Digest;
 use crate::planted::{self, Bug};
 
 /// Whether a blob may have been deleted: it has no reference, and blobs were dropped after the GC watermark `kept_since`.

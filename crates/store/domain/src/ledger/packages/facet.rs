@@ -2,8 +2,8 @@
 
 use super::names::{PackageName, Producer, RetentionClass, Subject};
 use super::package::Package;
+use crate::digest::Digest;
 use crate::digester::Digester;
-use crate::ledger::text::Digest;
 
 /// A property that packages can share. A package is indexed under each of its facets, so a listing reads only matching packages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

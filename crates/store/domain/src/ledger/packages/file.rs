@@ -4,8 +4,8 @@ use thiserror::Error;
 
 use super::names::{FileId, MediaType, PackageId};
 use super::relative_path::{ComparedPath, RelativePath};
+use crate::digest::Digest;
 use crate::ledger::numbers::Sequence;
-use crate::ledger::text::Digest;
 use crate::newtype::hash_newtype;
 use crate::timestamp::UnixNanos;
 

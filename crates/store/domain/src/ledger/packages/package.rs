@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::names::{PackageId, PackageName, Producer, Reason, RetentionClass, Subject, Texts};
+use crate::digest::Digest;
 use crate::ledger::numbers::{Sequence, Version};
-use crate::ledger::text::Digest;
 use crate::timestamp::UnixNanos;
 
 pub const PACKAGE_FILES_MAX: u64 = 1_000_000;

@@ -4,11 +4,11 @@ use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::*;
-use crate::id::TenantId;
+use crate::digest::Digest;
+use crate::id::{Actor, TenantId};
 use crate::ledger::rows::Rows as _;
 use crate::ledger::{
-    Actor, Command as Any, CommandBody, CommandId, Decision, Digest, EventBody, Key, Refusal, Row, Sequence, State,
-    Version, decide,
+    Command as Any, CommandBody, CommandId, Decision, EventBody, Key, Refusal, Row, Sequence, State, Version, decide,
 };
 use crate::timestamp::UnixNanos;
 

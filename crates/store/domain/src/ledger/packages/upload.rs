@@ -5,9 +5,9 @@
 
 use super::file::Blob;
 use super::names::{FileId, UploadId};
+use crate::digest::Digest;
 use crate::digester::Digester;
 use crate::ledger::numbers::Sequence;
-use crate::ledger::text::Digest;
 use crate::timestamp::UnixNanos;
 
 /// An upload, as it is after an event.

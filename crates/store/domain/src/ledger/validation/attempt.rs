@@ -2,8 +2,8 @@
 
 use super::commit::Colour;
 use super::names::{Label, Mark};
+use crate::digest::Digest;
 use crate::ledger::packages::PackageId;
-use crate::ledger::text::Digest;
 use crate::timestamp::UnixNanos;
 
 /// One build for a request. Only the holder of its lease may start the build, and only once.

@@ -6,9 +6,9 @@ use super::commit::{Colour, Commit};
 use super::names::{CommitId, Label, LinePosition, Mark, ProjectName, QueueName, RequestNumber};
 use super::projects::{NewResults, ProjectTurns};
 use super::queue::Promotion;
+use crate::digest::Digest;
 use crate::digester::Digester;
 use crate::ledger::numbers::Sequence;
-use crate::ledger::text::Digest;
 
 /// The usual size of a queue with two requests in an event.
 const EVENT_BYTES_USUAL: usize = 2 << 10;

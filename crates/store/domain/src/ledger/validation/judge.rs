@@ -11,11 +11,11 @@ use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
 use super::scheduling::Scheduler;
 use super::{external, line};
+use crate::digest::Digest;
 use crate::ledger::event::EventBody;
 use crate::ledger::numbers::Sequence;
 use crate::ledger::rows::Rows;
 use crate::ledger::ruling::{Refusal, Ruling, Times};
-use crate::ledger::text::Digest;
 use crate::planted::{self, Bug};
 use crate::timestamp::UnixNanos;
 

@@ -9,8 +9,9 @@ mod reports;
 use std::time::Duration;
 
 use super::*;
-use crate::id::TenantId;
-use crate::ledger::{self, Actor, CommandId, Decision, Digest, EventBody, Refusal, State, decide};
+use crate::digest::Digest;
+use crate::id::{Actor, TenantId};
+use crate::ledger::{self, CommandId, Decision, EventBody, Refusal, State, decide};
 use crate::timestamp::UnixNanos;
 
 struct Trunk {

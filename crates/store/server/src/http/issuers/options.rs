@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::id::{Actor, TenantId};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use serde_json::Value as Json;
 use toml::Value as Toml;

@@ -5,7 +5,7 @@ mod validation;
 
 use std::borrow::Cow;
 
-use plimsoll_domain::id::{TenantId, TextRule};
+use plimsoll_domain::id::{Actor, TenantId, TextRule};
 use plimsoll_domain::ledger::announcements::Advance;
 use plimsoll_domain::ledger::directives::{
     self, BranchName, Content, DirectiveId, MergeDescription, NotAState, Patch, PullRequestState, PullRequestUrl,
@@ -13,7 +13,7 @@ use plimsoll_domain::ledger::directives::{
 };
 use plimsoll_domain::ledger::environments::{self, Objections, Target, Timing};
 use plimsoll_domain::ledger::validation::Command as QueueCommand;
-use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, Version};
+use plimsoll_domain::ledger::{Command, CommandBody, CommandId, Expected, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

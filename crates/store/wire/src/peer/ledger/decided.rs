@@ -1,6 +1,7 @@
 //! The outcomes of forwarded commands. The order of the variants and fields here is the format.
 
-use plimsoll_domain::ledger::{Digest, Refusal, Sequence, Version};
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::ledger::{Refusal, Sequence, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

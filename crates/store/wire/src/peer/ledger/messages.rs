@@ -2,9 +2,10 @@
 //!
 //! The order of the variants and fields here is the format: a new variant goes to the end.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence};
+use plimsoll_domain::ledger::{Command, CommandBody, Sequence};
 use serde::{Deserialize, Serialize};
 
 use super::command_list;

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Digest;
 use serde::{Deserialize, Serialize};
 
 use super::SCHEMA;

@@ -2,6 +2,9 @@
 //!
 //! **The names and the order of the fields below are the format.**
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::Actor;
+use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
 use plimsoll_domain::ledger::environments::{
     Deletion, DeployedPackage, Deployment, Environment, EnvironmentName, EnvironmentUrl, Objection, Objections,
@@ -9,7 +12,6 @@ use plimsoll_domain::ledger::environments::{
 };
 use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
 use plimsoll_domain::ledger::validation::{CommitId, Label};
-use plimsoll_domain::ledger::{Actor, Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,8 @@
 //! Events, as they are kept and sent.
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::Region;
-use plimsoll_domain::ledger::{Digest, Event, EventBody, Origin, Sequence, Text, packages};
+use plimsoll_domain::ledger::{Event, EventBody, Origin, Sequence, Text, packages};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

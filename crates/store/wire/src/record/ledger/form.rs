@@ -1,5 +1,8 @@
 //! Converts values of `domain` to plain texts, numbers and structs that serde can write, and validates them on the way back.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::Actor;
+use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::announcements::Consumer;
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl, Source};
@@ -8,7 +11,6 @@ use plimsoll_domain::ledger::validation::{
     AttemptOutcome, BuildId, Colour, CommitId, Degree, Label, LinePosition, Mark, ProjectName, QueueName,
     RequestNumber, RequestState,
 };
-use plimsoll_domain::ledger::{Actor, Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

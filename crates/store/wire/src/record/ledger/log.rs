@@ -134,7 +134,7 @@ pub fn row_hash(key: &[u8], value: &[u8]) -> FactHash {
     bytes.extend((key.len() as u64).to_be_bytes());
     bytes.extend_from_slice(key);
     bytes.extend_from_slice(value);
-    let digest = plimsoll_domain::ledger::Digest::of(&bytes);
+    let digest = plimsoll_domain::digest::Digest::of(&bytes);
     let (first, _) = digest.bytes().split_at(16);
     FactHash::new(u128::from_be_bytes(first.try_into().expect("it was cut to 16 bytes")))
 }

@@ -8,11 +8,12 @@ mod validation;
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::directives::{
     self, BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Report, RepositoryId, Title,
 };
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version};
+use plimsoll_domain::ledger::{EventBody, RevisionNumber, Sequence, Text, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

@@ -3,13 +3,14 @@
 //! **The names and the order of the fields below are the format.** A field that is added in `domain` does not compile until it is listed
 //! here, where it needs a new version.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::PackageId;
 use plimsoll_domain::ledger::validation::{
     Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, CheckResult, Checks, Colour, Commit, CommitId,
     CommitRequests, Degree, DegreeLog, Label, Line, LinePosition, LineUpdate, LineVerdict, Location, Mark, NewResults,
     ProjectSet, ProjectTurns, Promotion, Queue, QueueRow, Request, RequestNumber, RequestState, Results, Run, Verdict,
 };
-use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

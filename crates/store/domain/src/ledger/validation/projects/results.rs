@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use super::degree::Degree;
 use super::set::{ProjectNumber, ProjectSet};
+use crate::digest::Digest;
+use crate::ledger::Sequence;
 use crate::ledger::validation::checks::CheckResult;
 use crate::ledger::validation::commit::{Colour, Verdict};
 use crate::ledger::validation::names::{CommitId, Label, Mark, ProjectName, RequestNumber};
-use crate::ledger::{Digest, Sequence};
 use crate::timestamp::UnixNanos;
 
 /// The most projects in one results file. If all their degrees change, the event has 90 kB.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{
     Blob, Command, Content, FileId, Manifest, MediaType, NewFile, PackageId, PackageName, Producer, Reason,
     RelativePath, Retention, RetentionClass, Sha256, Subject, Texts, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{Digest, Sequence, Version};
+use plimsoll_domain::ledger::{Sequence, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

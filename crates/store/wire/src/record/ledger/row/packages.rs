@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{
     Blob, ComparedPath, DeletedPackage, File, FileId, Finalized, MediaType, Package, PackageId, PackageName, Producer,
     Reason, RelativePath, RetentionClass, Sha256, Subject, Texts, Upload, UploadId,
 };
-use plimsoll_domain::ledger::{Digest, Sequence, Version};
+use plimsoll_domain::ledger::{Sequence, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The payloads of upload events.
 
-use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::digest::Digest;
 use plimsoll_domain::ledger::packages::{FileId, UploadEvent, UploadId};
 use plimsoll_domain::timestamp::UnixNanos;
 
