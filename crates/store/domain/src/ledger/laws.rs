@@ -12,7 +12,7 @@ use super::directives::{
     WriteDraft,
 };
 use super::*;
-use crate::id::TenantId;
+use crate::id::{Actor, TenantId};
 use crate::timestamp::UnixNanos;
 
 const DAY: u64 = 24 * 3_600 * 1_000_000_000;
