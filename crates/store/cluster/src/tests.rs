@@ -15,7 +15,7 @@ use plimsoll_storage::StoredIdentity;
 use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::error::Fence;
 use plimsoll_storage::options::{Options, WallClock};
-use plimsoll_storage::projection::{Outcome, Post, Projections};
+use plimsoll_storage::projection::{Outcome, Projections};
 use plimsoll_wire::peer::v1::{ROSTER_MAX, RosterEntry, SPOKEN, Versions};
 use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
@@ -260,13 +260,7 @@ impl Member {
         // It takes none before its clock is compared.
         until("the clocks are compared", || self.projections.fence() != Some(Fence::Uncompared)).await;
         self.cluster.clock_checked().await;
-        let post = Post {
-            submission,
-            expectation: Expectation::Any,
-            author: author(),
-            id_scope: plimsoll_domain::projection::IdScope::Tenant,
-        };
-        self.projections.submit(&tenant(), post).await
+        self.projections.submit(&tenant(), &author(), submission).await
     }
 
     /// Waits for the replicas of all its writes so far.

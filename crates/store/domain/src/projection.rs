@@ -60,7 +60,7 @@ pub use fingerprint::{FactHash, Fingerprint};
 pub use fold::{History, Merge, Merged, Projection, Winner};
 pub use group::{REMOVED, status_group};
 pub use invalid::{Invalid, PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, Rule};
-pub use judge::{Expectation, Refusal, Verdict, judge};
+pub use judge::{Refusal, Verdict, judge};
 pub use key::FactKey;
 pub use mentions::Mentions;
 pub use metadata::{Metadata, REF_MARKS_MAX, RefMark};
@@ -76,7 +76,7 @@ pub use search::SearchTerm;
 pub use selection::Selection;
 pub use shared_marks::comparable_url;
 pub use sort_key::{SortDirection, SortKey, split_attribute_order};
-pub use submission::{Draft, Submission};
+pub use submission::{Draft, Expectation, Submission};
 pub use token::{NotAToken, Token};
 pub use transition::{ProducedRef, RefDraft, Transition};
 

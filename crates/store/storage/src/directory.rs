@@ -34,7 +34,7 @@ use self::disk_space::SpaceAwareEngine;
 pub use self::disk_space::{Ballast, free_bytes};
 use self::durable_mark::{DurableMark, Renewer};
 use self::holds_file::{End, Mark};
-use crate::projection::commit::engine_recovery::reached;
+use crate::projection::commit::disk::reached;
 
 use crate::engine::fjall::Fjall;
 use crate::engine::redb::Redb;

@@ -13,7 +13,7 @@ use crate::engine::memory::Memory;
 use crate::engine::{Engine, EngineOptions};
 use crate::error::{ReadError, StoreFailure, WriteError};
 use crate::options::Options;
-use crate::projection::commit::request::{Outcome, Post};
+use crate::projection::commit::request::Outcome;
 use crate::projection::commit::writer::Writer;
 use crate::projection::feed::FactPage;
 use crate::projection::position::Position;
@@ -116,7 +116,7 @@ impl Fixture {
     }
 
     async fn post(&self, draft: Draft) -> Outcome {
-        self.projections.submit(&self.tenant, post(draft)).await
+        self.projections.submit(&self.tenant, &author(), post(draft)).await
     }
 
     async fn accept(&self, draft: Draft) -> Accepted {
@@ -154,13 +154,8 @@ fn artifact(id: &str) -> ArtifactId {
     ArtifactId::parse(id).unwrap()
 }
 
-fn post(draft: Draft) -> Post {
-    Post {
-        submission: Submission::parse(draft).unwrap(),
-        expectation: Expectation::Any,
-        author: author(),
-        id_scope: plimsoll_domain::projection::IdScope::Tenant,
-    }
+fn post(draft: Draft) -> Submission {
+    Submission::parse(draft).unwrap()
 }
 
 fn author() -> Author {

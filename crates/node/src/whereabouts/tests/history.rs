@@ -18,7 +18,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_scm::FakeRepository;
 use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::options::{Options, WallClock};
-use plimsoll_storage::projection::{Post, Projections};
+use plimsoll_storage::projection::Projections;
 use plimsoll_wire::http::v1::Whereabouts;
 use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::watch;
@@ -261,13 +261,8 @@ impl History {
             }],
             ..Draft::default()
         };
-        let post = Post {
-            submission: Submission::parse(draft).unwrap(),
-            expectation: Expectation::Any,
-            author: Author::parse("ci").unwrap(),
-            id_scope: plimsoll_domain::projection::IdScope::Tenant,
-        };
-        drop(self.projections.submit(&self.tenant, post).await);
+        let post = Submission::parse(draft).unwrap();
+        drop(self.projections.submit(&self.tenant, &Author::parse("ci").unwrap(), post).await);
     }
 
     /// The commit that has merged a pull request into a branch, unless it is reverted.

@@ -112,13 +112,8 @@ async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster()
         status: Some("x".into()),
         ..Draft::default()
     };
-    let post = Post {
-        submission: Submission::parse(draft).unwrap(),
-        expectation: Expectation::Any,
-        author: author(),
-        id_scope: plimsoll_domain::projection::IdScope::Tenant,
-    };
-    projections.submit(&tenant(), post).await.unwrap();
+    let post = Submission::parse(draft).unwrap();
+    projections.submit(&tenant(), &author(), post).await.unwrap();
     drop(projections);
     writer.await.unwrap();
     let production = net.start_all(&["eu", "us"]).await;

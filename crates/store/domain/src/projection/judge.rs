@@ -11,34 +11,6 @@ use super::submission::Submission;
 use super::token::Token;
 use super::transition::Transition;
 use crate::coverage::{self, Mark};
-use crate::id::ArtifactId;
-
-/// The emitter's precondition on the artifact's state at this node.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Expectation {
-    /// No precondition.
-    #[default]
-    Any,
-    /// It is projected here (`If-Match: *`).
-    Present,
-    /// It is not projected here (`If-None-Match: *`).
-    Absent,
-    /// Its token is one of these (`If-Match`).
-    OneOf(Vec<Token>),
-}
-
-impl Expectation {
-    pub fn holds(&self, projection: &Projection, artifact: &ArtifactId) -> bool {
-        match self {
-            Self::Any => true,
-            Self::Present => projection.is_visible(),
-            Self::Absent => !projection.is_visible(),
-            Self::OneOf(tokens) => {
-                projection.is_visible() && projection.token(artifact).is_some_and(|token| tokens.contains(&token))
-            }
-        }
-    }
-}
 
 /// A transition that is not refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,12 +66,11 @@ pub enum Refusal {
 /// The first reason to refuse it.
 pub fn judge(
     submission: &Submission,
-    expectation: &Expectation,
     projection: &Projection,
     known: Option<&Fact>,
     rows: &RefRows,
 ) -> Result<Verdict, Refusal> {
-    let Submission { transition, occurred_at, .. } = submission;
+    let Submission { transition, occurred_at, expectation, .. } = submission;
     let mut resolved: Vec<_> = transition.resolutions().collect();
     if let Some(known) = known {
         let stored = same_transition(&transition.without_erased(&known.amendments), known)?;

@@ -7,11 +7,13 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::artifact_limits::Limits;
+use super::fact::IdScope;
+use super::fold::Projection;
 use super::invalid::{Invalid, Rule};
 use super::metadata::{Metadata, RefMark};
 use super::token::Token;
 use super::transition::{RefDraft, Transition};
-use crate::id::check_no_control;
+use crate::id::{ArtifactId, check_no_control};
 use crate::timestamp::UnixNanos;
 
 /// The digits of a second that a place keeps. With more, two different times could become equal.
@@ -26,6 +28,36 @@ pub struct Submission {
     /// The token its emitter last saw: the new stamp is to be greater.
     pub after: Option<Token>,
     pub limits: Limits,
+    pub expectation: Expectation,
+    /// `Artifact` for a writer that is limited to prefixes. It then neither takes an id from other artifacts, nor learns that they have it.
+    pub id_scope: IdScope,
+}
+
+/// The emitter's precondition on the artifact's state at this node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Expectation {
+    /// No precondition.
+    #[default]
+    Any,
+    /// It is projected here (`If-Match: *`).
+    Present,
+    /// It is not projected here (`If-None-Match: *`).
+    Absent,
+    /// Its token is one of these (`If-Match`).
+    OneOf(Vec<Token>),
+}
+
+impl Expectation {
+    pub fn holds(&self, projection: &Projection, artifact: &ArtifactId) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Present => projection.is_visible(),
+            Self::Absent => !projection.is_visible(),
+            Self::OneOf(tokens) => {
+                projection.is_visible() && projection.token(artifact).is_some_and(|token| tokens.contains(&token))
+            }
+        }
+    }
 }
 
 /// A client's unvalidated input.
@@ -49,7 +81,7 @@ pub struct Draft {
 }
 
 impl Submission {
-    /// Checks every rule of a draft.
+    /// Checks every rule of a draft. The post has no precondition, and its id is unique in the tenant.
     ///
     /// # Errors
     /// The first field that breaks its rule.
@@ -76,7 +108,14 @@ impl Submission {
         let transition = transition.with_since(time("since", draft.since)?)?;
         match bad_time {
             Some(index) => Err(Invalid::new(format_args!("produced_refs[{index}].created_at"), Rule::NotATime)),
-            None => Ok(Self { transition, occurred_at, after, limits: draft.limits }),
+            None => Ok(Self {
+                transition,
+                occurred_at,
+                after,
+                limits: draft.limits,
+                expectation: Expectation::Any,
+                id_scope: IdScope::Tenant,
+            }),
         }
     }
 }

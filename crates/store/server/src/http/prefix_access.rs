@@ -64,10 +64,10 @@ impl From<Grant> for Poster {
 }
 
 impl Poster {
-    /// Refuses a post that the token may not make. Otherwise it returns where the id of the transition is unique.
-    pub(crate) fn admit(&self, submission: &Submission) -> Result<IdScope, ApiError> {
+    /// Refuses a post that the token may not make. For a limited token, it makes the id of the transition unique only in its artifact.
+    pub(crate) fn admit(&self, submission: Submission) -> Result<Submission, ApiError> {
         if !self.limits.is_limited() {
-            return Ok(IdScope::Tenant);
+            return Ok(submission);
         }
         if !self.limits.write.covers(submission.transition.artifact.as_str()) {
             let detail = format!("the token can write {}{}", describe(&self.limits.write), self.note_on_rules);
@@ -77,7 +77,7 @@ impl Poster {
             let detail = "a token that is limited to prefixes cannot use exceed_limits";
             return Err(ApiError::new(Kind::Forbidden, detail).in_field("exceed_limits"));
         }
-        Ok(IdScope::Artifact)
+        Ok(Submission { id_scope: IdScope::Artifact, ..submission })
     }
 }
 

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::durable_mark::DurableMark;
 use crate::engine::compact::Compact;
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Rows, Table};
-use crate::projection::commit::engine_recovery::sequence_of;
+use crate::projection::commit::disk::sequence_of;
 
 /// The size of the ballast: enough for sled, which writes while it recovers.
 const BALLAST_BYTES: usize = 32 << 20;

@@ -109,7 +109,7 @@ impl Projections {
         let start = self.begin_read();
         let mut covered = Vec::with_capacity(facts.len());
         for StoredFact { tenant, fact } in facts {
-            let known = retry_if_moved(|| async { Staging::over(&*self.engine).known_fact(tenant, fact) }).await?;
+            let known = retry_if_moved(|| async { Staging::over(&self.engine).known_fact(tenant, fact) }).await?;
             covered.push(known.in_artifact.is_some_and(|here| here.fact.covers(fact)));
         }
         self.synced_since(start).await?;

@@ -11,7 +11,7 @@ use plimsoll_wire::record::v1::{self, StoredFact};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
-use crate::projection::commit::losing_contents::without_own_values;
+use crate::projection::commit::staging::without_own_values;
 use crate::projection::layout;
 use crate::projection::projections::Projections;
 use crate::projection::shared::ConflictCounts;

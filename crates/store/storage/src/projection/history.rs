@@ -136,7 +136,7 @@ impl Projections {
         artifact: &ArtifactId,
     ) -> Result<(Option<Fact>, StoredHead), ReadError> {
         let head = self.head(tenant, artifact)?.unwrap_or_default();
-        let tombstone = Staging::over(&*self.engine).known_tombstone(tenant, artifact)?.map(|known| known.fact);
+        let tombstone = Staging::over(&self.engine).known_tombstone(tenant, artifact)?.map(|known| known.fact);
         if tombstone.as_ref().is_some_and(|fact| fact.deleted_at() != head.projection.tombstone) {
             return Err(ReadError::Dangling { sequence: head.sequence });
         }

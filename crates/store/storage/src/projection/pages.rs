@@ -12,7 +12,7 @@ use plimsoll_wire::record::v2::{self, ScannedHead};
 
 use crate::engine::{Direction, EngineError, KeyRange, Row, Table};
 use crate::error::ReadError;
-use crate::projection::commit::group::token_of;
+use crate::projection::commit::writer::token_of;
 use crate::projection::history::Retirement;
 use crate::projection::layout;
 use crate::projection::past::{AsOf, UnknownArtifacts};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Expectation, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Token, Winner,
+    Expectation, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Submission, Token, Winner,
 };
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredRefs};
@@ -20,13 +20,9 @@ use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
 use crate::error::{ReadError, StoreFailure, WriteError};
 use crate::format::{self, Format, FormatError};
 use crate::options::Options;
-use crate::projection::commit::committer::Committer;
-use crate::projection::commit::held_back::Series;
-use crate::projection::commit::lookup::Known;
 use crate::projection::commit::queue::{Admission, Queue};
-use crate::projection::commit::reply::{Reply, unless_hanging};
-use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work};
-use crate::projection::commit::staging::Staging;
+use crate::projection::commit::request::{Delivery, Outcome, Reply, Request, Series, Work, unless_hanging};
+use crate::projection::commit::staging::{Known, Staging};
 use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
 use crate::projection::recoveries::ReadStart;
@@ -86,11 +82,10 @@ impl Projections {
         options: &Options,
     ) -> Result<(Self, Writer), FormatError> {
         let (format, identity) = format::open(&*engine, fresh)?;
-        let committer = Committer::open(Arc::clone(&engine), identity, options.clone())?;
-        let shared = Arc::clone(&committer.state.shared);
-        let horizon = layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached;
         let (queue, requests) = mpsc::unbounded_channel();
-        let writer = Writer::new(committer, Queue::new(requests));
+        let writer = Writer::open(Arc::clone(&engine), identity, options.clone(), Queue::new(requests))?;
+        let shared = Arc::clone(&writer.shared);
+        let horizon = layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached;
         let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
@@ -122,8 +117,9 @@ impl Projections {
     }
 
     /// Accepts a transition: returns once it is durable, or refused.
-    pub async fn submit(&self, tenant: &TenantId, post: Post) -> Outcome {
-        let outcomes = self.write(Work::Submit(tenant.clone(), vec![post], None), WhenFull::Refuse).await?;
+    pub async fn submit(&self, tenant: &TenantId, author: &Author, post: Submission) -> Outcome {
+        let outcomes =
+            self.write(Work::Submit(tenant.clone(), author.clone(), vec![post], None), WhenFull::Refuse).await?;
         outcomes.into_iter().next().unwrap_or(Err(WriteError::Failed(StoreFailure::Closed)))
     }
 
@@ -133,9 +129,15 @@ impl Projections {
     ///
     /// # Errors
     /// See [`WriteError`]; then none of them was stored.
-    pub async fn enqueue(&self, tenant: &TenantId, posts: Vec<Post>, series: &Series) -> Result<Enqueued, WriteError> {
+    pub async fn enqueue(
+        &self,
+        tenant: &TenantId,
+        author: &Author,
+        posts: Vec<Submission>,
+        series: &Series,
+    ) -> Result<Enqueued, WriteError> {
         let writes = posts.len();
-        let work = Work::Submit(tenant.clone(), posts, Some(series.clone()));
+        let work = Work::Submit(tenant.clone(), author.clone(), posts, Some(series.clone()));
         let reply = self.send(work, WhenFull::Wait).await.inspect_err(|_| series.end())?;
         Ok(Enqueued { reply, writes, shared: Arc::clone(&self.shared) })
     }
@@ -334,7 +336,7 @@ impl Projections {
         transition: &TransitionId,
     ) -> Result<bool, ReadError> {
         let Known { in_artifact, elsewhere } =
-            Staging::over(&*self.engine).known_transition(tenant, artifact, transition)?;
+            Staging::over(&self.engine).known_transition(tenant, artifact, transition)?;
         if let Some(known) = in_artifact.as_ref().or(elsewhere.as_ref())
             && !planted::has(Bug::ContainsTooEarly)
         {

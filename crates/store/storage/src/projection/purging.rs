@@ -79,7 +79,7 @@ impl Projections {
 
     fn has_purgeable(&self, key: &[u8], head: &v2::StoredHead, until: UnixNanos) -> bool {
         let Some((tenant, artifact)) = layout::names_of_head(key) else { return false };
-        let staging = Staging::over(&*self.engine);
+        let staging = Staging::over(&self.engine);
         // A read may fail because the artifact has changed since its head was read: the writer checks again.
         staging.purgeable_facts(&tenant, &artifact, head, until).next().is_some()
     }

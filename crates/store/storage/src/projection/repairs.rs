@@ -10,8 +10,7 @@ use plimsoll_domain::projection::{Effect, Fact, Field, Projection, Repair, Selec
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 
 use crate::error::{ReadError, WriteError};
-use crate::projection::commit::repair_order::{RepairOrder, Target};
-use crate::projection::commit::request::Work;
+use crate::projection::commit::request::{RepairOrder, Target, Work};
 use crate::projection::history::{Life, Undone};
 use crate::projection::projections::{Projections, WhenFull, retry_if_moved};
 use crate::projection::remainders::{Remainder, remainders_of_repeats};

@@ -70,7 +70,7 @@ fn rows(engine: &dyn Engine, prefix: &[u8]) -> usize {
 }
 
 fn at(id: &str, time: u64) -> StoredFact {
-    let transition = post(draft("a", id, "x")).submission.transition;
+    let transition = post(draft("a", id, "x")).transition;
     let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(9) };
     StoredFact { tenant: TenantId::parse("acme").unwrap(), fact: Fact::new(Body::Transition(transition), stamp) }
 }

@@ -5,7 +5,7 @@ use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::StoredFact;
 
 use super::*;
-use crate::projection::commit::losing_contents::REUSES_MAX;
+use crate::projection::commit::staging::REUSES_MAX;
 
 fn fact(artifact: &str, id: &str, status: &str, time: u64) -> Fact {
     let transition = Transition::parse(artifact, id, Some(status), Vec::new(), Metadata::default()).unwrap();

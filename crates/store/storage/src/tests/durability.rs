@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex};
 use super::*;
 use crate::directory::{Ballast, Directory, DirectoryError, EngineKind};
 use crate::engine::{Batch, Table};
-use crate::projection::commit::held_back::Series;
+use crate::projection::commit::request::Series;
 use crate::projection::layout;
 
 const ENGINE: EngineOptions = EngineOptions { cache_bytes: 4 << 20 };
@@ -277,7 +277,7 @@ async fn the_writer_runs_as_tasks_too() {
     let mut enqueued = Vec::new();
     for at in 0..64 {
         let posts = vec![post(draft("a", &format!("t-{at}"), "new"))];
-        enqueued.push(projections.enqueue(&tenant, posts, &Series::default()).await.unwrap());
+        enqueued.push(projections.enqueue(&tenant, &author(), posts, &Series::default()).await.unwrap());
     }
     for enqueued in enqueued {
         assert!(enqueued.outcomes().await.iter().all(Result::is_ok));

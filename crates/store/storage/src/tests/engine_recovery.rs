@@ -7,8 +7,8 @@ use super::*;
 use crate::directory::{Directory, EngineKind};
 use crate::engine::write_behind::WriteBehind;
 use crate::engine::{Batch, EngineError, Table};
-use crate::projection::commit::engine_recovery::Disk;
-use crate::projection::commit::held_back::Series;
+use crate::projection::commit::disk::Disk;
+use crate::projection::commit::request::Series;
 
 /// A disk that can be reopened once it is told so.
 fn ailing() -> (Memory, Arc<dyn Engine>, Arc<AtomicBool>) {
@@ -149,7 +149,7 @@ async fn a_series_stays_refused_after_one_part_hit_a_failed_disk() {
     let series = Series::default();
     let part = async |id| {
         let posts = vec![post(draft("spec", id, "x"))];
-        store.projections.enqueue(&store.tenant, posts, &series).await?.outcomes().await.remove(0)
+        store.projections.enqueue(&store.tenant, &author(), posts, &series).await?.outcomes().await.remove(0)
     };
     assert!(matches!(part("t-2").await, Err(WriteError::Unavailable(_))));
     can_reopen.store(true, Ordering::SeqCst);

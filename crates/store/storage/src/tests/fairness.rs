@@ -8,9 +8,8 @@ use super::order::at;
 use super::*;
 use crate::engine::{Direction, EngineError, KeyRange, Table};
 use crate::error::Fence;
-use crate::projection::commit::held_back::Series;
 use crate::projection::commit::queue::QUEUE_REQUESTS_MAX;
-use crate::projection::commit::request::Delivery;
+use crate::projection::commit::request::{Delivery, Series};
 use crate::projection::shared::Shared;
 
 /// A store in paused time whose groups have two writes.
@@ -20,20 +19,20 @@ fn with_small_groups(engine: Arc<dyn Engine>) -> Fixture {
     store
 }
 
-fn posts(count: usize) -> Vec<Post> {
+fn posts(count: usize) -> Vec<Submission> {
     (0..count).map(|number| post(draft("spec", &format!("t-{number}"), &number.to_string()))).collect()
 }
 
 async fn post_as_other(store: &Fixture) {
     let other = TenantId::parse("other").unwrap();
-    store.projections.submit(&other, post(draft("small", "t", "open"))).await.unwrap();
+    store.projections.submit(&other, &author(), post(draft("small", "t", "open"))).await.unwrap();
 }
 
 /// The feed of another node that has accepted these posts.
-async fn delivery_of(posts: Vec<Post>) -> Delivery {
+async fn delivery_of(posts: Vec<Submission>) -> Delivery {
     let peer = Fixture::named(Arc::new(Memory::new()), 8, |_| {});
     let start = peer.projections.position();
-    peer.projections.enqueue(&peer.tenant, posts, &Series::default()).await.unwrap().outcomes().await;
+    peer.projections.enqueue(&peer.tenant, &author(), posts, &Series::default()).await.unwrap().outcomes().await;
     let page = peer.facts(start).await.unwrap();
     Delivery::read(start, &page.facts, page.up_to).unwrap()
 }
@@ -72,14 +71,20 @@ async fn check_other_tenant_overtakes(send: impl AsyncFnOnce(&Fixture) -> Vec<Ou
 }
 
 /// Each is for an artifact of its own, so each reads the disk.
-fn posts_that_read() -> Vec<Post> {
+fn posts_that_read() -> Vec<Submission> {
     (0..50).map(|number| post(draft(&number.to_string(), &number.to_string(), "open"))).collect()
 }
 
 #[tokio::test]
 async fn a_post_overtakes_the_slow_batch_of_another_tenant() {
     check_other_tenant_overtakes(async |store| {
-        store.projections.enqueue(&store.tenant, posts_that_read(), &Series::default()).await.unwrap().outcomes().await
+        store
+            .projections
+            .enqueue(&store.tenant, &author(), posts_that_read(), &Series::default())
+            .await
+            .unwrap()
+            .outcomes()
+            .await
     })
     .await;
 }
@@ -102,7 +107,7 @@ async fn the_requests_of_one_tenant_keep_their_order_while_another_overtakes_the
     let series = Series::in_order();
     let mut parts = Vec::new();
     for part in posts(30).chunks(5) {
-        parts.push(store.projections.enqueue(&store.tenant, part.to_vec(), &series).await.unwrap());
+        parts.push(store.projections.enqueue(&store.tenant, &author(), part.to_vec(), &series).await.unwrap());
     }
     post_as_other(&store).await;
     let mut tokens = Vec::new();
@@ -117,7 +122,7 @@ async fn the_requests_of_one_tenant_keep_their_order_while_another_overtakes_the
 async fn a_tenant_that_fills_its_part_of_the_queue_leaves_room_for_the_others() {
     let (store, writer) = Fixture::open(Arc::new(Memory::new()), 7, |_| {});
     for _ in 0..QUEUE_REQUESTS_MAX {
-        store.projections.enqueue(&store.tenant, posts(1), &Series::default()).await.unwrap();
+        store.projections.enqueue(&store.tenant, &author(), posts(1), &Series::default()).await.unwrap();
     }
     let refused = store.post(draft("spec", "one-more", "open")).await;
     assert!(matches!(refused, Err(WriteError::Overloaded { .. })), "{refused:?}");
@@ -136,7 +141,7 @@ async fn imports_that_fill_the_whole_queue_leave_room_for_an_ordinary_post() {
     let import = async |name: &str| {
         let tenant = TenantId::parse(name).unwrap();
         loop {
-            store.projections.enqueue(&tenant, part.clone(), &Series::default()).await.unwrap();
+            store.projections.enqueue(&tenant, &author(), part.clone(), &Series::default()).await.unwrap();
         }
     };
     let mut imports = std::pin::pin!(async { tokio::join!(import("one"), import("two"), import("three")) });
@@ -157,7 +162,10 @@ async fn a_small_page_of_a_peer_waits_behind_its_large_one_while_the_queue_is_fu
     for name in ["one", "two"] {
         let tenant = TenantId::parse(name).unwrap();
         let series = Series::default();
-        while tokio::time::timeout(SYNC, store.projections.enqueue(&tenant, part.clone(), &series)).await.is_ok() {}
+        while tokio::time::timeout(SYNC, store.projections.enqueue(&tenant, &author(), part.clone(), &series))
+            .await
+            .is_ok()
+        {}
     }
     let queued = store.projections.queue_length();
     let pages = async { tokio::join!(biased; store.projections.receive(large), store.projections.receive(small)) };
@@ -187,7 +195,7 @@ async fn the_watermark_of_a_delivery_over_several_groups_is_never_ahead_of_its_f
 #[tokio::test(start_paused = true)]
 async fn no_write_is_accepted_after_a_fence_and_a_later_note_which_a_leave_relies_on() {
     let store = with_small_groups(Arc::new(Memory::new()));
-    let enqueued = store.projections.enqueue(&store.tenant, posts(40), &Series::default()).await.unwrap();
+    let enqueued = store.projections.enqueue(&store.tenant, &author(), posts(40), &Series::default()).await.unwrap();
     tokio::time::sleep(SYNC).await;
     store.projections.set_fence(Some(Fence::NoMember));
     store.projections.set_notes(vec![("roster", vec![1])]).await.unwrap();
@@ -205,7 +213,7 @@ async fn a_lasting_failure_in_the_middle_of_a_request_acknowledges_none_of_its_w
     let on_reopen = Box::new(|| Err(EngineError::DiskFull));
     let store = with_small_groups(Arc::new(Hooked { disk: disk.clone(), on_reopen, ..Hooked::default() }));
     disk.fail_next_sync();
-    let enqueued = store.projections.enqueue(&store.tenant, posts(40), &Series::default()).await.unwrap();
+    let enqueued = store.projections.enqueue(&store.tenant, &author(), posts(40), &Series::default()).await.unwrap();
     let outcomes = enqueued.outcomes().await;
     let unknown = outcomes.iter().take_while(|outcome| matches!(outcome, Err(WriteError::Failed(_)))).count();
     let refused = outcomes.iter().filter(|outcome| matches!(outcome, Err(WriteError::Unavailable(_)))).count();
@@ -232,7 +240,13 @@ async fn reading_a_long_history_takes_one_read_for_each_pack_and_is_no_hanging_d
     let store = Fixture::on(Arc::new(Hooked { disk: disk.clone(), on_read, on_row, ..Hooked::default() }));
     // The writer loads its filter of keys while the store is still small. Otherwise those reads could be counted below.
     store.accept(draft("first", "first", "open")).await;
-    store.projections.enqueue(&store.tenant, posts(1_000), &Series::default()).await.unwrap().outcomes().await;
+    store
+        .projections
+        .enqueue(&store.tenant, &author(), posts(1_000), &Series::default())
+        .await
+        .unwrap()
+        .outcomes()
+        .await;
     let titled = Draft { title: Some("The only title".into()), ..draft("spec", "titled", "open") };
     store.accept(titled.clone()).await;
     watched.set(Arc::clone(&store.projections.shared)).unwrap();

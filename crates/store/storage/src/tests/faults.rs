@@ -8,7 +8,7 @@ use plimsoll_wire::record::v1::StoredFact;
 
 use super::*;
 use crate::engine::EngineError;
-use crate::projection::commit::key_filter::KeyFilter;
+use crate::projection::commit::caches::KeyFilter;
 use crate::projection::commit::request::Delivery;
 
 /// Reads until the one that fails; 0 when there is none to come.
@@ -100,7 +100,7 @@ async fn a_fact_of_a_peer_that_cannot_be_merged_leaves_nothing() {
         // The clock stands still: the tombstone has the second stamp, the transition the third.
         let earlier = Timestamp { time: UnixNanos::new(START + 1), node: NodeId::new(9) };
         let refs = (0..6).map(|key| pending(&key.to_string())).collect();
-        let transition = post(with_refs(draft("a", "t-1", "x"), refs)).submission.transition;
+        let transition = post(with_refs(draft("a", "t-1", "x"), refs)).transition;
         let fact = Fact::new(Body::Transition(transition), earlier);
         let facts = vec![(1, StoredFact { tenant: store.tenant.clone(), fact })];
         let delivery = Delivery { peer: NodeId::new(9), incarnation: 1, after: 0, facts, up_to: 1 };
@@ -114,7 +114,7 @@ async fn a_fact_of_a_peer_that_cannot_be_merged_leaves_nothing() {
 async fn a_missing_fact_that_cannot_be_merged_leaves_nothing() {
     let reads = fail_each_read(async |store| {
         let earlier = Timestamp { time: UnixNanos::new(START + 1), node: NodeId::new(9) };
-        let transition = post(with_refs(draft("a", "t-1", "x"), vec![pending("1")])).submission.transition;
+        let transition = post(with_refs(draft("a", "t-1", "x"), vec![pending("1")])).transition;
         let fact = Fact::new(Body::Transition(transition), earlier);
         store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap()
     });

@@ -6,9 +6,8 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::projection::commit::held_back::Series;
 use crate::projection::commit::queue::QUEUE_REQUESTS_MAX;
-use crate::projection::commit::request::Delivery;
+use crate::projection::commit::request::{Delivery, Series};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -87,7 +86,8 @@ async fn a_batch_stops_waiting_for_its_outcomes_and_for_room_in_the_queue() {
     let (store, _stall) = stalled();
     occupy_the_writer(&store).await;
     let series = Series::default();
-    let enqueue = || store.projections.enqueue(&store.tenant, vec![post(draft("a", "t", "open"))], &series);
+    let author = author();
+    let enqueue = || store.projections.enqueue(&store.tenant, &author, vec![post(draft("a", "t", "open"))], &series);
     let first = enqueue().await.unwrap();
     // The three posts that occupy the writer keep their room too.
     for _ in 4..QUEUE_REQUESTS_MAX {

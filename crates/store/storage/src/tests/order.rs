@@ -22,7 +22,7 @@ impl Fixture {
         let drafts: Vec<Draft> = drafts.collect();
         for group in drafts.chunks(10) {
             let posts = group.iter().cloned().map(post).collect();
-            let sent = self.projections.enqueue(&self.tenant, posts, &Series::default()).await.unwrap();
+            let sent = self.projections.enqueue(&self.tenant, &author(), posts, &Series::default()).await.unwrap();
             assert!(sent.outcomes().await.iter().all(Result::is_ok));
         }
     }

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::engine::{Batch, Direction, KeyRange, Table};
-use crate::projection::commit::held_back::Series;
+use crate::projection::commit::request::Series;
 use crate::projection::commit::staging::Staging;
 use crate::projection::layout;
 
@@ -42,7 +42,7 @@ async fn take(store: &Fixture, steps: &[Operation]) {
                     post(with_refs(draft(&format!("a-{at}"), &format!("t-{id}"), "x"), refs))
                 });
                 let series = Series::default();
-                let sent = store.projections.enqueue(&store.tenant, posts.collect(), &series).await.unwrap();
+                let sent = store.projections.enqueue(&store.tenant, &author(), posts.collect(), &series).await.unwrap();
                 for outcome in sent.outcomes().await {
                     assert!(matches!(outcome, Ok(_) | Err(WriteError::Refused(_))), "{outcome:?}");
                 }
@@ -105,7 +105,7 @@ pub(super) async fn check(store: &Fixture, page: usize) {
 /// The effective stamps of the facts that the history of an artifact leads to, oldest first.
 async fn entries(store: &Fixture, id: &ArtifactId) -> Vec<Timestamp> {
     let head = store.projections.head(&store.tenant, id).unwrap().unwrap();
-    let staging = Staging::over(&*store.projections.engine);
+    let staging = Staging::over(&store.projections.engine);
     staging.facts_of(&store.tenant, id, &head.history).map(|fact| fact.unwrap().first).collect()
 }
 
@@ -150,7 +150,7 @@ async fn facts_of_one_group_share_log_rows_and_small_histories_stay_in_the_head(
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     let posts = (0..130).map(|at| post(draft(&format!("a-{at}"), &format!("t-{at}"), "x")));
-    let sent = store.projections.enqueue(&store.tenant, posts.collect(), &Series::default()).await.unwrap();
+    let sent = store.projections.enqueue(&store.tenant, &author(), posts.collect(), &Series::default()).await.unwrap();
     assert!(sent.outcomes().await.iter().all(Result::is_ok));
     let rows = |table| engine.scan(table, KeyRange::prefix(&[]), Direction::Forward).count();
     assert_eq!([Table::Log, Table::Identity, Table::Head, Table::History, Table::Ref].map(rows), [3, 130, 130, 0, 0]);
@@ -158,7 +158,7 @@ async fn facts_of_one_group_share_log_rows_and_small_histories_stay_in_the_head(
     let long = "k".repeat(256);
     let refs = (0..20).map(|at| pending(&format!("{at}{}", &long[4..]))).collect::<Vec<_>>();
     let posts = (0..6).map(|at| post(with_refs(draft("b", &format!("b-{at}"), "x"), refs.clone())));
-    let sent = store.projections.enqueue(&store.tenant, posts.collect(), &Series::default()).await.unwrap();
+    let sent = store.projections.enqueue(&store.tenant, &author(), posts.collect(), &Series::default()).await.unwrap();
     assert!(sent.outcomes().await.iter().all(Result::is_ok));
     assert_eq!(rows(Table::Log), 3 + 2, "16 KiB hold three facts of 5 KiB, and not four");
 }
@@ -186,13 +186,13 @@ fn an_entry_older_than_the_spilled_ones_goes_to_the_history_table() {
     let engine = Memory::new();
     let (tenant, id) = (TenantId::parse("acme").unwrap(), artifact("a"));
     let stamp = |time| Place::from(Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) });
-    let mut staging = Staging::over(&engine);
+    let mut staging = Staging::over(&(Arc::new(engine) as Arc<dyn Engine>));
     let mut history = v2::StoredHistory::default();
     let place = v2::FactLocation { sequence: 1, offset: 0 };
     for time in (10..30).chain([5, 12, 29, 31]) {
         staging.put_history(&tenant, &id, &mut history, (stamp(time), place));
     }
-    let (batch, prefix) = (staging.into_batch(), layout::of_artifact(&tenant, &id));
+    let (batch, prefix) = (staging.take_batch(), layout::of_artifact(&tenant, &id));
     let apart = batch.range(Table::History, KeyRange::prefix(&prefix));
     let apart: Vec<_> = apart.map(|(key, _)| layout::history_place(key).unwrap()).collect();
     assert_eq!(history.apart.as_ref(), apart.last());
@@ -237,7 +237,8 @@ async fn a_long_feed_is_complete_from_any_start_position() {
     let store = Fixture::memory();
     for group in 0..6 {
         let posts = (0..350).map(|at| post(draft(&format!("a-{at}"), &format!("t-{group}-{at}"), "x")));
-        let sent = store.projections.enqueue(&store.tenant, posts.collect(), &Series::default()).await.unwrap();
+        let sent =
+            store.projections.enqueue(&store.tenant, &author(), posts.collect(), &Series::default()).await.unwrap();
         assert!(sent.outcomes().await.iter().all(Result::is_ok));
     }
     for start in [0, 1, 63, 64, 65, 777] {

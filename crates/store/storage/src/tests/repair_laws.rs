@@ -61,8 +61,9 @@ async fn play(
         match operation {
             Operation::Post(name, id, id_scope) => {
                 let posted = titled(draft(name, &format!("t-{id}"), &format!("s-{id}")), &format!("Title {id}"));
-                let posted = Post { id_scope: *id_scope, ..post(with_refs(posted, vec![pending(&id.to_string())])) };
-                let is_accepted = store.projections.submit(&store.tenant, posted).await.is_ok();
+                let posted =
+                    Submission { id_scope: *id_scope, ..post(with_refs(posted, vec![pending(&id.to_string())])) };
+                let is_accepted = store.projections.submit(&store.tenant, &author(), posted).await.is_ok();
                 assert!(
                     is_accepted || *id_scope == IdScope::Tenant,
                     "a limited writer meets no id of another artifact"

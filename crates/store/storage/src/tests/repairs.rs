@@ -30,8 +30,7 @@ impl Fixture {
     }
 
     pub(super) async fn accept_from(&self, author: &str, draft: Draft) -> Accepted {
-        let post = Post { author: Author::parse(author).unwrap(), ..post(draft) };
-        self.projections.submit(&self.tenant, post).await.unwrap()
+        self.projections.submit(&self.tenant, &Author::parse(author).unwrap(), post(draft)).await.unwrap()
     }
 
     /// The status and the title.
@@ -70,7 +69,7 @@ async fn an_undo_of_several_steps_counts_each_write_once_and_can_be_repeated() {
     let store = Fixture::memory();
     let posts = (0..2_100).map(|at| post(draft(&format!("a-{}", at % 700), &format!("t-{at}"), "bad"))).collect();
     let series = crate::projection::Series::default();
-    store.projections.enqueue(&store.tenant, posts, &series).await.unwrap().outcomes().await;
+    store.projections.enqueue(&store.tenant, &author(), posts, &series).await.unwrap().outcomes().await;
     store.accept_from("ann", draft("a-1", "good", "approved")).await;
     for expected in [(2_100, 0), (0, 2_100)] {
         let step = store.repair(Repair::Undo, by("ci")).await;

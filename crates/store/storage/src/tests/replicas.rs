@@ -376,7 +376,7 @@ proptest! {
 }
 
 fn fact_at(id: &str, millis_ahead: u64) -> StoredFact {
-    let transition = post(draft("a", id, "x")).submission.transition;
+    let transition = post(draft("a", id, "x")).transition;
     let stamp = Timestamp { time: UnixNanos::new(START + millis_ahead * 1_000_000), node: NodeId::new(9) };
     StoredFact { tenant: TenantId::parse("acme").unwrap(), fact: Fact::new(Body::Transition(transition), stamp) }
 }

@@ -25,7 +25,7 @@ async fn ids(store: &Fixture, selection: &Selection, order: LogOrder) -> Vec<Str
 
 async fn post_many(store: &Fixture, name: &str, count: usize) {
     let posts = (0..count).map(|at| post(draft(&format!("{name}-{at}"), &format!("{name}-{at}"), "new"))).collect();
-    store.projections.enqueue(&store.tenant, posts, &Series::default()).await.unwrap().outcomes().await;
+    store.projections.enqueue(&store.tenant, &author(), posts, &Series::default()).await.unwrap().outcomes().await;
 }
 
 #[tokio::test]
@@ -42,7 +42,7 @@ async fn all_parts_of_a_selection_must_match_in_both_orders() {
     }
     store.retire("web/a").await;
     let other_tenant = TenantId::parse("other").unwrap();
-    store.projections.submit(&other_tenant, post(draft("web/a", "5", "new"))).await.unwrap();
+    store.projections.submit(&other_tenant, &author(), post(draft("web/a", "5", "new"))).await.unwrap();
 
     let all = Selection::default;
     for (selection, expected) in [

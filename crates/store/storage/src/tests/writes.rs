@@ -1,7 +1,7 @@
 //! What a post, a retry and a retirement come to.
 
 use super::*;
-use crate::projection::commit::held_back::Series;
+use crate::projection::commit::request::Series;
 
 #[tokio::test]
 async fn a_retry_changes_nothing() {
@@ -56,13 +56,19 @@ async fn an_ordered_series_holds_back_an_artifact_after_a_refused_post() {
     let series = Series::in_order();
     for _ in 0..2 {
         // The parts of a series are one.
-        let outcomes = store.projections.enqueue(&store.tenant, posts(), &series).await.unwrap().outcomes().await;
+        let outcomes =
+            store.projections.enqueue(&store.tenant, &author(), posts(), &series).await.unwrap().outcomes().await;
         assert!(matches!(outcomes[1], Err(WriteError::Refused(Refusal::TransitionConflict))), "{outcomes:?}");
         assert!(matches!((&outcomes[2], &outcomes[3]), (Err(WriteError::HeldBack), Ok(_))), "{outcomes:?}");
     }
     assert_eq!(store.token("one").await, None);
-    let outcomes =
-        store.projections.enqueue(&store.tenant, posts(), &Series::default()).await.unwrap().outcomes().await;
+    let outcomes = store
+        .projections
+        .enqueue(&store.tenant, &author(), posts(), &Series::default())
+        .await
+        .unwrap()
+        .outcomes()
+        .await;
     assert!(outcomes[2].is_ok(), "{outcomes:?}");
 }
 
@@ -75,7 +81,7 @@ async fn posts_of_one_batch_see_the_ones_before_them() {
         post(draft("spec", "t-1", "other")),
         post(with_refs(draft("spec", "t-2", "merged"), vec![resolved("k", 1)])),
     ];
-    let enqueued = store.projections.enqueue(&store.tenant, posts, &Series::default()).await.unwrap();
+    let enqueued = store.projections.enqueue(&store.tenant, &author(), posts, &Series::default()).await.unwrap();
     let outcomes = enqueued.outcomes().await;
     assert!(matches!(outcomes[0], Ok(Accepted { repeated: false, .. })));
     assert!(matches!(outcomes[1], Ok(Accepted { repeated: false, .. })));
@@ -107,12 +113,9 @@ async fn a_token_from_the_future_is_refused_and_moves_no_clock() {
 async fn an_expectation_that_does_not_hold_is_refused() {
     let store = Fixture::memory();
     let first = store.accept(draft("spec", "t-1", "draft")).await;
-    let expecting = |id: &str, expectation| {
-        let submission = Submission::parse(draft("spec", id, "in_review")).unwrap();
-        store.projections.submit(
-            &store.tenant,
-            Post { submission, expectation, author: author(), id_scope: plimsoll_domain::projection::IdScope::Tenant },
-        )
+    let expecting = async |id: &str, expectation| {
+        let posted = Submission { expectation, ..post(draft("spec", id, "in_review")) };
+        store.projections.submit(&store.tenant, &author(), posted).await
     };
     let second = expecting("t-2", Expectation::OneOf(vec![first.token])).await.unwrap();
     let stale = expecting("t-3", Expectation::OneOf(vec![first.token])).await;
@@ -149,7 +152,7 @@ async fn tenants_do_not_see_each_other() {
     assert!(
         !store.projections.contains(&other, &artifact("spec"), &TransitionId::parse("t-1").unwrap()).await.unwrap()
     );
-    let accepted = store.projections.submit(&other, post(draft("spec", "t-1", "other"))).await.unwrap();
+    let accepted = store.projections.submit(&other, &author(), post(draft("spec", "t-1", "other"))).await.unwrap();
     assert!(!accepted.repeated, "a transition id belongs to its tenant");
     assert_eq!(store.projections.list(&other, ListFilter::default(), |_| true, None, 10).await.unwrap().items.len(), 1);
 }
@@ -163,7 +166,7 @@ async fn a_tenant_stops_at_its_quota_and_no_other_does() {
     assert!(matches!(refused, Err(WriteError::QuotaExceeded { limit: 2, .. })), "{refused:?}");
     assert!(store.accept(draft("spec", "t-2", "b")).await.repeated, "a retry needs no room");
     let other = TenantId::parse("other").unwrap();
-    store.projections.submit(&other, post(draft("spec", "t-3", "c"))).await.unwrap();
+    store.projections.submit(&other, &author(), post(draft("spec", "t-3", "c"))).await.unwrap();
     assert_eq!(store.projections.usage(&store.tenant).unwrap().facts, 2);
 }
 
@@ -175,7 +178,8 @@ async fn an_artifact_at_its_bound_of_refs_still_resolves_them() {
         post(with_refs(draft("spec", &format!("t-{at}"), "a"), keys.iter().map(|key| pending(key)).collect()))
     });
     let series = Series::default();
-    let enqueued = store.projections.enqueue(&store.tenant, posts.by_ref().collect(), &series).await.unwrap();
+    let enqueued =
+        store.projections.enqueue(&store.tenant, &author(), posts.by_ref().collect(), &series).await.unwrap();
     assert!(enqueued.outcomes().await.iter().all(Result::is_ok));
     let refused = store.post(with_refs(draft("spec", "more", "a"), vec![pending("more")])).await;
     assert!(matches!(refused, Err(WriteError::QuotaExceeded { .. })), "{refused:?}");
@@ -188,7 +192,7 @@ async fn a_full_disk_aborts_a_series() {
     let series = Series::default();
     let send = async |id: &str| {
         let posts = vec![post(draft("spec", id, "a")), post(draft("spec", &format!("{id}+"), "a"))];
-        store.projections.enqueue(&store.tenant, posts, &series).await.unwrap().outcomes().await
+        store.projections.enqueue(&store.tenant, &author(), posts, &series).await.unwrap().outcomes().await
     };
     assert!(send("t-1").await.iter().all(Result::is_ok));
     store.free.store(0, Ordering::SeqCst);

@@ -94,9 +94,16 @@ impl Node {
         let Some(transition) = transition(time, form) else { return };
         let occurred_at = (form != Form::Callback).then_some(UnixNanos::new(time));
         let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.clone()), self.clock.stamp(now)) };
-        let submission = Submission { transition, occurred_at, after: None, limits: Limits::Usual };
+        let submission = Submission {
+            transition,
+            occurred_at,
+            after: None,
+            limits: Limits::Usual,
+            expectation: Expectation::Any,
+            id_scope: IdScope::Tenant,
+        };
         let replica = &self.replica;
-        match judge(&submission, &Expectation::Any, &replica.projection, replica.known(&fact), &replica.rows(&fact)) {
+        match judge(&submission, &replica.projection, replica.known(&fact), &replica.rows(&fact)) {
             Ok(Verdict::Repeat) => {}
             Ok(_) => drop(self.replica.receive(&fact)),
             Err(Refusal::UnknownPendingRef { .. } | Refusal::HiddenRef { .. })

@@ -21,7 +21,7 @@ use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::engine::{Batch, Direction, Engine, EngineError, KeyRange, Rows, Table};
 use plimsoll_storage::error::ReadError;
 use plimsoll_storage::options::Options;
-use plimsoll_storage::projection::{Bookmark, Position, Post, Projections, Series};
+use plimsoll_storage::projection::{Bookmark, Position, Projections, Series};
 use plimsoll_wire::http::v1::Change;
 use plimsoll_wire::record::v1::StoredFact;
 use tokio::sync::watch;
@@ -148,14 +148,9 @@ impl World {
     }
 
     async fn post_all(&self, name: &str, drafts: impl IntoIterator<Item = Draft>) {
-        let post = |draft| Post {
-            submission: Submission::parse(draft).unwrap(),
-            expectation: Expectation::Any,
-            author: author(),
-            id_scope: plimsoll_domain::projection::IdScope::Tenant,
-        };
+        let post = |draft| Submission::parse(draft).unwrap();
         let posts = drafts.into_iter().map(post).collect();
-        let enqueued = self.app.projections.enqueue(&tenant(name), posts, &Series::default()).await.unwrap();
+        let enqueued = self.app.projections.enqueue(&tenant(name), &author(), posts, &Series::default()).await.unwrap();
         for outcome in enqueued.outcomes().await {
             outcome.unwrap();
         }

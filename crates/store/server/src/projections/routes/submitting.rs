@@ -9,13 +9,14 @@ use std::time::Duration;
 use plimsoll_cluster::projection::read_repair::Asked;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::{RefKey, Refusal, Transition};
+use plimsoll_domain::projection::{RefKey, Refusal, Submission, Transition};
 use plimsoll_storage::error::WriteError;
-use plimsoll_storage::projection::{Outcome, Post};
+use plimsoll_storage::projection::Outcome;
 use plimsoll_wire::peer::v1::REFS_MAX;
 use plimsoll_wire::problem::Kind;
 
 use crate::http::error::ApiError;
+use crate::http::prefix_access::Poster;
 use crate::projections::plane::ProjectionPlane;
 
 /// When a member that was silent may answer again.
@@ -26,15 +27,16 @@ const NO_PEER_PORT_RETRY: Duration = Duration::from_secs(30);
 
 /// Submits a transition. If it resolves a ref that is unknown here, the members are asked for all of its refs at once. A ref that is still
 /// unknown is then asked for alone: only that answer proves that no member knows it.
-pub(super) async fn submit(plane: &ProjectionPlane, tenant: &TenantId, post: Post) -> Result<Outcome, ApiError> {
+pub(super) async fn submit(plane: &ProjectionPlane, poster: &Poster, post: Submission) -> Result<Outcome, ApiError> {
+    let Poster { tenant, author, .. } = poster;
     plane.clock_checked().await;
-    if !may_need_members(plane, &post.submission.transition) {
-        return Ok(plane.app.projections.submit(tenant, post).await);
+    if !may_need_members(plane, &post.transition) {
+        return Ok(plane.app.projections.submit(tenant, author, post).await);
     }
-    let transition = &post.submission.transition;
+    let transition = &post.transition;
     let mut last = None;
     loop {
-        let outcome = plane.app.projections.submit(tenant, post.clone()).await;
+        let outcome = plane.app.projections.submit(tenant, author, post.clone()).await;
         let Some(unknown) = unknown_ref(&outcome) else { return Ok(outcome) };
         let keys = match next(unknown, transition, last.as_ref()) {
             Next::Decide(asked) => return check_unknown_everywhere(asked).map(|()| outcome),

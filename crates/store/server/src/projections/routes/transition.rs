@@ -6,14 +6,14 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_cluster::projection::acknowledging::Ack;
-use plimsoll_domain::id::TenantId;
-use plimsoll_storage::projection::Post;
+use plimsoll_domain::projection::Submission;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
 use super::replication::{Replication, Written};
 use super::{accepted_write, submitting};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, expectation, explain_if_match, read_whole, submission, wanted_ack};
+use crate::http::prefix_access::Poster;
 use crate::http::response::{entity_tag, json};
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
@@ -68,37 +68,28 @@ pub(super) async fn post_transition(
     request: Request,
 ) -> Result<Response, ApiError> {
     let if_match = request.headers().get(header::IF_MATCH).cloned();
-    let read = read(&plane, request).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
-    let Intent { tenant, ack, post } = read;
-    let artifact = post.submission.transition.artifact.clone();
-    let transition = post.submission.transition.id.clone();
+    let (poster, ack, post) = read(&plane, request).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
+    let artifact = post.transition.artifact.clone();
+    let transition = post.transition.id.clone();
     let replication = Replication::begin(&plane, ack, Written::Transition);
     let outcome =
-        submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
+        submitting::submit(&plane, &poster, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
     let accepted =
         accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match.as_ref()))?;
-    let copies = replication.of_write(&accepted, || accepted.key(&tenant, &artifact, &transition)).await?;
+    let copies = replication.of_write(&accepted, || accepted.key(&poster.tenant, &artifact, &transition)).await?;
     let body = accepted_write::body(&artifact, &transition, &accepted);
     let entity_tag = entity_tag(&body.committed_version);
     let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");
     Ok((status, copies, [(header::ETAG, entity_tag)], json(&body)).into_response())
 }
 
-/// A request that was read, and may be put to the store.
-struct Intent {
-    tenant: TenantId,
-    ack: Option<Ack>,
-    post: Post,
-}
-
-async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiError> {
+async fn read(plane: &ProjectionPlane, request: Request) -> Result<(Poster, Option<Ack>, Submission), ApiError> {
     let (head, body) = request.into_parts();
     let poster = plane.authorize_posts(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let ack = wanted_ack(&head.headers)?;
     let expectation = expectation(&head.headers)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&poster.tenant), &head.headers, body).await?;
-    let submission = submission(&text)?;
-    let id_scope = poster.admit(&submission)?;
-    Ok(Intent { tenant: poster.tenant, ack, post: Post { submission, expectation, author: poster.author, id_scope } })
+    let post = poster.admit(Submission { expectation, ..submission(&text)? })?;
+    Ok((poster, ack, post))
 }

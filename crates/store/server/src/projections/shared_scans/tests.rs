@@ -1,8 +1,8 @@
 use futures_util::future::join_all;
 use plimsoll_domain::id::Author;
-use plimsoll_domain::projection::{Erasure, Expectation, Field, Repair, Selection};
+use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::projection::{Post, RepairJob, RepairMode, RepairOrder};
+use plimsoll_storage::projection::{RepairJob, RepairMode, RepairOrder};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -32,13 +32,7 @@ impl Node {
         let id = self.app.projections.position().sequence.to_string();
         let body = json!({"artifact_id": "a", "transition_id": id, "status": "s", "title": "t", "produced_refs": []});
         let submission = extract::submission(body.to_string().as_bytes()).unwrap();
-        let post = Post {
-            submission,
-            expectation: Expectation::Any,
-            author: Author::parse("ci").unwrap(),
-            id_scope: plimsoll_domain::projection::IdScope::Tenant,
-        };
-        self.app.projections.submit(&tenant(name), post).await.unwrap();
+        self.app.projections.submit(&tenant(name), &Author::parse("ci").unwrap(), submission).await.unwrap();
     }
 
     /// Returns the sequence at which the result was scanned.

@@ -1,4 +1,4 @@
-//! The requests that wait for the writer: how many may wait, and in which order they are taken.
+//! The requests that wait for the writer: how many may wait, in which order they are taken, and how many go into one group.
 //!
 //! They are taken in the order of their arrival, until a group is full. The owner of the request that filled it then goes to the back with
 //! all its requests. So the expensive writes of one tenant delay those of another by about one group, however many are waiting. The requests
@@ -6,11 +6,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use plimsoll_domain::projection::Transition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-use crate::projection::commit::request::{Owner, Request, Work};
+use crate::projection::commit::request::{Owner, Request, Work, bytes_of};
 
 /// The memory of the requests of one owner, and of all, until they are answered.
 const OWNER_BYTES_MAX: u32 = 64 << 20;
@@ -18,6 +20,15 @@ const BYTES_MAX: u32 = 96 << 20;
 
 /// The most requests of one owner. A request is a single write, or a part of a batch or of a peer's feed.
 pub(crate) const QUEUE_REQUESTS_MAX: u32 = 8_192;
+
+/// A full group of ordinary posts takes a little less.
+pub(super) const GROUP_TIME_MAX: Duration = Duration::from_millis(50);
+
+/// Each multiple of this size counts as one more write.
+const POST_BYTES_USUAL: usize = 4 << 10;
+
+/// A deletion counts as this many writes, because it may take away as many refs as an artifact can have.
+const DELETION_WRITES: usize = 64;
 
 /// Hands out room in the queue.
 pub(crate) struct Admission {
@@ -114,4 +125,36 @@ impl Queue {
     pub(super) fn is_idle(&self) -> bool {
         self.waiting.is_empty() && self.arriving.is_empty() && !self.arriving.is_closed()
     }
+}
+
+/// How much work one group may do before it is committed, so that the requests behind it do not wait for long.
+///
+/// The size of a write says little about its cost: a short post can meet an artifact with megabytes of attributes, or make the merge read a
+/// long history. So a group also ends by the time that it has taken.
+pub(super) struct Budget {
+    writes_left: usize,
+    /// `None` in simulated time, where a run must not depend on the speed of the machine.
+    deadline: Option<Instant>,
+}
+
+impl Budget {
+    pub(super) fn new(writes: usize, time: Option<Duration>) -> Self {
+        Self { writes_left: writes, deadline: time.map(|time| Instant::now() + time) }
+    }
+
+    /// It is false until something was spent, so each group makes progress.
+    pub(super) const fn is_spent(&self) -> bool {
+        self.writes_left == 0
+    }
+
+    /// Accounts for writes that were just decided.
+    pub(super) fn spend(&mut self, writes: usize) {
+        let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        self.writes_left = if is_late { 0 } else { self.writes_left.saturating_sub(writes) };
+    }
+}
+
+/// How many writes a fact counts as. One without a transition is a deletion.
+pub(super) fn weight_of(transition: Option<&Transition>) -> usize {
+    transition.map_or(DELETION_WRITES, |transition| 1 + bytes_of(transition) / POST_BYTES_USUAL)
 }

@@ -1,19 +1,24 @@
 //! Requests to the writer, and their outcomes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
-use plimsoll_domain::projection::{Expectation, Fact, FactKey, IdScope, Projection, Submission, Token, Transition};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::projection::{
+    Effect, Expectation, Fact, FactKey, IdScope, Projection, Refusal, Repair, Submission, Token, Transition,
+};
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredFact};
 use tokio::sync::{oneshot, watch};
 
 use crate::error::{StoreFailure, WriteError};
-use crate::projection::commit::held_back::Series;
 use crate::projection::commit::queue::Ticket;
-use crate::projection::commit::repair_order::{RepairOrder, Target};
 use crate::projection::position::Position;
+use crate::projection::shared::Shared;
 
 /// An accepted or repeated write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,16 +59,6 @@ impl Accepted {
 }
 
 pub type Outcome = Result<Accepted, WriteError>;
-
-/// A transition to accept, and its precondition.
-#[derive(Debug, Clone)]
-pub struct Post {
-    pub submission: Submission,
-    pub expectation: Expectation,
-    pub author: Author,
-    /// `Artifact` for a writer that is limited to prefixes. It then neither takes an id from other artifacts, nor learns that they have it.
-    pub id_scope: IdScope,
-}
 
 /// A part of a peer's feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,7 +117,7 @@ pub(crate) enum Owner {
 }
 
 pub(crate) enum Work {
-    Submit(TenantId, Vec<Post>, Option<Series>),
+    Submit(TenantId, Author, Vec<Submission>, Option<Series>),
     Retire(TenantId, ArtifactId, Expectation, Author),
     /// Stored facts to undo, redo or erase.
     Repair(TenantId, RepairOrder, Vec<Target>),
@@ -152,7 +147,7 @@ impl Work {
 
     pub(crate) fn writes(&self) -> usize {
         match self {
-            Self::Submit(_, posts, _) => posts.len(),
+            Self::Submit(_, _, posts, _) => posts.len(),
             Self::Retire(..) => 1,
             Self::Repair(_, _, targets) => targets.len(),
             Self::Receive(delivery) => delivery.facts.len(),
@@ -189,7 +184,7 @@ impl Work {
     /// Its approximate size in the queue.
     pub(crate) fn bytes(&self) -> usize {
         match self {
-            Self::Submit(_, posts, _) => posts.iter().map(|post| bytes_of(&post.submission.transition)).sum(),
+            Self::Submit(_, _, posts, _) => posts.iter().map(|post| bytes_of(&post.transition)).sum(),
             Self::Retire(..) | Self::NeedCompaction => REQUEST_BYTES,
             Self::Repair(_, _, targets) => REQUEST_BYTES * targets.len(),
             Self::Receive(_) | Self::Absorb(_) => {
@@ -211,7 +206,7 @@ impl Request {
 
     /// Answers that the undecided writes were not stored. The others may not be durable. The caller may be gone.
     pub(super) fn refuse(self, failure: StoreFailure) {
-        if let Work::Submit(_, _, Some(series)) = &self.work {
+        if let Work::Submit(.., Some(series)) = &self.work {
             series.end();
         }
         let decided = self.outcomes.iter().map(|_| Err(WriteError::Failed(failure)));
@@ -219,4 +214,161 @@ impl Request {
         let undecided = (0..self.work.writes().max(1)).map(|_| Err(WriteError::Unavailable(failure)));
         let _ = self.reply.send(decided.chain(undecided).collect());
     }
+}
+
+/// The writer's answer to a queued request.
+#[derive(Debug)]
+pub(crate) struct Reply {
+    pub(crate) outcomes: oneshot::Receiver<Vec<Outcome>>,
+    /// Whether the disk hangs; `None` if the request waits however long that lasts.
+    pub(crate) patience: Option<watch::Receiver<bool>>,
+}
+
+impl Reply {
+    /// After an error it is unknown whether the work is stored.
+    pub(crate) async fn outcomes(mut self, shared: &Shared) -> Result<Vec<Outcome>, StoreFailure> {
+        let outcomes = unless_hanging(self.patience.as_mut(), self.outcomes).await?;
+        outcomes.map_err(|_| shared.failure().unwrap_or(StoreFailure::Closed))
+    }
+}
+
+/// Waits for a future until `hangs` is true.
+pub(crate) async fn unless_hanging<T>(
+    hangs: Option<&mut watch::Receiver<bool>>,
+    future: impl Future<Output = T>,
+) -> Result<T, StoreFailure> {
+    let Some(hangs) = hangs else { return Ok(future.await) };
+    // The future comes first: a known outcome is better than an unknown one.
+    tokio::select! {
+        biased;
+        output = future => Ok(output),
+        Ok(_) = hangs.wait_for(|hangs| *hangs) => Err(StoreFailure::Stuck),
+    }
+}
+
+/// A repair, and the circumstances that hold for all its steps.
+#[derive(Debug, Clone)]
+pub struct RepairOrder {
+    pub repair: Repair,
+    pub author: Author,
+    /// The time of the node's latest stamp when the repair began.
+    pub started_at: UnixNanos,
+    /// Whether the node had the writes of all members then.
+    pub is_current: bool,
+}
+
+impl RepairOrder {
+    /// Whether a fact gets a new stamp.
+    ///
+    /// A node that is not current may lack the opposite mark. So it also marks what looks right already, and the later command wins.
+    pub(crate) const fn stamps(&self, effect: Effect) -> bool {
+        match effect {
+            Effect::Changes => true,
+            Effect::Unchanged => !self.is_current && !matches!(self.repair, Repair::Erase(_)),
+            Effect::None => false,
+        }
+    }
+}
+
+/// Names a fact that was selected for a repair.
+#[derive(Debug, Clone)]
+pub(crate) struct Target {
+    pub(super) artifact: ArtifactId,
+    /// `None` for the artifact's tombstone.
+    pub(super) transition: Option<TransitionId>,
+    pub(super) first: Timestamp,
+}
+
+impl Target {
+    pub(crate) fn of(fact: &Fact) -> Self {
+        let transition = fact.transition().map(|transition| transition.id.clone());
+        Self { artifact: fact.artifact().clone(), transition, first: fact.first }
+    }
+
+    pub(super) const fn is_deletion(&self) -> bool {
+        self.transition.is_none()
+    }
+}
+
+/// When to resend the parts after a refused one.
+const BROKEN_SERIES_RETRY: Duration = Duration::from_secs(1);
+
+/// A series ends once this many artifacts had a transition refused.
+const REFUSED_MAX: usize = 100_000;
+
+/// The parts of one stream of transitions. None is decided after one that failed, as it may depend on that.
+#[derive(Debug, Clone, Default)]
+pub struct Series {
+    is_broken: Arc<AtomicBool>,
+    /// The artifacts with a refused transition, if the series is ordered.
+    refused: Option<Arc<Mutex<BTreeSet<ArtifactId>>>>,
+    /// The artifacts with a transition that may be accepted later, if the series is not ordered.
+    postponed: Arc<Mutex<BTreeSet<ArtifactId>>>,
+}
+
+impl Series {
+    /// A series in which an artifact stops at its first refused transition. The client can correct that one, and resend it and the rest
+    /// in order.
+    pub fn in_order() -> Self {
+        Self { refused: Some(Arc::default()), ..Self::default() }
+    }
+
+    /// Decides on the next one, unless it may rest on one that is missing.
+    pub(crate) fn decide<T>(
+        &self,
+        artifact: &ArtifactId,
+        submit: impl FnOnce() -> Result<T, WriteError>,
+    ) -> Result<T, WriteError> {
+        if self.is_broken.load(Ordering::Acquire) {
+            return Err(WriteError::Overloaded { retry_after: BROKEN_SERIES_RETRY });
+        }
+        let outcome = match &self.refused {
+            None => submit().map_err(|error| self.unless_postponed(artifact, error)),
+            Some(refused) => {
+                let mut refused = refused.lock();
+                if refused.contains(artifact) {
+                    return Err(WriteError::HeldBack);
+                }
+                let outcome = submit();
+                if outcome.as_ref().is_err_and(leaves_a_gap) {
+                    refused.insert(artifact.clone());
+                    if refused.len() >= REFUSED_MAX {
+                        self.end();
+                    }
+                }
+                outcome
+            }
+        };
+        if matches!(outcome, Err(WriteError::DiskFull { .. } | WriteError::Fenced(_) | WriteError::Read(_))) {
+            self.end();
+        }
+        outcome
+    }
+
+    /// Keeps a ref from being refused for good while the transition that opens it may only have to wait.
+    fn unless_postponed(&self, artifact: &ArtifactId, error: WriteError) -> WriteError {
+        let mut postponed = self.postponed.lock();
+        match error {
+            WriteError::Refused(Refusal::UnknownPendingRef { .. }) if postponed.contains(artifact) => {
+                return WriteError::AfterPostponed;
+            }
+            WriteError::AheadOfClock { .. } => {
+                postponed.insert(artifact.clone());
+            }
+            _ => {}
+        }
+        if postponed.len() >= REFUSED_MAX {
+            self.end();
+        }
+        error
+    }
+
+    pub(crate) fn end(&self) {
+        self.is_broken.store(true, Ordering::Release);
+    }
+}
+
+/// Whether a step of the artifact is missing. Of two transitions with one id the first one stands, and is that step.
+const fn leaves_a_gap(error: &WriteError) -> bool {
+    !matches!(error, WriteError::Refused(Refusal::TransitionConflict))
 }

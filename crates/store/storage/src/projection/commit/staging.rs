@@ -4,17 +4,21 @@
 //! batch: a [`Staging`] is that batch, laid over the engine.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use byteview::ByteView;
-use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Fact, FactKey, History, Place, RefKey, RefRows, RefState, Transition};
+use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
+use plimsoll_domain::projection::{
+    Body, Fact, FactKey, History, IdScope, Merged, Metadata, Place, RefKey, RefRows, RefState, Repeats, Transition,
+};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
+use plimsoll_wire::record::v6;
 
 use crate::engine::{Batch, Direction, Engine, KeyRange, Table, overlay};
 use crate::error::ReadError;
-use crate::projection::commit::key_filter::KeyFilter;
+use crate::projection::commit::caches::KeyFilter;
 use crate::projection::layout;
 use crate::projection::packed_facts::{self, Packing};
 use crate::stopwatch::Stopwatch;
@@ -27,13 +31,16 @@ const RECENT_MAX: usize = 8;
 const REFS_HERE_MAX: usize = 4;
 const REFS_HERE_BYTES_MAX: usize = 512;
 
+/// The most losing contents that are kept for one artifact: the first ones.
+pub const REUSES_MAX: usize = 16;
+
 /// The batch of a group, over the engine.
-pub(crate) struct Staging<'a> {
-    engine: &'a dyn Engine,
+pub(crate) struct Staging {
+    engine: Arc<dyn Engine>,
     batch: Batch,
     packing: Packing,
     /// The writer has one. It learns of each fact that is put here.
-    filter: Option<&'a mut KeyFilter>,
+    filter: Option<KeyFilter>,
 }
 
 /// A row of the log.
@@ -56,13 +63,25 @@ pub(crate) struct Removal {
     rest: Option<Option<Vec<u8>>>,
 }
 
-impl<'a> Staging<'a> {
-    pub(crate) fn over(engine: &'a dyn Engine) -> Self {
-        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None }
+/// The stored facts that a fact of some artifact meets.
+#[derive(Debug, Default)]
+pub(crate) struct Known {
+    /// The artifact's transition with the same id, or its tombstone.
+    pub(crate) in_artifact: Option<LocatedFact>,
+    /// The transition of another artifact that has the id for the whole tenant.
+    pub(crate) elsewhere: Option<LocatedFact>,
+}
+
+/// A key and a value of the table Meta.
+pub(crate) type LocalRow = (Vec<u8>, Vec<u8>);
+
+impl Staging {
+    pub(crate) fn over(engine: &Arc<dyn Engine>) -> Self {
+        Self { engine: Arc::clone(engine), batch: Batch::default(), packing: Packing::default(), filter: None }
     }
 
     /// The same, where the engine is not asked for facts that `filter` excludes.
-    pub(super) fn with_filter(engine: &'a dyn Engine, filter: &'a mut KeyFilter) -> Self {
+    pub(super) fn with_filter(engine: &Arc<dyn Engine>, filter: KeyFilter) -> Self {
         Self { filter: Some(filter), ..Self::over(engine) }
     }
 
@@ -78,9 +97,20 @@ impl<'a> Staging<'a> {
         self.batch.remove(table, key);
     }
 
-    pub(crate) fn into_batch(mut self) -> Batch {
-        self.packing.close(&mut self.batch);
-        self.batch
+    /// Returns all that is staged, and begins an empty batch.
+    pub(crate) fn take_batch(&mut self) -> Batch {
+        std::mem::take(&mut self.packing).close(&mut self.batch);
+        std::mem::take(&mut self.batch)
+    }
+
+    pub(super) fn is_loading_filter(&self) -> bool {
+        self.filter.as_ref().is_some_and(KeyFilter::is_loading)
+    }
+
+    pub(super) fn load_filter_slice(&mut self) {
+        if let Some(filter) = &mut self.filter {
+            filter.load_slice(&*self.engine);
+        }
     }
 
     pub(crate) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
@@ -100,13 +130,13 @@ impl<'a> Staging<'a> {
         table: Table,
         range: KeyRange,
         direction: Direction,
-    ) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), ReadError>> + use<'s, 'a> {
+    ) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), ReadError>> + use<'s> {
         let stored = self.engine.scan(table, range.clone(), direction);
         overlay(self.batch.range(table, range), stored, direction).map(|row| Ok(row?))
     }
 
     /// The fact at a location of the log that something points to.
-    pub(super) fn fact_at(&self, location: FactLocation) -> Result<StoredFact, ReadError> {
+    fn fact_at(&self, location: FactLocation) -> Result<StoredFact, ReadError> {
         self.fact_near(location, &mut None)
     }
 
@@ -125,8 +155,60 @@ impl<'a> Staging<'a> {
     }
 
     /// `false` only if no fact has this key.
-    pub(super) fn may_contain(&self, key: FactKey) -> bool {
+    fn may_contain(&self, key: FactKey) -> bool {
         self.filter.as_ref().is_none_or(|filter| filter.may_contain(key))
+    }
+
+    pub(crate) fn known_fact(&self, tenant: &TenantId, fact: &Fact) -> Result<Known, ReadError> {
+        match fact.transition() {
+            Some(transition) => self.known_transition(tenant, &transition.artifact, &transition.id),
+            None => Ok(Known { in_artifact: self.known_tombstone(tenant, fact.artifact())?, elsewhere: None }),
+        }
+    }
+
+    /// An artifact has at most one transition with an id, under the key of either scope.
+    pub(crate) fn known_transition(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        id: &TransitionId,
+    ) -> Result<Known, ReadError> {
+        let has_id = |fact: &Fact| fact.transition().is_some_and(|transition| transition.id == *id);
+        let holder = self.known(tenant, FactKey::of_transition(tenant, id), has_id)?;
+        if holder.as_ref().is_some_and(|holder| holder.fact.artifact() == artifact) {
+            return Ok(Known { in_artifact: holder, elsewhere: None });
+        }
+        let key = FactKey::of_id(tenant, artifact, id, IdScope::Artifact);
+        let in_artifact = self.known(tenant, key, |fact| has_id(fact) && fact.artifact() == artifact)?;
+        Ok(Known { in_artifact, elsewhere: holder })
+    }
+
+    /// The one tombstone of an artifact that is kept.
+    pub(crate) fn known_tombstone(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+    ) -> Result<Option<LocatedFact>, ReadError> {
+        let is_it = |fact: &Fact| matches!(&fact.body, Body::Tombstone(buried) if buried == artifact);
+        self.known(tenant, FactKey::of_tombstone(tenant, artifact), is_it)
+    }
+
+    fn known(
+        &self,
+        tenant: &TenantId,
+        key: FactKey,
+        is_it: impl Fn(&Fact) -> bool,
+    ) -> Result<Option<LocatedFact>, ReadError> {
+        if !self.may_contain(key) {
+            return Ok(None);
+        }
+        let Some(value) = self.get(Table::Identity, &key.bytes())? else { return Ok(None) };
+        let location = v2::decode_location(&value)?;
+        let StoredFact { tenant: owner, fact } = self.fact_at(location)?;
+        if owner != *tenant || !is_it(&fact) {
+            return Err(ReadError::Dangling { sequence: location.sequence });
+        }
+        Ok(Some(LocatedFact { location, fact }))
     }
 
     /// The facts of an artifact, by place, tombstones and hidden ones included. They are read as they are taken.
@@ -164,7 +246,7 @@ impl<'a> Staging<'a> {
         artifact: &'s ArtifactId,
         in_head: &'s StoredHistory,
         writing: &'s Stopwatch,
-    ) -> StagedHistory<'s, 'a> {
+    ) -> StagedHistory<'s> {
         StagedHistory { staging: self, tenant, artifact, in_head, writing }
     }
 
@@ -312,18 +394,71 @@ impl<'a> Staging<'a> {
         }
         Ok(())
     }
+
+    /// The rows that keep what the join of two facts of one artifact drops: the content that lost to another one under the same transition
+    /// id, and the authors of the repeats that have changed a transition. Only this node has these rows.
+    pub(super) fn rows_for_join(
+        &self,
+        tenant: &TenantId,
+        (known, arriving): (&Fact, &Fact),
+        merged: &Merged,
+    ) -> Result<Vec<LocalRow>, ReadError> {
+        let Some(transition) = merged.fact.transition() else { return Ok(Vec::new()) };
+        let mut rows = Vec::new();
+        if merged.erases_from(known) {
+            let key = layout::reuse(tenant, &transition.artifact, &transition.id);
+            if let Some(lost) = self.get(Table::Meta, &key)? {
+                let lost = v1::decode_fact(&lost)?.fact.with_amendments(&merged.fact.amendments);
+                rows.push((key, v1::encode_fact(tenant, &lost)));
+            }
+        }
+        if let Some(lost) = merged.lost_of(known, arriving) {
+            rows.extend(self.reuse(tenant, &merged.fact, &lost)?);
+        }
+        let repeats = Repeats::between(known, arriving);
+        if !merged.conflict && !repeats.is_empty() {
+            let key = layout::repeats(tenant, &transition.artifact, &transition.id);
+            let earlier = self.get(Table::Meta, &key)?.map(|row| v6::decode_repeats(&row)).transpose()?;
+            rows.push((key, v6::encode_repeats(&repeats.or(earlier.unwrap_or_default()))));
+        }
+        Ok(rows)
+    }
+
+    /// The row that keeps `lost`, which had the transition id that `standing` has. `None` if the artifact has as many as are kept.
+    fn reuse(&self, tenant: &TenantId, standing: &Fact, lost: &Fact) -> Result<Option<LocalRow>, ReadError> {
+        let Some(transition) = lost.transition() else { return Ok(None) };
+        if self.scan(Table::Meta, &layout::reuses(tenant, &transition.artifact))?.len() >= REUSES_MAX {
+            return Ok(None);
+        }
+        let record = v1::encode_fact(tenant, &without_own_values(lost, standing));
+        Ok(Some((layout::reuse(tenant, &transition.artifact, &transition.id), record)))
+    }
+
+    pub(crate) fn keep_local_rows(&mut self, rows: Vec<LocalRow>) {
+        for (key, value) in rows {
+            self.put(Table::Meta, key, value);
+        }
+    }
+
+    /// Removes the rows of a transition that is purged. One with a single stamp was never joined, and has none.
+    pub(super) fn remove_local_rows(&mut self, tenant: &TenantId, fact: &Fact) {
+        if let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) {
+            self.remove(Table::Meta, layout::reuse(tenant, &transition.artifact, &transition.id));
+            self.remove(Table::Meta, layout::repeats(tenant, &transition.artifact, &transition.id));
+        }
+    }
 }
 
 /// The facts of one artifact, staged ones included.
-pub(crate) struct StagedHistory<'s, 'a> {
-    staging: &'s Staging<'a>,
+pub(crate) struct StagedHistory<'s> {
+    staging: &'s Staging,
     tenant: &'s TenantId,
     artifact: &'s ArtifactId,
     in_head: &'s StoredHistory,
     writing: &'s Stopwatch,
 }
 
-impl History for StagedHistory<'_, '_> {
+impl History for StagedHistory<'_> {
     type Error = ReadError;
 
     fn between(&self, after: Option<Place>, before: Option<Place>) -> impl Iterator<Item = Result<Fact, ReadError>> {
@@ -378,4 +513,20 @@ fn fit(refs: &[(RefKey, RefState)]) -> bool {
         key.text_bytes() + resolution
     };
     refs.len() <= REFS_HERE_MAX && refs.iter().map(of_ref).sum::<usize>() <= REFS_HERE_BYTES_MAX
+}
+
+/// An erasure finds values only in the content that stands, so a losing content must not keep any others. No route shows them anyway.
+/// A fixed title takes their place, so that the two contents still differ.
+pub(crate) fn without_own_values(lost: &Fact, standing: &Fact) -> Fact {
+    let mut lost = lost.clone();
+    if let Body::Transition(transition) = &mut lost.body
+        && !transition.metadata.is_empty()
+        && standing
+            .transition()
+            .is_none_or(|stands| stands.metadata != transition.metadata || stands.artifact != transition.artifact)
+    {
+        let replacement = Metadata::parse(Some("(other values)".to_owned()), None);
+        transition.metadata = replacement.expect("the text is a valid title");
+    }
+    lost.with_amendments(&standing.amendments)
 }

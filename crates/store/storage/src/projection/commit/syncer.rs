@@ -1,7 +1,7 @@
 //! Makes committed groups durable, answers their requests, and recovers a failed engine.
 //!
 //! See [`crate::projection::commit::writer`] for how it shares the work with the writer, and
-//! [`crate::projection::commit::engine_recovery`] for recovery.
+//! [`crate::projection::commit::disk`] for recovery.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::engine::EngineError;
 use crate::error::{StoreFailure, WriteError};
-use crate::projection::commit::engine_recovery::Disk;
+use crate::projection::commit::disk::Disk;
 use crate::projection::commit::queue::Ticket;
 use crate::projection::commit::request::Outcome;
 use crate::projection::shared::{Changed, Shared};

@@ -1,40 +1,56 @@
-//! Group commit: one writer, a bounded queue, one sync for all waiting requests.
+//! The one writer of a store: every fact enters the store here.
 //!
-//! Two stages, each a thread of its own. The *writer* takes the waiting requests, decides them and commits them as one group; the
-//! *syncer* makes committed groups durable, shows them to readers and answers. While the disk syncs one group, the writer decides the
-//! next: so a lone client waits for one sync, and sixty-four share one without waiting for each other. The idea of sharing is DeWitt et
-//! al., "Implementation Techniques for Main Memory Database Systems" (SIGMOD 1984). With fjall, the syncer also does the engine's part
-//! of each commit: see [`crate::engine::write_behind`].
+//! The writer takes the waiting requests as one *group*. It decides their writes one by one over a [`Staging`], so that each sees the
+//! earlier ones, and commits them as one batch. Log, projection, refs, clock and usage therefore change together or not at all.
 //!
-//! Nothing is answered, and nothing shown to readers, before the sync that covers it: not even a repetition, as the original may not be
+//! A second thread, the *syncer*, makes committed groups durable, shows them to readers and answers. While the disk syncs one group, the
+//! writer decides the next. So a lone client waits for one sync, and sixty-four clients share one. The idea is from DeWitt et al.,
+//! "Implementation Techniques for Main Memory Database Systems" (SIGMOD 1984). In simulated time the two are tasks: see
+//! [`Writer::run_as_tasks`].
+//!
+//! Nothing is answered or shown to readers before the sync that covers it. That holds for a repeat too, because its original may not be
 //! durable yet. So every group passes the syncer, in order.
 //!
-//! The two may also be tasks ([`Writer::run_as_tasks`]), where time is simulated and a thread would not see it.
-//!
-//! After a failed commit or sync every request is refused until the syncer has recovered the engine: see `engine_recovery`. A write
-//! that was decided but not answered has an unknown outcome for its caller, and is there after recovery.
+//! A write that fails while it is decided has staged nothing: all that can fail is read before the first row is put. After a failed commit
+//! or sync, every request is refused until the syncer has recovered the engine: see [`Disk`]. A write that was decided but not answered has
+//! an unknown outcome for its caller, and is there after the recovery.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::Duration;
 
+use byteview::ByteView;
+use plimsoll_domain::clock::{Clock, DriftExceeded};
 use plimsoll_domain::coverage::{self, Mark};
+use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::projection::{
+    Body, Expectation, Fact, FactHash, FactKey, Fingerprint, IdScope, Mentions, Merge, Projection, Provenance, RefRows,
+    Refusal, Signature, Submission, Token, Transition, Verdict, judge,
+};
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredRemoval, StoredUsage, StoredWatermark};
+use plimsoll_wire::record::v2::{self, StoredHead};
 use tokio::sync::mpsc;
 
-use crate::engine::{Table, block_on};
-use crate::error::StoreFailure;
-use crate::projection::commit::budget::{Budget, GROUP_TIME_MAX, weight_of};
-use crate::projection::commit::committer::{Committer, State};
-use crate::projection::commit::group::{Group, Room};
-use crate::projection::commit::queue::Queue;
-use crate::projection::commit::request::{Request, Work};
+use crate::engine::{Batch, Engine, EngineError, Table, block_on};
+use crate::error::{Fence, ReadError, StoreFailure, WriteError};
+use crate::options::Options;
+use crate::projection::commit::caches::{self, Heads, KeyFilter};
+use crate::projection::commit::disk::Disk;
+use crate::projection::commit::queue::{Budget, GROUP_TIME_MAX, Queue, weight_of};
+use crate::projection::commit::request::{Accepted, Delivery, Outcome, RepairOrder, Request, Target, Work};
+use crate::projection::commit::staging::{Known, LocatedFact, Removal, Staging, retired_with_history};
 use crate::projection::commit::syncer::{Committed, Decided, Syncer, answer_failed, fail};
-use crate::projection::range_fingerprints::CheckpointWhen;
-use crate::projection::shared::Shared;
+use crate::projection::compaction_schedule::Compactions;
+use crate::projection::cursor_cache::CursorEntry;
+use crate::projection::layout;
+use crate::projection::range_fingerprints::{CheckpointWhen, FactChange, RangeFingerprints};
+use crate::projection::shared::{Changed, Shared};
 
 /// The most groups that are committed and not yet synced: one at the disk, one that waits for it, so that neither stage
 /// waits for the other unless it is the slower one.
@@ -44,33 +60,134 @@ const GROUPS_IN_FLIGHT_MAX: usize = 1;
 /// than the usual reserve in this time.
 const ROOM_VALID_NANOS: u64 = 50_000_000;
 
+/// The indexes of refs outlast their group, so that a replay by single posts builds each one once: for so many artifacts, and so long.
+const MENTIONS_MAX: usize = 256;
+const MENTIONS_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
+const FILTER_SHARE: u64 = 16;
+
+/// The least number of facts from one mark of the log to the next: a page of the feed.
+const FACTS_BETWEEN_MARKS: u64 = 1_000;
+
+/// The most transitions in one step of a purge: clients' writes wait meanwhile.
+const TRANSITIONS_MAX: usize = 1_024;
+
+/// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
+pub const ARTIFACT_REFS_MAX: u64 = 10_000;
+
 /// The one writer of a store. It ends when every handle to the store is gone and the queue is empty.
+///
+/// After a failed commit its fields are ahead of the disk until the recovery.
 pub struct Writer {
-    committer: Committer,
+    options: Options,
+    node: NodeId,
     queue: Queue,
-    shared: Arc<Shared>,
+    pub(crate) disk: Arc<Disk>,
+    pub(crate) shared: Arc<Shared>,
     /// When the disk was last found to have room.
     had_room: Option<UnixNanos>,
     /// `None` in simulated time.
     group_time_max: Option<Duration>,
+
+    clock: Clock,
+    /// The sequence of the latest fact.
+    sequence: u64,
+    /// The sequence of the latest mark since the store was opened.
+    marked: u64,
+    usages: BTreeMap<TenantId, StoredUsage>,
+    /// The facts of the tenants that are not in `usages`. It wraps, as a stored usage may be too high.
+    other_facts: u64,
+    heads: Heads,
+    /// Of the artifacts whose past has changed lately, by key of [`layout::head`]. A merge takes the entry out, and puts it back if it succeeds.
+    mentions: BTreeMap<ByteView, Mentions>,
+    /// When `mentions` was last empty.
+    mentions_since: UnixNanos,
+    pub(crate) fingerprint: Fingerprint,
+    /// The row [`layout::COMPACTION_NEEDED`].
+    compactions_needed: u64,
+
+    // The remaining fields describe the group that is being decided.
+    now: UnixNanos,
+    room: Room,
+    fence: Option<Fence>,
+    staging: Staging,
+    /// By key of [`layout::head`]. A head is large, and the map would move it at each insertion if it were not boxed.
+    changed: BTreeMap<ByteView, Box<Change>>,
+    changed_usages: BTreeSet<TenantId>,
+    fact_changes: Vec<FactChange>,
+    /// The oldest tombstone that has deleted an artifact with history.
+    oldest_retirement: Option<UnixNanos>,
 }
 
-impl std::fmt::Debug for Writer {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("Writer").field("sequence", &self.committer.state.sequence).finish_non_exhaustive()
-    }
+/// Whether the data disk has room for new facts. Without room, retries of accepted writes are still answered.
+#[derive(Debug, Clone, Copy)]
+enum Room {
+    Ample,
+    Short { reserve_bytes: u64 },
 }
 
-/// However the writer ends, all waiters are woken.
-impl Drop for Writer {
-    fn drop(&mut self) {
-        self.shared.fail(StoreFailure::Closed);
-    }
+/// An artifact's state after a group.
+struct Change {
+    token: Token,
+    head: StoredHead,
+}
+
+/// A group that is decided, and not committed yet.
+pub(crate) struct Decision {
+    batch: Batch,
+    changed: Changed,
+    fact_changes: Vec<FactChange>,
+}
+
+/// How much of a request is decided.
+enum Completion {
+    Partly,
+    Fully,
 }
 
 impl Writer {
-    pub(crate) fn new(committer: Committer, queue: Queue) -> Self {
-        Self { shared: Arc::clone(&committer.state.shared), committer, queue, had_room: None, group_time_max: None }
+    /// Resumes from the state in `engine`.
+    pub(crate) fn open(
+        engine: Arc<dyn Engine>,
+        identity: StoredIdentity,
+        options: Options,
+        queue: Queue,
+    ) -> Result<Self, ReadError> {
+        let high_water = UnixNanos::new(layout::read_meta(&*engine, layout::CLOCK, v1::decode_number)?);
+        let sequence = layout::read_meta(&*engine, layout::SEQUENCE, v1::decode_number)?;
+        let fingerprint = layout::read_meta(&*engine, layout::FINGERPRINT, v1::decode_fingerprint)?;
+        let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
+        let compactions = Compactions::open(&*engine, &options)?;
+        let shared = Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges, compactions);
+        let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
+        Ok(Self {
+            node: identity.node,
+            queue,
+            had_room: None,
+            group_time_max: None,
+            clock: Clock::resume(identity.node, high_water, options.drift_max),
+            sequence,
+            marked: 0,
+            usages: BTreeMap::new(),
+            other_facts: fingerprint.count,
+            heads: caches::heads(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
+            mentions: BTreeMap::new(),
+            mentions_since: UnixNanos::default(),
+            fingerprint,
+            compactions_needed: shared.compactions.needed(),
+            now: UnixNanos::default(),
+            room: Room::Ample,
+            fence: None,
+            staging: Staging::with_filter(&engine, KeyFilter::new(filter_bytes, fingerprint.count)),
+            changed: BTreeMap::new(),
+            changed_usages: BTreeSet::new(),
+            fact_changes: Vec::new(),
+            oldest_retirement: None,
+            options,
+            disk: Arc::new(Disk::new(engine, sequence)),
+            shared: Arc::new(shared),
+        })
     }
 
     /// Writes until the store is closed. Blocks its thread, and one more that it starts for the syncs; give it one of
@@ -78,7 +195,7 @@ impl Writer {
     pub fn run(mut self) {
         self.group_time_max = Some(GROUP_TIME_MAX);
         let (to_syncer, committed) = sync_channel(GROUPS_IN_FLIGHT_MAX);
-        let syncer = Syncer::new(Arc::clone(&self.committer.disk), Arc::clone(&self.shared));
+        let syncer = Syncer::new(Arc::clone(&self.disk), Arc::clone(&self.shared));
         thread::scope(|scope| {
             let thread = thread::Builder::new().name("plimsoll-syncer".to_owned());
             if let Err(error) = thread.spawn_scoped(scope, move || syncer.run(&committed)) {
@@ -94,7 +211,7 @@ impl Writer {
     /// is not synced when this is dropped was not acknowledged.
     pub async fn run_as_tasks<Syncing: Future<Output = ()>>(mut self, disk: impl Fn() -> Syncing) {
         let (to_syncer, committed) = mpsc::channel(GROUPS_IN_FLIGHT_MAX);
-        let syncer = Syncer::new(Arc::clone(&self.committer.disk), Arc::clone(&self.shared));
+        let syncer = Syncer::new(Arc::clone(&self.disk), Arc::clone(&self.shared));
         let writing = async {
             self.write_all(|group| async { to_syncer.send(group).await.map_err(|unsent| unsent.0) }).await;
             drop(to_syncer);
@@ -114,14 +231,14 @@ impl Writer {
             }
             self.work_between_groups();
             if cfg!(debug_assertions) {
-                self.committer.check();
+                self.check();
             }
         }
     }
 
     /// Waits for requests, and rebuilds the range fingerprints and the filter of keys while there are none. `false` once the store is closed.
     async fn wait_for_requests(&mut self) -> bool {
-        while (self.shared.fingerprints.is_behind() || self.committer.filter.is_loading()) && self.is_idle() {
+        while (self.shared.fingerprints.is_behind() || self.staging.is_loading_filter()) && self.is_idle() {
             self.work_between_groups();
         }
         self.queue.fill().await
@@ -132,13 +249,13 @@ impl Writer {
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
         self.update_fingerprints(CheckpointWhen::Due);
-        if !self.committer.filter.is_loading() {
+        if !self.staging.is_loading_filter() {
             return;
         }
         // The filter must not read an engine that is being recovered.
-        let _write_lock = self.committer.disk.write_lock();
+        let _write_lock = self.disk.write_lock();
         if self.shared.failure().is_none() {
-            self.committer.filter.load_slice(self.committer.disk.engine());
+            self.staging.load_filter_slice();
         }
     }
 
@@ -150,17 +267,17 @@ impl Writer {
     /// Continues the rebuild of the range fingerprints, and commits a checkpoint if one is due. Returns whether it did. On a full disk
     /// it writes one only for a compaction: the next start replays more of the log.
     fn update_fingerprints(&mut self, when: CheckpointWhen) -> bool {
-        let disk = Arc::clone(&self.committer.disk);
+        let disk = Arc::clone(&self.disk);
         let _write_lock = disk.write_lock();
         if self.shared.failure().is_some() {
             return false;
         }
-        let State { sequence, fingerprint, .. } = self.committer.state;
-        self.shared.fingerprints.catch_up(disk.engine(), sequence, fingerprint);
+        let sequence = self.sequence;
+        self.shared.fingerprints.catch_up(disk.engine(), sequence, self.fingerprint);
         if !self.shared.fingerprints.is_due(sequence, when) {
             return false;
         }
-        if !self.shared.fingerprints.is_checkpoint_demanded() && matches!(self.room(), Room::Short { .. }) {
+        if !self.shared.fingerprints.is_checkpoint_demanded() && matches!(self.measure_room(), Room::Short { .. }) {
             return false;
         }
         disk.commit(self.shared.fingerprints.checkpoint(sequence)).map_err(|error| fail(&self.shared, &error)).is_ok()
@@ -169,28 +286,30 @@ impl Writer {
     /// No request waits for this sync: if it fails, the next start replays more of the log.
     fn close(&mut self) {
         if self.update_fingerprints(CheckpointWhen::Closing)
-            && let Err(error) = self.committer.disk.sync()
+            && let Err(error) = self.disk.sync()
         {
             tracing::warn!(%error, "cannot store the checkpoint of fingerprints for the next start");
         }
     }
 
     /// Whether the data disk has room. A full disk is checked each time, so that writes resume as soon as possible.
-    fn room(&mut self) -> Room {
-        let now = self.committer.now();
-        let options = &self.committer.state.options;
+    fn measure_room(&mut self) -> Room {
+        let now = (self.options.wall_clock)();
+        let options = &self.options;
         if self.had_room.and_then(|then| now.get().checked_sub(then.get())).is_some_and(|age| age < ROOM_VALID_NANOS) {
             return Room::Ample;
         }
-        let reserve_bytes = options.reserve_bytes.saturating_add(self.committer.disk.engine().room_needed());
+        let reserve_bytes = options.reserve_bytes.saturating_add(self.disk.engine().room_needed());
         let short = (options.free_bytes)().is_some_and(|free| free < reserve_bytes);
         self.had_room = (!short).then_some(now);
         if short { Room::Short { reserve_bytes } } else { Room::Ample }
     }
 
+    // One group, from its requests to its batch.
+
     /// Decides and commits a group, to be synced. While the store refuses writes it answers at once.
     fn write_group(&mut self) -> Option<Committed> {
-        let disk = Arc::clone(&self.committer.disk);
+        let disk = Arc::clone(&self.disk);
         let _write_lock = disk.write_lock();
         if let Some(failure) = self.shared.failure() {
             self.queue.waiting.drain(..).for_each(|request| request.refuse(failure));
@@ -198,9 +317,8 @@ impl Writer {
         }
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
-        let room = self.room();
-        let mut budget = Budget::new(self.committer.state.options.group_writes_max, self.group_time_max);
-        let mut group = self.committer.group(room);
+        self.begin_group();
+        let mut budget = Budget::new(self.options.group_writes_max, self.group_time_max);
         let mut needs_sync = false;
         let mut decided = Vec::new();
         while !budget.is_spent()
@@ -211,7 +329,7 @@ impl Writer {
                 continue;
             }
             needs_sync |= request.work.changes_no_sequence();
-            let progress = decide(&mut group, &mut request, &mut budget);
+            let progress = self.decide(&mut request, &mut budget);
             self.queue.filled_by = budget.is_spent().then(|| request.work.owner());
             match progress {
                 Completion::Partly => {
@@ -224,79 +342,692 @@ impl Writer {
                 }
             }
         }
-        let decision = group.finish();
-        let (changed, committed) = self.committer.commit(decision);
+        let decision = self.finish_group();
+        let (changed, committed) = self.commit(decision);
         if let Err(error) = committed {
             answer_failed(std::mem::take(&mut decided), fail(&self.shared, &error));
         }
         if planted::has(Bug::AckBeforeSync) {
             decided.drain(..).for_each(Decided::answer);
         }
-        let sequence = self.committer.state.sequence;
-        Some(Committed { sequence, needs_sync, changed, decided })
+        Some(Committed { sequence: self.sequence, needs_sync, changed, decided })
     }
-}
 
-/// How much of a request is decided.
-enum Completion {
-    Partly,
-    Fully,
-}
+    /// Reads the time, the free space and the fence that hold for all writes of the next group.
+    pub(crate) fn begin_group(&mut self) {
+        self.room = self.measure_room();
+        self.now = (self.options.wall_clock)();
+        self.fence = self.shared.fence();
+        if !(1..=MENTIONS_MAX).contains(&self.mentions.len()) || self.now.since(self.mentions_since) > MENTIONS_TIME_MAX
+        {
+            self.mentions.clear();
+            self.mentions_since = self.now;
+        }
+    }
 
-/// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
-fn decide(group: &mut Group<'_>, request: &mut Request, budget: &mut Budget) -> Completion {
-    let Request { work, outcomes, .. } = request;
-    match work {
-        Work::Submit(tenant, posts, series) => {
-            let mut undecided = std::mem::take(posts).into_iter();
-            while !budget.is_spent()
-                && let Some(post) = undecided.next()
-            {
-                let weight = weight_of(Some(&post.submission.transition));
-                outcomes.push(match series {
-                    Some(series) => {
-                        series.decide(&post.submission.transition.artifact.clone(), || group.submit(tenant, post))
+    /// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
+    fn decide(&mut self, request: &mut Request, budget: &mut Budget) -> Completion {
+        let Request { work, outcomes, .. } = request;
+        match work {
+            Work::Submit(tenant, author, posts, series) => {
+                let mut undecided = std::mem::take(posts).into_iter();
+                while !budget.is_spent()
+                    && let Some(post) = undecided.next()
+                {
+                    let weight = weight_of(Some(&post.transition));
+                    outcomes.push(match series {
+                        Some(series) => {
+                            series.decide(&post.transition.artifact.clone(), || self.submit(tenant, author, post))
+                        }
+                        None => self.submit(tenant, author, post),
+                    });
+                    budget.spend(weight);
+                }
+                *posts = undecided.collect();
+            }
+            Work::Repair(tenant, order, targets) => {
+                let mut undecided = std::mem::take(targets).into_iter();
+                while !budget.is_spent()
+                    && let Some(target) = undecided.next()
+                {
+                    outcomes.push(self.repair(tenant, order, &target));
+                    budget.spend(if target.is_deletion() { weight_of(None) } else { 1 });
+                }
+                *targets = undecided.collect();
+            }
+            Work::Receive(delivery) => self.receive(delivery, outcomes, budget),
+            Work::Absorb(facts) => self.absorb(facts, outcomes, budget),
+            Work::Retire(tenant, artifact, expectation, author) => {
+                outcomes.push(self.retire(tenant, artifact, expectation, author.clone()));
+                budget.spend(weight_of(None));
+                return Completion::Fully;
+            }
+            Work::Meta(rows) => {
+                budget.spend(rows.len().max(1));
+                for (key, row) in rows.drain(..) {
+                    match row {
+                        Some(row) => self.staging.put(Table::Meta, key, row),
+                        None => self.staging.remove(Table::Meta, key),
                     }
-                    None => group.submit(tenant, post),
-                });
-                budget.spend(weight);
-            }
-            *posts = undecided.collect();
-        }
-        Work::Repair(tenant, order, targets) => {
-            let mut undecided = std::mem::take(targets).into_iter();
-            while !budget.is_spent()
-                && let Some(target) = undecided.next()
-            {
-                outcomes.push(group.repair(tenant, order, &target));
-                budget.spend(if target.is_deletion() { weight_of(None) } else { 1 });
-            }
-            *targets = undecided.collect();
-        }
-        Work::Receive(delivery) => group.receive(delivery, outcomes, budget),
-        Work::Absorb(facts) => group.absorb(facts, outcomes, budget),
-        Work::Retire(tenant, artifact, expectation, author) => {
-            outcomes.push(group.retire(tenant, artifact, expectation, author.clone()));
-            budget.spend(weight_of(None));
-            return Completion::Fully;
-        }
-        Work::Meta(rows) => {
-            budget.spend(rows.len().max(1));
-            for (key, row) in rows.drain(..) {
-                match row {
-                    Some(row) => group.staging.put(Table::Meta, key, row),
-                    None => group.staging.remove(Table::Meta, key),
                 }
             }
+            Work::Purge(until, artifacts) => {
+                *outcomes = self.purge(*until, artifacts);
+                budget.spend(usize::MAX);
+            }
+            Work::NeedCompaction => {
+                self.need_compaction();
+                budget.spend(1);
+            }
         }
-        Work::Purge(until, artifacts) => {
-            *outcomes = group.purge(*until, artifacts);
-            budget.spend(usize::MAX);
+        if work.writes() == 0 { Completion::Fully } else { Completion::Partly }
+    }
+
+    /// Ends the group: the batch to commit, and what it changes.
+    pub(crate) fn finish_group(&mut self) -> Decision {
+        for tenant in std::mem::take(&mut self.changed_usages) {
+            self.staging.put(Table::Meta, layout::usage(&tenant), v1::encode_usage(self.usages[&tenant]));
         }
-        Work::NeedCompaction => {
-            group.need_compaction();
-            budget.spend(1);
+        let fact_changes = std::mem::take(&mut self.fact_changes);
+        if self.changed.is_empty() && fact_changes.is_empty() {
+            return Decision { batch: self.staging.take_batch(), changed: Changed::new(), fact_changes };
+        }
+        self.keep_clock();
+        self.mark_log();
+        let mut changed = Changed::with_capacity(self.changed.len());
+        for (key, change) in std::mem::take(&mut self.changed) {
+            let record = ByteView::from(v2::encode_head(&change.head));
+            changed.push((key.to_vec(), CursorEntry::of(change.token, &change.head)));
+            self.heads.insert(key.clone(), record.clone());
+            self.staging.put_shared(Table::Head, key, record);
+        }
+        self.staging.put(Table::Meta, layout::SEQUENCE.to_vec(), v1::encode_number(self.sequence));
+        self.staging.put(Table::Meta, layout::FINGERPRINT.to_vec(), v1::encode_fingerprint(self.fingerprint));
+        Decision { batch: self.staging.take_batch(), changed, fact_changes }
+    }
+
+    /// Commits a decided group; it is durable only after the next sync. If the disk fails, recovery writes it.
+    pub(crate) fn commit(&mut self, decision: Decision) -> (Changed, Result<(), EngineError>) {
+        let Decision { mut batch, fact_changes, changed } = decision;
+        let mut committed = Ok(());
+        if planted::has(Bug::BatchHalfApplied) {
+            let heads = batch.split_off(Table::Head);
+            committed = self.disk.commit(std::mem::replace(&mut batch, heads));
+        }
+        if !batch.is_empty() {
+            committed = committed.and(self.disk.commit(batch));
+        }
+        self.shared.fingerprints.apply(fact_changes);
+        self.shared.compactions.set_needed(self.compactions_needed);
+        // After the commit: a purge that begins later than this sees the heads itself.
+        let until = self.shared.purged_until();
+        if self.oldest_retirement.take().is_some_and(|at| at <= until) {
+            self.shared.has_late_tombstone.store(true, Ordering::SeqCst);
+        }
+        (changed, committed)
+    }
+
+    /// Asserts the invariants that hold between groups, also while the disk fails. Reads no row.
+    pub(crate) fn check(&self) {
+        assert_eq!(self.disk.check(self.shared.durable()), self.sequence, "every decided fact is committed");
+        let facts = self.usages.values().fold(self.other_facts, |sum, usage| sum.wrapping_add(usage.facts));
+        assert_eq!(facts, self.fingerprint.count, "the facts of the tenants add up to the store's");
+        self.shared.fingerprints.check(self.sequence, self.fingerprint);
+    }
+
+    // Posts, deletions and repairs of clients. Each one that changes something gets a timestamp of this node.
+
+    /// Decides on a transition a client posted.
+    pub(crate) fn submit(
+        &mut self,
+        tenant: &TenantId,
+        author: &Author,
+        submission: Submission,
+    ) -> Result<Accepted, WriteError> {
+        self.check_fence()?;
+        let known =
+            self.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
+        let known = match submission.id_scope {
+            IdScope::Tenant => known.in_artifact.or(known.elsewhere),
+            IdScope::Artifact => known.in_artifact,
+        };
+        // A repeat keeps the scope of its transition.
+        let id_scope = known.as_ref().map_or(submission.id_scope, |known| known.fact.id_scope);
+        let head = self.head(tenant, &submission.transition.artifact)?;
+        let rows = self.rows(tenant, &head, [&submission.transition])?;
+        let verdict = judge(&submission, &head.projection, known.as_ref().map(|known| &known.fact), &rows)?;
+        if verdict == Verdict::Repeat
+            && let Some(known) = &known
+        {
+            return Ok(Accepted::unchanged(&head.projection, &known.fact));
+        }
+        self.check_room()?;
+        if verdict == Verdict::Accept {
+            self.check_no_stamp_ahead(&submission, &head.projection)?;
+            self.check_quota(tenant, head.projection.refs.count + new_refs(&submission.transition, &rows))?;
+        }
+        self.observe_times(&submission)?;
+        let Submission { transition, occurred_at, .. } = submission;
+        let provenance = Some(Provenance { author: author.clone(), previous_tombstone: None });
+        let fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
+        let accepted = self.admit(tenant, &fact, known, head, rows)?;
+        Ok(Accepted { repeated: verdict == Verdict::Backdate, ..accepted })
+    }
+
+    /// Decides on a client's wish to retire an artifact.
+    fn retire(
+        &mut self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        expectation: &Expectation,
+        author: Author,
+    ) -> Result<Accepted, WriteError> {
+        self.check_fence()?;
+        let head = self.head(tenant, artifact)?;
+        if !head.projection.is_visible() {
+            return Err(WriteError::NotProjected);
+        }
+        if !expectation.holds(&head.projection, artifact) {
+            return Err(Refusal::Moved { token: head.projection.token(artifact) }.into());
+        }
+        self.check_room()?;
+        let older = self.staging.known_tombstone(tenant, artifact)?;
+        let provenance = Some(Provenance { author, previous_tombstone: head.projection.tombstone });
+        let fact = Fact { provenance, ..Fact::new(Body::Tombstone(artifact.clone()), self.stamp()) };
+        self.admit(tenant, &fact, older, head, RefRows::default())
+    }
+
+    /// A write that was queued before the fence is refused too. A node that leaves hands over what it has once a later request is durable,
+    /// and that request can overtake the write.
+    fn check_fence(&self) -> Result<(), WriteError> {
+        self.fence.map_or(Ok(()), |fence| Err(WriteError::Fenced(fence)))
+    }
+
+    fn stamp(&mut self) -> Timestamp {
+        self.clock.stamp(self.now)
+    }
+
+    /// Moves the clock past the times of a post, so that its stamp is later than both. If either is too far ahead, nothing moves.
+    fn observe_times(&mut self, submission: &Submission) -> Result<(), WriteError> {
+        let times: [(Option<UnixNanos>, _); 2] = [
+            (submission.occurred_at, "occurred_at"),
+            (submission.after.map(|after| after.stamp.time), "committed_version"),
+        ];
+        let Some((Some(time), field)) = times.into_iter().max() else { return Ok(()) };
+        let now = self.now;
+        let told = Timestamp { time, node: self.clock.node() };
+        let observed = self.clock.observe_told(now, told);
+        let clock_lag = &self.options.clock_lag;
+        observed.map_err(|drift| WriteError::AheadOfClock { field, time, now, drift, clock_lag: clock_lag() })
+    }
+
+    /// Refuses a post with a time while its artifact has a status or a retirement from a clock that was ahead. It would count as older.
+    fn check_no_stamp_ahead(&self, submission: &Submission, projection: &Projection) -> Result<(), WriteError> {
+        let status_at = projection.winner.as_ref().map(|winner| winner.place.time());
+        let latest = status_at.max(projection.tombstone.map(|tombstone| tombstone.time));
+        let is_ahead = latest.is_some_and(|latest| latest.since(self.now) > self.options.stamps_ahead_max());
+        if is_ahead && submission.occurred_at.is_some() { Err(WriteError::Fenced(Fence::Ahead)) } else { Ok(()) }
+    }
+
+    /// `refs` is how many the artifact would have.
+    fn check_quota(&mut self, tenant: &TenantId, refs: u64) -> Result<(), WriteError> {
+        let usage = self.usage(tenant)?;
+        let options = &self.options;
+        let quotas = [
+            (usage.facts + 1, options.tenant_facts_max, "transitions a tenant"),
+            (usage.bytes + 1, options.tenant_bytes_max, "bytes a tenant"),
+            (refs, ARTIFACT_REFS_MAX, "refs an artifact"),
+        ];
+        match quotas.into_iter().find(|(wanted, limit, _)| wanted > limit) {
+            Some((_, limit, unit)) => Err(WriteError::QuotaExceeded { limit, unit }),
+            None => Ok(()),
         }
     }
-    if work.writes() == 0 { Completion::Fully } else { Completion::Partly }
+
+    /// Fails with [`WriteError::NotProjected`] if the selected fact is gone. A fact that has replaced it is later in the log, where the
+    /// repair finds it again.
+    fn repair(&mut self, tenant: &TenantId, order: &RepairOrder, target: &Target) -> Result<Accepted, WriteError> {
+        self.check_fence()?;
+        let known = match &target.transition {
+            Some(id) => self.staging.known_transition(tenant, &target.artifact, id)?.in_artifact,
+            None => self.staging.known_tombstone(tenant, &target.artifact)?,
+        };
+        let known = known.filter(|known| known.fact.first == target.first).ok_or(WriteError::NotProjected)?;
+        let (head, rows) = self.state_for(tenant, &known.fact, None)?;
+        if !order.stamps(order.repair.effect_on(&known.fact, order.started_at)) {
+            return Ok(Accepted::unchanged(&head.projection, &known.fact));
+        }
+        self.check_room()?;
+        let signature = Signature { stamp: self.stamp(), author: order.author.clone() };
+        let amended = order.repair.apply(&known.fact, signature);
+        self.admit(tenant, &amended, Some(known), head, rows)
+    }
+
+    // Facts of peers. Another node has accepted them, so only the clock or a full disk can refuse one, and its origin then offers it
+    // again. The watermark of a peer's feed is committed with its facts, so a restart resumes there.
+
+    /// Merges the facts of a delivery, and leaves in it those that the budget has no room for. If one cannot be merged, its error is the
+    /// last outcome, and the rest is dropped.
+    fn receive(&mut self, delivery: &mut Delivery, outcomes: &mut Vec<Outcome>, budget: &mut Budget) {
+        let mut undecided = std::mem::take(&mut delivery.facts).into_iter();
+        let mut reached = delivery.after;
+        let mut is_refused = false;
+        while !budget.is_spent()
+            && !is_refused
+            && let Some((sequence, StoredFact { tenant, fact })) = undecided.next()
+        {
+            let outcome = self.receive_fact(&tenant, &fact);
+            budget.spend(weight_of(fact.transition()));
+            is_refused = outcome.is_err();
+            outcomes.push(outcome);
+            if !is_refused {
+                reached = sequence;
+            }
+        }
+        if is_refused {
+            coverage::hit(Mark::DeliveryCutShort);
+        } else {
+            delivery.facts = undecided.collect();
+        }
+        if delivery.facts.is_empty() && (!is_refused || planted::has(Bug::WatermarkBeforeFacts)) {
+            reached = delivery.up_to;
+        }
+        let watermark = StoredWatermark { incarnation: delivery.incarnation, sequence: reached };
+        if let Err(failure) = self.note_watermark(delivery.peer, delivery.after, watermark) {
+            outcomes.push(Err(failure.into()));
+            delivery.facts.clear();
+        }
+        delivery.after = reached;
+    }
+
+    /// Merges facts that were missing here, each for itself: they come from no feed, and those that cannot be merged now
+    /// are missed again. It leaves those that the budget has no room for.
+    fn absorb(&mut self, facts: &mut Vec<StoredFact>, outcomes: &mut Vec<Outcome>, budget: &mut Budget) {
+        let mut undecided = std::mem::take(facts).into_iter();
+        while !budget.is_spent()
+            && let Some(StoredFact { tenant, fact }) = undecided.next()
+        {
+            outcomes.push(self.receive_fact(&tenant, &fact));
+            budget.spend(weight_of(fact.transition()));
+        }
+        *facts = undecided.collect();
+    }
+
+    /// Advances the watermark of a peer's feed, unless the page begins after a gap: an earlier page was cut short, and its rest is
+    /// offered again. A new incarnation starts at 0.
+    fn note_watermark(&mut self, peer: NodeId, after: u64, reached: StoredWatermark) -> Result<(), ReadError> {
+        let key = layout::watermark(peer);
+        let stored = self.staging.get(Table::Meta, &key)?.map(|value| v1::decode_watermark(&value)).transpose()?;
+        let before = match stored {
+            Some(stored) if stored.incarnation == reached.incarnation => stored.sequence,
+            _ => 0,
+        };
+        if after <= before && reached.sequence > before {
+            self.staging.put(Table::Meta, key, v1::encode_watermark(reached));
+        }
+        Ok(())
+    }
+
+    fn receive_fact(&mut self, tenant: &TenantId, fact: &Fact) -> Result<Accepted, WriteError> {
+        self.observe(fact.last)?;
+        let Known { in_artifact: known, elsewhere } = self.staging.known_fact(tenant, fact)?;
+        // Most are too young, and cost no look at their artifact.
+        if known.is_none() && fact.last.time <= self.shared.purged_until() {
+            let projection = self.head(tenant, fact.artifact())?.projection;
+            if projection.purges(fact, self.shared.purged_until()) {
+                coverage::hit(Mark::PurgedFactArrived);
+                return Ok(Accepted::unchanged(&projection, fact));
+            }
+        }
+        if known.as_ref().is_none_or(|known| known.fact != *fact) {
+            self.check_room()?;
+        }
+        match elsewhere.filter(|_| known.is_none() && fact.id_scope == IdScope::Tenant) {
+            None => self.merge(tenant, fact, known),
+            Some(holder) => self.keep_both(tenant, fact, holder),
+        }
+    }
+
+    /// Two nodes have accepted one transition id for two artifacts. The greater artifact gives up its claim to the id: see [`IdScope`].
+    fn keep_both(&mut self, tenant: &TenantId, fact: &Fact, holder: LocatedFact) -> Result<Accepted, WriteError> {
+        coverage::hit(Mark::IdKeptTwice);
+        let artifacts = [holder.fact.artifact().as_str(), fact.artifact().as_str()];
+        tracing::info!(%tenant, ?artifacts, "two nodes accepted one transition id for two artifacts: both are kept");
+        let within_artifact = |fact: &Fact| Fact { id_scope: IdScope::Artifact, ..fact.clone() };
+        if fact.artifact() > holder.fact.artifact() {
+            return self.merge(tenant, &within_artifact(fact), None);
+        }
+        self.merge(tenant, &within_artifact(&holder.fact), Some(holder))?;
+        self.merge(tenant, fact, None)
+    }
+
+    fn merge(&mut self, tenant: &TenantId, fact: &Fact, known: Option<LocatedFact>) -> Result<Accepted, WriteError> {
+        let (head, rows) = self.state_for(tenant, fact, known.as_ref())?;
+        self.admit(tenant, fact, known, head, rows)
+    }
+
+    /// The head and the refs that a fact is merged into.
+    fn state_for(
+        &mut self,
+        tenant: &TenantId,
+        fact: &Fact,
+        known: Option<&LocatedFact>,
+    ) -> Result<(StoredHead, RefRows), ReadError> {
+        let head = self.head(tenant, fact.artifact())?;
+        let replaced = known.and_then(|known| known.fact.transition());
+        let rows = self.rows(tenant, &head, fact.transition().into_iter().chain(replaced))?;
+        Ok((head, rows))
+    }
+
+    // Purges of deleted artifacts.
+
+    /// Purges artifacts, given by the keys of their heads, up to the limit of a group. Skips those that cannot be read.
+    fn purge(&mut self, until: UnixNanos, artifacts: &[Vec<u8>]) -> Vec<Outcome> {
+        // It takes room before it gives any.
+        if let Err(error) = self.check_room() {
+            return vec![Err(error)];
+        }
+        let mut room = TRANSITIONS_MAX;
+        for (tenant, artifact) in artifacts.iter().filter_map(|key| layout::names_of_head(key)) {
+            if let Err(error) = self.purge_artifact(&tenant, &artifact, until, &mut room) {
+                tracing::error!(%tenant, artifact = artifact.as_str(), %error, "cannot purge a deleted artifact");
+            }
+            if room == 0 {
+                break;
+            }
+        }
+        Vec::new()
+    }
+
+    /// Purges an artifact as long as there is room in the group. Its tombstone hides the purged facts, so wherever this stops it reads
+    /// as before.
+    fn purge_artifact(
+        &mut self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        until: UnixNanos,
+        room: &mut usize,
+    ) -> Result<(), ReadError> {
+        let mut head = self.head(tenant, artifact)?;
+        let facts = self.staging.purgeable_facts(tenant, artifact, &head, until);
+        let facts: Vec<Fact> = facts.take(*room).collect::<Result<_, _>>()?;
+        let purged = facts.iter().try_for_each(|fact| {
+            *room -= 1;
+            self.purge_fact(tenant, &mut head, fact)
+        });
+        let is_bare = purged.is_ok() && self.staging.facts_of(tenant, artifact, &head.history).take(2).count() == 1;
+        if is_bare {
+            head.history.apart = None;
+        }
+        // Before anything else can fail: the head must not name a removed fact.
+        let token = token_of(&head.projection, artifact);
+        self.change(layout::shared_head(tenant, artifact), token, head);
+        if is_bare {
+            for (key, _) in self.staging.scan(Table::Meta, &layout::reuses(tenant, artifact))? {
+                self.staging.remove(Table::Meta, key);
+            }
+        }
+        purged
+    }
+
+    fn purge_fact(&mut self, tenant: &TenantId, head: &mut StoredHead, fact: &Fact) -> Result<(), ReadError> {
+        let known = self.staging.known_fact(tenant, fact)?.in_artifact.filter(|known| known.fact == *fact);
+        let removal = self.staging.removal(known.ok_or(ReadError::Dangling { sequence: head.sequence })?)?;
+        let usage = self.usage(tenant)?;
+        // From here on nothing fails.
+        let usage = self.remove(tenant, head, usage, Some(removal));
+        self.set_usage(tenant, usage);
+        self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes().to_vec());
+        self.staging.remove_local_rows(tenant, fact);
+        self.need_compaction();
+        self.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Notes that this group removes bytes which have to leave the engine's files: see [`crate::projection::compaction`].
+    fn need_compaction(&mut self) {
+        self.compactions_needed += 1;
+        let count = v1::encode_number(self.compactions_needed);
+        self.staging.put(Table::Meta, layout::COMPACTION_NEEDED.to_vec(), count);
+    }
+
+    // The merge of one fact, which all of the above share.
+
+    /// Merges a fact, and stages all its effects. It replaces `known`: the stored fact with the same transition id, or the older
+    /// tombstone, so that the stored facts do not depend on how many tombstones there were.
+    fn admit(
+        &mut self,
+        tenant: &TenantId,
+        fact: &Fact,
+        known: Option<LocatedFact>,
+        mut head: StoredHead,
+        mut rows: RefRows,
+    ) -> Result<Accepted, WriteError> {
+        let artifact = fact.artifact();
+        let head_key = layout::shared_head(tenant, artifact);
+        let mut mentions = self.mentions.remove(&head_key).unwrap_or_default();
+        let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
+        let stored = known.as_ref().map(|known| &known.fact);
+        let merged = head.projection.merge((&mut rows, &mut mentions), stored, fact, &history)?;
+        let unchanged = Accepted::unchanged(&head.projection, &merged.fact);
+        if merged.merge == Merge::Duplicate {
+            self.keep_mentions(&head_key, mentions, &head);
+            return Ok(unchanged);
+        }
+        let usage = self.usage(tenant)?;
+        let local_rows =
+            stored.map(|stored| self.staging.rows_for_join(tenant, (stored, fact), &merged)).transpose()?;
+        let removal = known.map(|known| self.staging.removal(known)).transpose()?;
+        self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
+        // From here on nothing fails.
+        self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
+        self.keep_mentions(&head_key, mentions, &head);
+        self.staging.keep_local_rows(local_rows.unwrap_or_default());
+        if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
+            if replaced.id_scope != merged.fact.id_scope {
+                self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes().to_vec());
+            }
+            if merged.erases_from(replaced) {
+                self.need_compaction();
+                tracing::debug!(%tenant, artifact = artifact.as_str(), "erased a value");
+            }
+        }
+        let usage = self.remove(tenant, &mut head, usage, removal);
+        self.sequence = self.next_sequence();
+        head.sequence = self.sequence;
+        let accepted = Accepted { repeated: false, stored_at: Some(head.sequence), ..unchanged };
+        if merged.fact.first.node == self.node || may_replace_others(&merged.fact) {
+            self.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
+        }
+        if merged.fact.amendments.has_erasures() {
+            self.shared.last_erasure.store(head.sequence, Ordering::SeqCst);
+        }
+        let key = FactKey::of(tenant, &merged.fact);
+        let (location, bytes) = self.staging.put_fact(tenant, &merged.fact, key, head.sequence);
+        self.staging.put_history(tenant, artifact, &mut head.history, (merged.fact.place(), location));
+        let hash = FactHash::of(tenant, &merged.fact);
+        self.fingerprint.add_hash(hash);
+        self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
+        self.set_usage(tenant, StoredUsage { facts: usage.facts + 1, bytes: usage.bytes + bytes });
+        self.note_if_retired(&head);
+        self.change(head_key, accepted.token, head);
+        Ok(accepted)
+    }
+
+    /// A history that fits its head is quick to read again.
+    fn keep_mentions(&mut self, head_key: &ByteView, mentions: Mentions, head: &StoredHead) {
+        if mentions.is_loaded() && head.history.apart.is_some() {
+            self.mentions.insert(head_key.clone(), mentions);
+        }
+    }
+
+    /// Counts conflicts of rule 3 and of rule 6, and says where they are.
+    fn count_conflicts(&self, (tenant, artifact): (&TenantId, &ArtifactId), disputes: usize, reuses: usize) {
+        if disputes + reuses > 0 {
+            tracing::warn!(
+                %tenant,
+                artifact = artifact.as_str(),
+                "two nodes accepted conflicting writes: `plimsoll artifacts explain` shows which one was lost"
+            );
+        }
+        self.shared.conflicts.add(disputes, reuses);
+    }
+
+    /// Removes a fact, if one is given. Returns the tenant's usage without it.
+    fn remove(
+        &mut self,
+        tenant: &TenantId,
+        head: &mut StoredHead,
+        usage: StoredUsage,
+        removal: Option<Removal>,
+    ) -> StoredUsage {
+        let Some(removal) = removal else { return usage };
+        let bytes = v1::encode_fact(tenant, &removal.known.fact).len() as u64;
+        self.discount(tenant, &removal);
+        if self.may_stand_for_own_write(&removal.known) {
+            self.shared.own_replacements_up_to.store(self.next_sequence(), Ordering::SeqCst);
+        }
+        self.staging.remove_fact(tenant, &mut head.history, removal);
+        // The usage of a store that was migrated from format 2 may be inexact.
+        StoredUsage { facts: usage.facts.saturating_sub(1), bytes: usage.bytes.saturating_sub(bytes) }
+    }
+
+    /// Whether this node has stamped a fact last, or the fact may have replaced such a one.
+    fn may_stand_for_own_write(&self, known: &LocatedFact) -> bool {
+        let replacements_up_to = self.shared.own_replacements_up_to.load(Ordering::SeqCst);
+        let may_be_replacement = may_replace_others(&known.fact) && known.location.sequence <= replacements_up_to;
+        known.fact.last.node == self.node || may_be_replacement
+    }
+
+    /// Takes a fact out of the fingerprints. If a checkpoint holds it, that is noted with the commit: after a restart
+    /// nothing else would tell that it is gone.
+    fn discount(&mut self, tenant: &TenantId, removal: &Removal) {
+        let key = FactKey::of(tenant, &removal.known.fact);
+        let hash = FactHash::of(tenant, &removal.known.fact);
+        let sequence = removal.known.location.sequence;
+        self.fingerprint.remove_hash(hash);
+        if self.shared.fingerprints.is_in_checkpoint(sequence) {
+            let removal = StoredRemoval { key, hash };
+            self.staging.put(Table::Meta, layout::gone(sequence), v1::encode_removal(removal));
+        }
+        self.fact_changes.push(FactChange::Removed { sequence, key, hash });
+    }
+
+    pub(crate) fn set_usage(&mut self, tenant: &TenantId, usage: StoredUsage) {
+        self.usages.insert(tenant.clone(), usage);
+        self.changed_usages.insert(tenant.clone());
+    }
+
+    /// Notes an artifact that a merge has left retired: its purge may be overdue.
+    fn note_if_retired(&mut self, head: &StoredHead) {
+        self.oldest_retirement = self.oldest_retirement.into_iter().chain(retired_with_history(head)).min();
+    }
+
+    /// Stages an artifact's new head.
+    fn change(&mut self, head_key: ByteView, token: Token, head: StoredHead) {
+        self.changed.insert(head_key, Box::new(Change { token, head }));
+    }
+
+    /// The rows of the refs that some transitions of one artifact name.
+    fn rows<'t>(
+        &self,
+        tenant: &TenantId,
+        head: &StoredHead,
+        transitions: impl IntoIterator<Item = &'t Transition>,
+    ) -> Result<RefRows, ReadError> {
+        let mut rows = RefRows::default();
+        if head.projection.refs.count == 0 {
+            return Ok(rows);
+        }
+        for transition in transitions {
+            self.staging.load_refs(tenant, transition, &head.refs, &mut rows)?;
+        }
+        Ok(rows)
+    }
+
+    fn check_room(&self) -> Result<(), WriteError> {
+        match self.room {
+            Room::Ample => Ok(()),
+            Room::Short { reserve_bytes } => Err(WriteError::DiskFull { reserve_bytes }),
+        }
+    }
+
+    /// The sequence of the next fact.
+    const fn next_sequence(&self) -> u64 {
+        self.sequence + 1
+    }
+
+    /// Moves the clock past a stamp another node gave.
+    fn observe(&mut self, stamp: Timestamp) -> Result<(), DriftExceeded> {
+        self.clock.observe(self.now, stamp)
+    }
+
+    /// Writes the clock's mark: after a restart nothing is stamped before it.
+    fn keep_clock(&mut self) {
+        let high_water = self.clock.high_water().get();
+        if !planted::has(Bug::HighWaterNotPersisted) {
+            self.staging.put(Table::Meta, layout::CLOCK.to_vec(), v1::encode_number(high_water));
+        }
+    }
+
+    /// Notes that no fact so far is stamped later than the clock, so that a reader of later facts can begin here.
+    fn mark_log(&mut self) {
+        if self.sequence >= self.marked + FACTS_BETWEEN_MARKS {
+            self.marked = self.sequence;
+            let key = layout::mark(self.clock.high_water());
+            self.staging.put(Table::Meta, key, v1::encode_number(self.sequence));
+        }
+    }
+
+    fn usage(&mut self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {
+        if let Some(usage) = self.usages.get(tenant) {
+            return Ok(*usage);
+        }
+        let value = self.staging.get(Table::Meta, &layout::usage(tenant))?;
+        let usage = value.map(|value| v1::decode_usage(&value)).transpose()?.unwrap_or_default();
+        self.usages.insert(tenant.clone(), usage);
+        self.other_facts = self.other_facts.wrapping_sub(usage.facts);
+        Ok(usage)
+    }
+
+    fn head(&mut self, tenant: &TenantId, artifact: &ArtifactId) -> Result<StoredHead, ReadError> {
+        let key = layout::shared_head(tenant, artifact);
+        if let Some(change) = self.changed.get(&key) {
+            return Ok(change.head.clone());
+        }
+        if let Some(record) = self.heads.get(&key) {
+            return Ok(v2::decode_head(record)?);
+        }
+        let Some(record) = self.staging.get(Table::Head, &key)? else { return Ok(StoredHead::default()) };
+        let head = v2::decode_head(&record)?;
+        self.heads.insert(key, record.into());
+        Ok(head)
+    }
+}
+
+impl std::fmt::Debug for Writer {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Writer").field("sequence", &self.sequence).finish_non_exhaustive()
+    }
+}
+
+/// However the writer ends, all waiters are woken.
+impl Drop for Writer {
+    fn drop(&mut self) {
+        self.shared.fail(StoreFailure::Closed);
+    }
+}
+
+pub(crate) fn token_of(projection: &Projection, artifact: &ArtifactId) -> Token {
+    projection.token(artifact).expect("an artifact with a fact has a token")
+}
+
+/// Whether a fact is a join or a tombstone.
+fn may_replace_others(fact: &Fact) -> bool {
+    fact.first != fact.last || fact.transition().is_none()
+}
+
+/// How many refs the transition brings that the artifact does not have.
+fn new_refs(transition: &Transition, rows: &RefRows) -> u64 {
+    transition.ref_states().filter(|produced| rows.get(&produced.key).is_none()).count() as u64
 }

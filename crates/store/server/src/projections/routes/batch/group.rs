@@ -11,10 +11,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::{ArtifactId, TransitionId};
-use plimsoll_domain::projection::{Expectation, FactKey, Transition};
+use plimsoll_domain::projection::{FactKey, Transition};
 use plimsoll_storage::Accepted;
 use plimsoll_storage::error::WriteError;
-use plimsoll_storage::projection::{Enqueued, Outcome, Post, Series};
+use plimsoll_storage::projection::{Enqueued, Outcome, Series};
 use plimsoll_wire::http::v1::{BatchBody, BatchLine};
 
 use super::Line;
@@ -106,13 +106,10 @@ impl GroupSender {
         let lines = lines
             .into_iter()
             .map(|line| {
-                let submission = line?;
-                let id_scope = self.poster.admit(&submission)?;
-                let mut remembered = Remembered::of(&submission.transition);
-                let post =
-                    Post { submission, expectation: Expectation::Any, author: self.poster.author.clone(), id_scope };
-                if submitting::may_need_members(&self.plane, &post.submission.transition) {
-                    remembered.whole = Some(post.submission.transition.clone());
+                let post = self.poster.admit(line?)?;
+                let mut remembered = Remembered::of(&post.transition);
+                if submitting::may_need_members(&self.plane, &post.transition) {
+                    remembered.whole = Some(post.transition.clone());
                 }
                 posts.push(post);
                 Ok(remembered)
@@ -122,7 +119,13 @@ impl GroupSender {
             Fate::Nothing
         } else {
             self.plane.clock_checked().await;
-            match self.plane.app.projections.enqueue(&self.poster.tenant, posts, &self.series).await {
+            match self
+                .plane
+                .app
+                .projections
+                .enqueue(&self.poster.tenant, &self.poster.author, posts, &self.series)
+                .await
+            {
                 Ok(enqueued) => Fate::Enqueued(enqueued),
                 Err(error) => Fate::Refused(error.into()),
             }

@@ -1,13 +1,40 @@
-//! A Bloom filter of the keys of all stored facts, so that the writer need not ask the engine about a new transition id.
+//! What the writer keeps in memory so that it seldom reads the engine: the heads of artifacts, and a filter of the keys of all facts.
 //!
-//! Nearly every id is new, and that is the engine's most expensive lookup: it has to miss in every memtable and every table.
-//!
-//! The filter is only in memory. After a start the writer fills it between groups, in the order of the keys, and it excludes no key that it
-//! has not come to yet. Its size is fixed: the fuller it is, the more lookups go to the engine.
+//! Only the writer uses them, so they need no lock.
 
+use byteview::ByteView;
 use plimsoll_domain::projection::FactKey;
+use quick_cache::Weighter;
+use quick_cache::unsync::{Cache, DefaultLifecycle};
 
 use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
+use crate::projection::shared::Hasher;
+
+/// The approximate size of an entry, without its key and record.
+const ENTRY_BYTES: usize = 136;
+
+/// The usual size of an entry, by which places are reserved.
+const ENTRY_BYTES_USUAL: u64 = 480;
+
+/// Records of heads by key of [`crate::projection::layout::head`]. They share their bytes with the batch that has written them.
+///
+/// The heads are as of the latest *decided* group, so they are ahead of the readers by the groups that wait for a sync. They are kept as they
+/// are stored: decoded, they take twice the room, and a miss costs more than decoding ten heads.
+pub(crate) type Heads = Cache<ByteView, ByteView, HeadBytes, Hasher>;
+
+#[derive(Debug, Clone)]
+pub(crate) struct HeadBytes;
+
+impl Weighter<ByteView, ByteView> for HeadBytes {
+    fn weight(&self, key: &ByteView, record: &ByteView) -> u64 {
+        (ENTRY_BYTES + key.len() + record.len()) as u64
+    }
+}
+
+pub(crate) fn heads(bytes: u64, hasher: Hasher) -> Heads {
+    let entries = usize::try_from(bytes / ENTRY_BYTES_USUAL).unwrap_or(usize::MAX);
+    Cache::with(entries, bytes, HeadBytes, hasher, DefaultLifecycle::default())
+}
 
 /// The keys that are loaded in one step, which a write may have to wait for.
 const SLICE_KEYS: usize = if cfg!(test) { 3 } else { 512 };
@@ -15,6 +42,12 @@ const SLICE_KEYS: usize = if cfg!(test) { 3 } else { 512 };
 /// With two bits for each key, the filter still saves nearly half of the lookups. A fuller one is not worth loading.
 const KEYS_PER_WORD_MAX: u64 = 32;
 
+/// A Bloom filter of the keys of all stored facts, so that the writer need not ask the engine about a new transition id.
+///
+/// Nearly every id is new, and that is the engine's most expensive lookup: it has to miss in every memtable and every table.
+///
+/// The filter is only in memory. After a start the writer fills it between groups, in the order of the keys, and it excludes no key that it
+/// has not come to yet. Its size is fixed: the fuller it is, the more lookups go to the engine.
 pub(crate) struct KeyFilter {
     /// The four bits of a key are in one word, so a lookup is one cache miss.
     words: Box<[u64]>,

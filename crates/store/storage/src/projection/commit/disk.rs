@@ -4,7 +4,7 @@
 //! the failed handle cannot find out. So the engine is reopened, as after a power cut, and the kept batches are committed again as one.
 //! They hold values, not deltas, so it does not matter which were there already.
 //!
-//! The decisions of [`crate::projection::commit::committer`] rest on those batches, so it goes on where it was.
+//! The decisions of the writer rest on those batches, so it goes on where it was.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
