@@ -27,6 +27,7 @@ mod cursor_cache;
 pub(crate) mod feed;
 mod health;
 mod history;
+pub(crate) mod history_walk;
 mod horizon;
 pub(crate) mod layout;
 pub(crate) mod notes;

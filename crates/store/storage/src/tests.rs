@@ -42,6 +42,7 @@ mod past;
 mod purging;
 mod range_fingerprints;
 mod reads;
+mod repair_costs;
 mod repair_laws;
 mod repairs;
 mod replicas;

@@ -4,7 +4,7 @@
 //! whole facts. The change feed gets the names of the artifacts that have changed, and asks for their present states separately.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::Ordering;
 
 use plimsoll_domain::coverage::{self, Mark};
@@ -280,9 +280,14 @@ impl Projections {
     }
 
     /// The packs with every fact after a sequence: the first may begin before it.
+    ///
+    /// A repair or a purge can remove a long row of packs, and an engine may have to step over each. So the search goes back only as far
+    /// as one pack reaches.
     fn packs_after(&self, sequence: u64) -> Result<KeyRange, ReadError> {
-        let up_to = KeyRange::prefix_to(&[], layout::log(sequence));
-        let first = self.engine.scan(Table::Log, up_to, Direction::Backward).next().transpose()?;
-        Ok(first.map_or_else(|| KeyRange::prefix(&[]), |(key, _)| KeyRange::from_key(key)))
+        let earliest = sequence.saturating_sub(packed_facts::PACK_FACTS_MAX as u64);
+        let near =
+            KeyRange { start: Bound::Included(layout::log(earliest)), end: Bound::Included(layout::log(sequence)) };
+        let first = self.engine.scan(Table::Log, near, Direction::Backward).next().transpose()?;
+        Ok(KeyRange::from_key(first.map_or_else(|| layout::log(sequence), |(key, _)| key)))
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::projection::{Fact, Place, Projection, RefRows, Repeats, Transition};
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory};
+use plimsoll_wire::record::v2::StoredHead;
 
-use crate::engine::{Direction, Table};
+use crate::engine::Direction;
 use crate::error::ReadError;
 use crate::projection::commit::staging::Staging;
-use crate::projection::layout;
-use crate::projection::pages::{PAGE_ATTRIBUTE_BYTES_MAX, PAGE_ROWS_MAX, Page, YIELD_ROWS};
+use crate::projection::history_walk::{Between, Walk};
+use crate::projection::pages::{PAGE_ATTRIBUTE_BYTES_MAX, PAGE_ROWS_MAX, Page};
 use crate::projection::projections::{Projections, retry_if_moved};
 
 /// The most bytes of refs in one read of visible facts.
@@ -171,10 +171,9 @@ impl Projections {
             let mut facts = Vec::new();
             let mut newest = life.head.sequence;
             for place in BTreeSet::from_iter(life.head.projection.deciding_places()).range(..before) {
-                if let Some((sequence, fact)) = life.transitions(Some(place.successor())).next().transpose()? {
-                    newest = newest.max(sequence);
-                    facts.push(fact);
-                }
+                let mut walk = life.walk(Direction::Backward, Some(place.successor()));
+                facts.extend(walk.next().await?);
+                newest = newest.max(walk.newest());
             }
             self.wait_durable(newest).await?;
             Ok(facts)
@@ -193,26 +192,6 @@ impl Projections {
             return Ok(None);
         }
         Ok(Some(Life::present(self, (tenant, artifact), head, Undone::LeftOut)))
-    }
-
-    /// The entries of a history, the greatest place first: those in the head, then those in the table. An entry that has moved to the table
-    /// since the head was read appears once.
-    pub(crate) fn entries<'a>(
-        &'a self,
-        prefix: &[u8],
-        history: &'a StoredHistory,
-        before: Option<Place>,
-    ) -> impl Iterator<Item = Result<(Place, FactLocation), ReadError>> + Send + use<'a> {
-        let is_before = move |place: Place| before.is_none_or(|before| place < before);
-        let recent = history.recent.iter().rev().filter(move |(place, _)| is_before(*place)).map(|entry| Ok(*entry));
-        let range = layout::history_range(prefix, history, None, before);
-        let apart = range.map(|range| self.engine.scan(Table::History, range, Direction::Backward));
-        recent.chain(apart.into_iter().flatten().map(|row| {
-            let (key, value) = row?;
-            let location = v2::decode_location(&value)?;
-            let place = layout::history_place(&key).ok_or(ReadError::Dangling { sequence: location.sequence })?;
-            Ok((place, location))
-        }))
     }
 }
 
@@ -250,55 +229,46 @@ impl<'a> Life<'a> {
     ) -> Result<(Projection, RefRows), ReadError> {
         self.floor = deletion.map(Place::from);
         let (mut projection, mut rows) = Projection::after_deletion(deletion);
-        let mut newest = self.head.sequence;
-        for transition in self.transitions(before) {
-            let (sequence, fact) = transition?;
-            newest = newest.max(sequence);
+        let mut walk = self.walk(Direction::Backward, before);
+        while let Some(fact) = walk.next().await? {
             projection.include(&mut rows, &change(fact));
-            if is_complete(&projection) {
+            // The caller judges by the head, which says nothing about later changes.
+            if walk.newest() == self.head.sequence && is_complete(&projection) {
                 break;
             }
-            tokio::task::coop::consume_budget().await;
         }
-        self.projections.wait_durable(newest).await?;
+        self.projections.wait_durable(walk.newest()).await?;
         Ok((projection, rows))
     }
 
-    /// The transitions before a place, the greatest place first, each with its sequence.
-    pub(super) fn transitions(
-        &self,
-        before: Option<Place>,
-    ) -> impl Iterator<Item = Result<(u64, Fact), ReadError>> + Send {
-        let prefix = layout::of_artifact(self.tenant, self.artifact);
-        let entries = self.projections.entries(&prefix, &self.head.history, before.into_iter().chain(self.end).min());
-        let entries = entries.take_while(|entry| !matches!(entry, Ok((place, _)) if Some(*place) <= self.floor));
-        let facts = entries.map(|entry| {
-            let (_, location) = entry?;
-            let stored = self.projections.fact_at(location)?;
-            let own = stored.filter(|stored| stored.tenant == *self.tenant && stored.fact.artifact() == self.artifact);
-            Ok((location.sequence, own.ok_or(ReadError::Dangling { sequence: location.sequence })?.fact))
-        });
-        let is_wanted =
-            |fact: &Fact| fact.transition().is_some() && (self.undone == Undone::Included || !fact.is_undone());
-        facts.filter(move |entry| entry.as_ref().map_or(true, |(_, fact)| is_wanted(fact)))
+    /// The transitions beyond a place, or all of them. Backward, the greatest place comes first.
+    pub(super) fn walk(&self, direction: Direction, from: Option<Place>) -> Walk<'_> {
+        let between = match direction {
+            Direction::Forward => Between { after: self.floor.max(from), before: self.end },
+            Direction::Backward => Between { after: self.floor, before: from.into_iter().chain(self.end).min() },
+        };
+        let is_wanted: fn(&Fact) -> bool = match self.undone {
+            Undone::LeftOut => |fact| fact.live_transition().is_some(),
+            Undone::Included => |fact| fact.transition().is_some(),
+        };
+        Walk::new(self.projections, (self.tenant, self.artifact, &self.head), (between, direction), is_wanted)
     }
 
     async fn facts_where(&self, limit: usize, wanted: impl Fn(&Fact) -> bool) -> Result<Vec<Fact>, ReadError> {
         let mut facts = Vec::new();
         let mut bytes = 0;
-        let mut newest = self.head.sequence;
-        for transition in self.transitions(None).take(PAGE_ROWS_MAX) {
+        let mut walk = self.walk(Direction::Backward, None);
+        for _ in 0..PAGE_ROWS_MAX {
             if facts.len() == limit || bytes > VISIBLE_BYTES_MAX {
                 break;
             }
-            let (sequence, fact) = transition?;
-            newest = newest.max(sequence);
+            let Some(fact) = walk.next().await? else { break };
             if wanted(&fact) {
                 bytes += fact.transition().map_or(0, Transition::text_bytes);
                 facts.push(fact);
             }
         }
-        self.projections.wait_durable(newest).await?;
+        self.projections.wait_durable(walk.newest()).await?;
         Ok(facts)
     }
 
@@ -307,27 +277,23 @@ impl<'a> Life<'a> {
         let mut refs = 0;
         let mut bytes = 0;
         let mut next = None;
-        let mut newest = self.head.sequence;
-        for transition in self.transitions(before) {
+        let mut walk = self.walk(Direction::Backward, before);
+        while let Some(fact) = walk.next().await? {
             if facts.len() == limit || refs >= PAGE_REFS || bytes >= PAGE_ATTRIBUTE_BYTES_MAX {
                 next = facts.last().map(Fact::place);
                 break;
             }
-            let (sequence, fact) = transition?;
-            newest = newest.max(sequence);
             refs += fact.refs().len();
             bytes += fact.transition().map_or(0, |transition| transition.metadata.named_bytes());
             facts.push(fact);
-            if facts.len().is_multiple_of(YIELD_ROWS) {
-                tokio::task::yield_now().await;
-            }
         }
-        let mut status = match facts.last().filter(|oldest| status_of(oldest).is_none()) {
+        self.projections.wait_durable(walk.newest()).await?;
+        let posted_status = |fact: &Fact| fact.transition()?.status.clone();
+        let mut before_any_status = facts.iter().rev().take_while(|fact| status_of(fact).is_none());
+        let mut status = match before_any_status.find(|fact| posted_status(fact).is_none()) {
             Some(callback) => self.status_at(callback.place()).await?,
             None => None,
         };
-        self.projections.wait_durable(newest).await?;
-        let posted_status = |fact: &Fact| fact.transition()?.status.clone();
         // If all statuses are undone, callbacks show one of those.
         status = status.or_else(|| facts.iter().rev().find_map(posted_status));
         let mut items = Vec::with_capacity(facts.len());
@@ -344,25 +310,21 @@ impl<'a> Life<'a> {
 
     /// The status of the last transition before a place, or else of the first one after it.
     async fn status_at(&self, place: Place) -> Result<Option<Status>, ReadError> {
-        if let Some(winner) = self.head.projection.winner.as_ref().filter(|winner| winner.place < place) {
-            return Ok(Some(winner.status.clone()));
+        match &self.head.projection.winner {
+            Some(winner) if winner.place < place => return Ok(Some(winner.status.clone())),
+            None if self.end.is_none() => return Ok(None),
+            _ => {}
         }
-        let mut found = None;
-        let earlier_then_all = self.transitions(Some(place)).chain(self.transitions(None));
-        for (looked_at, transition) in earlier_then_all.enumerate() {
-            let (sequence, fact) = transition?;
-            if let Some(status) = status_of(&fact) {
-                found = Some((sequence, status));
-                if fact.place() < place {
-                    break;
-                }
+        let mut status = None;
+        for direction in [Direction::Backward, Direction::Forward] {
+            let mut walk = self.walk(direction, Some(place));
+            while status.is_none()
+                && let Some(fact) = walk.next().await?
+            {
+                status = status_of(&fact);
             }
-            if looked_at % YIELD_ROWS == YIELD_ROWS - 1 {
-                tokio::task::yield_now().await;
-            }
+            self.projections.wait_durable(walk.newest()).await?;
         }
-        let (sequence, status) = found.unzip();
-        self.projections.wait_durable(sequence.unwrap_or(0)).await?;
         Ok(status)
     }
 }

@@ -229,7 +229,8 @@ pub(crate) fn history_range(
     after: Option<Place>,
     before: Option<Place>,
 ) -> Option<KeyRange> {
-    let apart = in_head.apart.filter(|apart| Some(*apart) > after)?;
+    let is_empty = before.is_some() && before <= after;
+    let apart = in_head.apart.filter(|apart| Some(*apart) > after && !is_empty)?;
     let start = after.map_or_else(|| Bound::Included(prefix.to_vec()), |after| Bound::Excluded(history(prefix, after)));
     let end = match before.filter(|before| *before <= apart) {
         Some(before) => Bound::Excluded(history(prefix, before)),

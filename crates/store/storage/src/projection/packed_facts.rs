@@ -11,7 +11,7 @@ use crate::error::ReadError;
 use crate::projection::layout;
 
 /// A pack is full at either limit: reading one fact reads its whole pack.
-const PACK_FACTS_MAX: usize = 64;
+pub(crate) const PACK_FACTS_MAX: usize = 64;
 const PACK_BYTES_MAX: usize = 16 << 10;
 
 /// The fact at a location, given the row its pack is; `None` where it was removed.

@@ -6,6 +6,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, StoredHead, StoredRefs};
 
+use crate::engine::Direction;
 use crate::error::ReadError;
 use crate::projection::history::{Life, Undone};
 use crate::projection::projections::{Projections, Whole, retry_if_moved};
@@ -144,11 +145,12 @@ impl Projections {
         let head = self.head(tenant, tombstone.artifact())?.unwrap_or_default();
         let projection = head.projection.clone();
         let cutoff = cutoff.max(self.purged_until());
-        for entry in Life::hidden_by(self, tenant, tombstone, head, Undone::Included).transitions(None) {
-            if projection.disproves_purge(&entry?.1, cutoff) {
+        let life = Life::hidden_by(self, tenant, tombstone, head, Undone::Included);
+        let mut walk = life.walk(Direction::Backward, None);
+        while let Some(fact) = walk.next().await? {
+            if projection.disproves_purge(&fact, cutoff) {
                 return Ok(false);
             }
-            tokio::task::coop::consume_budget().await;
         }
         Ok(true)
     }

@@ -1,17 +1,22 @@
 //! Finds what a repair has to leave as it is, so that the operator learns of it.
+//!
+//! A step keeps nothing for the next. So each selected write looks only as far as its neighbours in the history, and leaves longer
+//! searches to the one write that they depend on. Otherwise every step would read the same histories again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId, UNDELETE_PREFIX};
-use plimsoll_domain::projection::{Place, Selection, Signature};
+use plimsoll_domain::id::{ArtifactId, Status, TenantId, TransitionId, UNDELETE_PREFIX};
+use plimsoll_domain::projection::{Fact, Place, Selection, Signature};
 use plimsoll_domain::timestamp::UnixNanos;
 
+use crate::engine::Direction;
 use crate::error::ReadError;
 use crate::projection::history::{Life, Undone};
+use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, retry_if_moved};
 use crate::projection::write_log::Logged;
 
-/// How many of an artifact's latest transitions are searched for a repeated or copied status. Each step may search them again.
+/// How many of an artifact's transitions after its deletion are searched for a copy of the hidden ones.
 const SEARCHED_MAX: usize = 2_000;
 
 /// An effect of the selected writes that an undo cannot take back, or that a redo does not bring back.
@@ -59,54 +64,51 @@ impl Projections {
         selection: &Selection,
         selected: &[Logged],
     ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
-        let mut places = BTreeMap::<&ArtifactId, BTreeSet<Place>>::new();
-        for Logged { fact, is_hidden, .. } in selected {
-            if !is_hidden && fact.transition().is_some_and(|transition| transition.status.is_some()) {
-                places.entry(fact.artifact()).or_default().insert(fact.place());
-            }
-        }
         let mut remainders = Vec::new();
-        for (artifact, places) in places {
-            let search = || async { self.repeat_of(tenant, artifact, selection, &places) };
-            let repeat = retry_if_moved(search).await?;
-            remainders.extend(repeat.map(|id| (artifact.clone(), Remainder::RepeatedStatus(id))));
+        for Logged { fact, .. } in selected.iter().filter(|write| !write.is_hidden) {
+            let repeat = retry_if_moved(|| self.repeat_of(tenant, selection, fact)).await?;
+            remainders.extend(repeat.map(|id| (fact.artifact().clone(), Remainder::RepeatedStatus(id))));
             tokio::task::coop::consume_budget().await;
         }
         Ok(remainders)
     }
 
-    /// The transition that gives the status after the undo, if it only repeats a status that began at one of these places.
-    fn repeat_of(
+    /// The transition that gives the status after the undo, if it only repeats a status that began with this selected one.
+    async fn repeat_of(
         &self,
         tenant: &TenantId,
-        artifact: &ArtifactId,
         selection: &Selection,
-        places: &BTreeSet<Place>,
+        selected: &Fact,
     ) -> Result<Option<TransitionId>, ReadError> {
-        let oldest = places.first().copied();
-        let head = self.head(tenant, artifact)?.unwrap_or_default();
-        if head.projection.winner.as_ref().map(|winner| winner.place) <= oldest {
+        let Some(status) = selected.transition().and_then(|transition| transition.status.as_ref()) else {
+            return Ok(None);
+        };
+        let place = selected.place();
+        let head = self.head(tenant, selected.artifact())?.unwrap_or_default();
+        let Some(winner) = head.projection.winner.as_ref().map(|winner| winner.place).filter(|at| *at > place) else {
+            return Ok(None);
+        };
+        let life = Life::present(self, (tenant, selected.artifact()), head, Undone::Included);
+        let previous = next_status(&mut life.walk(Direction::Backward, Some(place)), selection).await?;
+        if previous.is_some_and(|previous| previous.status == *status) {
             return Ok(None);
         }
-        let life = Life::present(self, (tenant, artifact), head, Undone::Included);
-        let mut remaining = None;
-        let mut began_at = None;
-        for entry in life.transitions(None).take(SEARCHED_MAX) {
-            let (_, fact) = entry?;
-            let is_selected = selection.matches(&fact);
-            let transition = if is_selected { fact.transition() } else { fact.live_transition() };
-            let Some((id, status)) = transition.and_then(|of| Some((&of.id, of.status.as_ref()?))) else { continue };
-            match &remaining {
-                None if is_selected => {}
-                None => remaining = Some((id.clone(), status.clone())),
-                Some((_, kept)) if kept == status => began_at = Some(fact.place()),
-                Some(_) => break,
+        let mut walk = life.walk(Direction::Forward, Some(place));
+        let mut repeat = None;
+        let mut has_changed = false;
+        while let Some(later) = next_status(&mut walk, selection).await? {
+            has_changed |= later.status != *status;
+            if has_changed && (repeat.is_none() || !later.is_selected) {
+                return Ok(None);
             }
-            if Some(fact.place()) < oldest {
+            if !later.is_selected {
+                repeat = Some(later.id);
+            }
+            if later.place >= winner {
                 break;
             }
         }
-        Ok(remaining.filter(|_| began_at.is_some_and(|place| places.contains(&place))).map(|(id, _)| id))
+        Ok(repeat)
     }
 
     /// The undone deletions that are due for their purge. A redo would destroy the history of a living artifact, with no time to take it back.
@@ -125,39 +127,74 @@ impl Projections {
         selected: &[Logged],
     ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
         let mut remainders = Vec::new();
-        let mut with_hidden = BTreeSet::new();
-        for Logged { fact, is_hidden, .. } in selected.iter().filter(|write| !write.fact.is_undone()) {
+        let mut last_hidden = BTreeMap::<&ArtifactId, Place>::new();
+        for Logged { fact, is_hidden, .. } in selected {
+            let follows_a_deletion = fact.provenance.as_ref().is_some_and(|of| of.previous_tombstone.is_some());
             if *is_hidden {
-                with_hidden.insert(fact.artifact());
-            } else if fact.provenance.as_ref().is_some_and(|provenance| provenance.previous_tombstone.is_some()) {
+                let last = last_hidden.entry(fact.artifact()).or_insert_with(|| fact.place());
+                *last = fact.place().max(*last);
+            } else if follows_a_deletion && !fact.is_undone() {
                 remainders.push((fact.artifact().clone(), Remainder::EarlierDeletion));
             }
         }
-        for artifact in with_hidden {
-            let copy = retry_if_moved(|| async { self.copy_by_undelete(tenant, artifact, selection) }).await?;
+        for (artifact, place) in last_hidden {
+            let copy = retry_if_moved(|| self.copy_by_undelete((tenant, artifact), selection, place)).await?;
             remainders.extend(copy.map(|id| (artifact.clone(), Remainder::Undeleted(id))));
             tokio::task::coop::consume_budget().await;
         }
         Ok(remainders)
     }
 
-    fn copy_by_undelete(
+    /// A transition of `undelete` that stays. Only the last of the selected transitions that are hidden finds it, so it is named once.
+    async fn copy_by_undelete(
         &self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
+        (tenant, artifact): (&TenantId, &ArtifactId),
         selection: &Selection,
+        hidden: Place,
     ) -> Result<Option<TransitionId>, ReadError> {
         let head = self.head(tenant, artifact)?.unwrap_or_default();
-        let life = Life::present(self, (tenant, artifact), head, Undone::LeftOut);
-        for entry in life.transitions(None).take(SEARCHED_MAX) {
-            let (_, fact) = entry?;
-            let id = fact.transition().map(|transition| &transition.id);
+        if !head.projection.is_visible() {
+            return Ok(None);
+        }
+        let later = (Between { after: Some(hidden), before: None }, Direction::Forward);
+        let mut walk = Walk::new(self, (tenant, artifact, &head), later, |fact| fact.transition().is_some());
+        let mut searched = 0;
+        while searched < SEARCHED_MAX
+            && let Some(fact) = walk.next().await?
+        {
+            if head.projection.hides(fact.place()) {
+                if selection.matches(&fact) {
+                    break;
+                }
+                continue;
+            }
+            searched += 1;
+            let id = fact.live_transition().map(|transition| &transition.id);
             if id.is_some_and(|id| id.as_str().starts_with(UNDELETE_PREFIX)) && !selection.matches(&fact) {
                 return Ok(id.cloned());
             }
         }
         Ok(None)
     }
+}
+
+/// A transition with a status that is selected, or that stays after the undo.
+struct PostedStatus {
+    id: TransitionId,
+    place: Place,
+    status: Status,
+    is_selected: bool,
+}
+
+async fn next_status(walk: &mut Walk<'_>, selection: &Selection) -> Result<Option<PostedStatus>, ReadError> {
+    while let Some(fact) = walk.next().await? {
+        let is_selected = selection.matches(&fact);
+        let transition = if is_selected { fact.transition() } else { fact.live_transition() };
+        if let Some((id, status)) = transition.and_then(|of| Some((of.id.clone(), of.status.clone()?))) {
+            return Ok(Some(PostedStatus { id, place: fact.place(), status, is_selected }));
+        }
+    }
+    Ok(None)
 }
 
 /// What selected repeats have done to a transition that is not selected.

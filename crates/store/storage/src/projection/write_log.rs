@@ -8,11 +8,13 @@ use std::ops::ControlFlow;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Fact, Repeats, Selection, Signature};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::v2::FactLocation;
+use plimsoll_wire::record::v2::{FactLocation, StoredHead};
 use plimsoll_wire::record::{v1, v2, v6};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
+use crate::projection::commit::staging::Staging;
+use crate::projection::history_walk::Between;
 use crate::projection::pages::{PAGE_ROWS_MAX, YIELD_ROWS};
 use crate::projection::projections::{Projections, retry_if_moved};
 use crate::projection::{layout, packed_facts};
@@ -174,12 +176,7 @@ impl<'a> Collector<'a> {
     ) -> Result<Option<LogPage>, ReadError> {
         let head = self.projections.head(self.tenant, artifact)?.unwrap_or_default();
         self.newest = head.sequence;
-        let entries = self.projections.entries(&layout::of_artifact(self.tenant, artifact), &head.history, None);
-        let locations = entries.take(PAGE_ROWS_MAX).map(|entry| Ok(entry?.1));
-        let mut locations: Vec<FactLocation> = locations.collect::<Result<_, ReadError>>()?;
-        if locations.len() == PAGE_ROWS_MAX {
-            return Ok(None);
-        }
+        let Some(mut locations) = self.locations_in(artifact, &head)? else { return Ok(None) };
         locations.sort_by_key(|location| location.sequence);
         match order {
             LogOrder::OldestFirst => locations.retain(|location| Some(location.sequence) > reached),
@@ -199,6 +196,24 @@ impl<'a> Collector<'a> {
             }
         }
         self.finish(head.sequence, true).await.map(Some)
+    }
+
+    /// Where those facts of an artifact are that the selection may match. `None` if its history is too long.
+    fn locations_in(&self, artifact: &ArtifactId, head: &StoredHead) -> Result<Option<Vec<FactLocation>>, ReadError> {
+        if let Some(id) = &self.selection.transition {
+            let known = Staging::over(&self.projections.engine).known_transition(self.tenant, artifact, id)?;
+            return Ok(Some(Vec::from_iter(known.in_artifact.map(|known| known.location))));
+        }
+        let prefix = layout::of_artifact(self.tenant, artifact);
+        let entries = self.projections.entries(&prefix, &head.history, Between::default(), Direction::Backward);
+        let locations = entries.take(PAGE_ROWS_MAX).map(|entry| Ok(entry?.1));
+        let mut locations: Vec<FactLocation> = locations.collect::<Result<_, ReadError>>()?;
+        if locations.len() == PAGE_ROWS_MAX {
+            return Ok(None);
+        }
+        let too_old = self.projections.sequence_before(self.selection.since)?;
+        locations.retain(|location| location.sequence > too_old);
+        Ok(Some(locations))
     }
 
     /// Decodes no more of a record than it takes to pass over it.

@@ -12,6 +12,7 @@ use super::*;
 use crate::engine::{Batch, Direction, KeyRange, Table};
 use crate::projection::commit::request::Series;
 use crate::projection::commit::staging::Staging;
+use crate::projection::history_walk::Between;
 use crate::projection::layout;
 
 /// A step of one writer. Numbers are small, so that artifacts, ids and refs meet again.
@@ -175,7 +176,8 @@ async fn an_entry_moved_from_the_head_to_the_history_table_is_listed_once() {
         store.accept(draft("a", &format!("t-{at}"), "x")).await;
     }
     let prefix = layout::of_artifact(&store.tenant, &artifact("a"));
-    let told: Vec<_> = store.projections.entries(&prefix, &before, None).map(|entry| entry.unwrap().0).collect();
+    let entries = store.projections.entries(&prefix, &before, Between::default(), Direction::Backward);
+    let told: Vec<_> = entries.map(|entry| entry.unwrap().0).collect();
     assert_eq!(told.len(), 12);
     assert!(told.is_sorted_by(|newer, older| newer > older));
 }
