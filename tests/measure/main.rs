@@ -26,6 +26,7 @@ mod process;
 mod projects;
 mod purging;
 mod regressions;
+mod repair_growth;
 mod repairs;
 mod repositories;
 mod same_job;
@@ -56,7 +57,7 @@ const ALL: &str = "all";
 const HOW_TO_COMPARE: &str =
     "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
 
-const MEASURES: [Measure; 30] = [
+const MEASURES: [Measure; 31] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
     ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
@@ -72,6 +73,7 @@ const MEASURES: [Measure; 30] = [
     ),
     ("attributes", "posts and filters with attributes, beside posts and counts without them", attributes::measure),
     ("repairs", "the log, an undo and the past with a million transitions", repairs::measure),
+    ("repair-growth", "an undo, a redo and an erasure of ten times the writes, at two members", repair_growth::measure),
     ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
