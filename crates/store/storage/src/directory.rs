@@ -39,7 +39,6 @@ use crate::projection::commit::disk::reached;
 use crate::engine::fjall::Fjall;
 use crate::engine::redb::Redb;
 use crate::engine::sled::Sled;
-use crate::engine::write_behind::WriteBehind;
 use crate::engine::{Engine, EngineError, EngineOptions, Plane, create_directories, drop_page_cache};
 
 const LEDGER: &str = "ledger";
@@ -236,11 +235,7 @@ impl Directory {
         let renewer = Renewer::start([store_mark, Arc::clone(&ledger_mark)])
             .map_err(|source| DirectoryError::Io { path: path.to_path_buf(), source })?;
         let damage = Damage::load(path, &path.join(LEDGER));
-        let mut engine = WatchedEngine::over(engine, Plane::Projection, &damage);
-        // It is outermost, so that it drops its queue even while a full disk keeps the engine from being reopened.
-        if kind == EngineKind::Fjall {
-            engine = Arc::new(WriteBehind::over(engine));
-        }
+        let engine = WatchedEngine::over(engine, Plane::Projection, &damage);
         let directory = Self {
             path: path.to_path_buf(),
             kind,

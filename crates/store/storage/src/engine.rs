@@ -213,8 +213,7 @@ pub enum Direction {
 
 /// A disk, or something that behaves like one.
 ///
-/// One thread commits at a time (the store's writer) and one syncs (its syncer), perhaps while the other commits; any
-/// number of threads read meanwhile.
+/// One thread commits at a time, and one syncs, perhaps while another commits. Any number of threads read meanwhile.
 pub trait Engine: Send + Sync + 'static {
     /// The value of one key, as of the latest commit.
     ///
@@ -258,6 +257,11 @@ pub trait Engine: Send + Sync + 'static {
     /// As for [`Engine::commit`]: it has to be reopened.
     fn check(&self) -> Result<(), EngineError> {
         Ok(())
+    }
+
+    /// Whether the store should leave [`Engine::commit`] to the thread that syncs, so that its writer can decide the next group meanwhile.
+    fn prefers_write_behind(&self) -> bool {
+        false
     }
 
     /// Whether reads can be relied on. They cannot while the files are reopened, nor in sled and redb after a failed write.
@@ -332,7 +336,7 @@ impl From<io::Error> for EngineError {
 
 impl EngineError {
     /// The answer to a write after an earlier one failed.
-    fn failed_before() -> Self {
+    pub(crate) fn failed_before() -> Self {
         Self::Io(io::Error::other("an earlier write or sync failed; the engine must be opened again"))
     }
 }

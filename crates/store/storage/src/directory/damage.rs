@@ -150,6 +150,10 @@ impl Engine for WatchedEngine {
         self.engine.is_readable()
     }
 
+    fn prefers_write_behind(&self) -> bool {
+        self.engine.prefers_write_behind()
+    }
+
     fn room_needed(&self) -> u64 {
         self.engine.room_needed()
     }

@@ -52,7 +52,7 @@ impl Batch {
         self.shared_range(table, range).map(|(key, value)| (key.as_ref(), value.as_deref()))
     }
 
-    pub(super) fn shared_range(
+    pub(crate) fn shared_range(
         &self,
         table: Table,
         range: KeyRange,

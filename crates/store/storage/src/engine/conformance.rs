@@ -23,8 +23,8 @@ use super::fjall::Fjall;
 use super::memory::Memory;
 use super::redb::Redb;
 use super::sled::Sled;
-use super::write_behind::WriteBehind;
 use super::*;
+use crate::projection::commit::disk::Disk;
 
 const OPTIONS: EngineOptions = EngineOptions { cache_bytes: 8 * 1024 * 1024 };
 
@@ -38,7 +38,7 @@ struct Kind {
 }
 
 const MEMORY: Kind = Kind { name: "memory", open: |_| Ok(Box::new(Memory::new())) };
-const WRITE_BEHIND: Kind = Kind { open: |_| Ok(Box::new(WriteBehind::over(Arc::new(Memory::new())))), ..MEMORY };
+const WRITE_BEHIND: Kind = Kind { open: |_| Ok(Box::new(Disk::new(Arc::new(Memory::new()), 0))), ..MEMORY };
 const SLED: Kind = Kind { name: "sled", open: |path| Ok(Box::new(Sled::open(path, OPTIONS)?)) };
 const REDB: Kind = Kind { name: "redb", open: |path| Ok(Box::new(Redb::open(path, OPTIONS)?)) };
 const FJALL: Kind = Kind { name: "fjall", open: |path| Ok(Box::new(Fjall::open(path, OPTIONS)?)) };

@@ -400,6 +400,10 @@ impl Engine for Fjall {
         JOURNAL_BYTES + files.keyspaces.iter().map(largest_merge).max().unwrap_or_default()
     }
 
+    fn prefers_write_behind(&self) -> bool {
+        true
+    }
+
     fn compaction(&self) -> Option<&dyn Compact> {
         Some(self)
     }

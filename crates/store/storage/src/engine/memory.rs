@@ -169,6 +169,11 @@ impl Engine for Memory {
         Ok(self.read().bytes)
     }
 
+    /// It stands in for fjall, so simulations run the same code as most nodes.
+    fn prefers_write_behind(&self) -> bool {
+        true
+    }
+
     /// Unsynced batches are lost, like pages whose write failed.
     fn reopen(&self) -> Result<(), EngineError> {
         self.crash();

@@ -52,6 +52,7 @@ pub struct Whole {
 /// The handle to read and write projections. Cheap to clone; the store closes when the last clone is gone.
 #[derive(Clone)]
 pub struct Projections {
+    /// The writer's `Disk`, so that reads find the batches that it has queued.
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) shared: Arc<Shared>,
     queue: mpsc::UnboundedSender<Request>,
@@ -83,7 +84,8 @@ impl Projections {
     ) -> Result<(Self, Writer), FormatError> {
         let (format, identity) = format::open(&*engine, fresh)?;
         let (queue, requests) = mpsc::unbounded_channel();
-        let writer = Writer::open(Arc::clone(&engine), identity, options.clone(), Queue::new(requests))?;
+        let writer = Writer::open(engine, identity, options.clone(), Queue::new(requests))?;
+        let engine: Arc<dyn Engine> = Arc::clone(&writer.disk) as _;
         let shared = Arc::clone(&writer.shared);
         let horizon = layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached;
         let admission = Arc::new(Admission::new());

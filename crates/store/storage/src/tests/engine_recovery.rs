@@ -5,7 +5,6 @@ use std::sync::atomic::AtomicBool;
 
 use super::*;
 use crate::directory::{Directory, EngineKind};
-use crate::engine::write_behind::WriteBehind;
 use crate::engine::{Batch, EngineError, Table};
 use crate::projection::commit::disk::Disk;
 use crate::projection::commit::request::Series;
@@ -15,7 +14,8 @@ fn ailing() -> (Memory, Arc<dyn Engine>, Arc<AtomicBool>) {
     let (disk, can_reopen) = (Memory::new(), Arc::new(AtomicBool::new(false)));
     let may = Arc::clone(&can_reopen);
     let on_reopen = move || if may.load(Ordering::SeqCst) { Ok(()) } else { Err(EngineError::DiskFull) };
-    let engine = Hooked { disk: disk.clone(), on_reopen: Box::new(on_reopen), ..Hooked::default() };
+    let engine =
+        Hooked { disk: disk.clone(), prefers_write_behind: true, on_reopen: Box::new(on_reopen), ..Hooked::default() };
     (disk, Arc::new(engine), can_reopen)
 }
 
@@ -60,10 +60,10 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     assert!(!store.accept(draft("spec", "t-2", "b")).await.repeated);
 }
 
-/// A store whose disk has refused the post `t-2` while it was in the queue of [`WriteBehind`].
+/// A store whose disk has refused the post `t-2` while it was queued.
 async fn with_refused_batch() -> (Fixture, Memory, Arc<AtomicBool>) {
     let (disk, engine, can_reopen) = ailing();
-    let store = Fixture::paused(Arc::new(WriteBehind::over(engine)));
+    let store = Fixture::paused(engine);
     store.accept(draft("spec", "t-1", "a")).await;
     disk.fill_disk();
     let failed = store.post(draft("spec", "t-2", "b")).await;
@@ -210,9 +210,9 @@ fn a_loss_that_recovery_finds_marks_the_directory_as_damaged() {
             Directory::open(folder.path(), Some(kind), EngineOptions { cache_bytes: 4 << 20 }).unwrap();
         let disk = Disk::new(engine, 0);
         disk.recover(0).unwrap();
-        assert_eq!(disk.engine().damage(), None);
+        assert_eq!(disk.damage(), None);
         disk.recover(2).unwrap_err();
-        assert!(disk.engine().damage().is_some());
+        assert!(disk.damage().is_some());
         let mark = std::fs::read_to_string(folder.path().join("DAMAGED")).unwrap();
         assert!(mark.contains("the disk has lost confirmed changes"), "{mark}");
     }

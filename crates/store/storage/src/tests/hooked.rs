@@ -5,6 +5,7 @@ use crate::engine::{Batch, Direction, EngineError, KeyRange, Rows, Table};
 
 pub(super) struct Hooked {
     pub(super) disk: Memory,
+    pub(super) prefers_write_behind: bool,
     pub(super) on_read: Box<dyn Fn() -> Result<(), EngineError> + Send + Sync>,
     pub(super) on_row: Box<dyn Fn(Table) + Send + Sync>,
     pub(super) on_sync: Box<dyn Fn() + Send + Sync>,
@@ -16,6 +17,7 @@ impl Default for Hooked {
     fn default() -> Self {
         Self {
             disk: Memory::new(),
+            prefers_write_behind: false,
             on_read: Box::new(|| Ok(())),
             on_row: Box::new(|_| {}),
             on_sync: Box::new(|| {}),
@@ -50,6 +52,10 @@ impl Engine for Hooked {
 
     fn disk_bytes(&self) -> Result<u64, EngineError> {
         self.disk.disk_bytes()
+    }
+
+    fn prefers_write_behind(&self) -> bool {
+        self.prefers_write_behind
     }
 
     fn reopen(&self) -> Result<(), EngineError> {

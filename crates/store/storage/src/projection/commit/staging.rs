@@ -81,8 +81,8 @@ impl Staging {
     }
 
     /// The same, where the engine is not asked for facts that `filter` excludes.
-    pub(super) fn with_filter(engine: &Arc<dyn Engine>, filter: KeyFilter) -> Self {
-        Self { filter: Some(filter), ..Self::over(engine) }
+    pub(super) fn with_filter(engine: Arc<dyn Engine>, filter: KeyFilter) -> Self {
+        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: Some(filter) }
     }
 
     pub(crate) fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use plimsoll_domain::back_off::BackOff;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::engine::EngineError;
+use crate::engine::{Engine as _, EngineError};
 use crate::error::{StoreFailure, WriteError};
 use crate::projection::commit::disk::Disk;
 use crate::projection::commit::queue::Ticket;
@@ -93,6 +93,12 @@ impl Syncer {
     ) {
         while let Some(first) = committed.recv().await {
             let groups = std::iter::once(first).chain(std::iter::from_fn(|| committed.try_recv().ok())).collect();
+            // As on a real disk, the engine has the batches while the sync lasts, and a power cut can keep some of them.
+            if self.shared.failure().is_none()
+                && let Err(error) = self.disk.pass_on()
+            {
+                fail(&self.shared, &error);
+            }
             disk().await;
             self.sync(groups);
             while self.shared.failure().is_some() && !committed.is_closed() {
@@ -122,7 +128,7 @@ impl Syncer {
             }
             self.recover();
             self.tried = Some(Instant::now());
-        } else if let Err(error) = self.disk.engine().check() {
+        } else if let Err(error) = self.disk.check() {
             fail(&self.shared, &error);
         }
     }
@@ -134,7 +140,7 @@ impl Syncer {
         let synced = match self.shared.failure() {
             Some(failure) => Err(failure),
             None if newest == self.shared.durable() && !needs_sync => Ok(Vec::new()),
-            None => self.disk.sync().map_err(|error| fail(&self.shared, &error)),
+            None => self.disk.sync_batches().map_err(|error| fail(&self.shared, &error)),
         };
         for Committed { sequence, changed, decided, .. } in groups {
             match &synced {
@@ -152,7 +158,7 @@ impl Syncer {
 
     fn publish(&self, sequence: u64, changed: Changed) {
         if cfg!(debug_assertions) {
-            self.disk.check(sequence);
+            self.disk.check_sequences(sequence);
         }
         self.shared.publish(sequence, changed);
     }

@@ -160,6 +160,7 @@ impl Writer {
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
         let compactions = Compactions::open(&*engine, &options)?;
         let shared = Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges, compactions);
+        let disk = Arc::new(Disk::new(engine, sequence));
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         Ok(Self {
             node: identity.node,
@@ -179,13 +180,13 @@ impl Writer {
             now: UnixNanos::default(),
             room: Room::Ample,
             fence: None,
-            staging: Staging::with_filter(&engine, KeyFilter::new(filter_bytes, fingerprint.count)),
+            staging: Staging::with_filter(Arc::clone(&disk) as _, KeyFilter::new(filter_bytes, fingerprint.count)),
             changed: BTreeMap::new(),
             changed_usages: BTreeSet::new(),
             fact_changes: Vec::new(),
             oldest_retirement: None,
             options,
-            disk: Arc::new(Disk::new(engine, sequence)),
+            disk,
             shared: Arc::new(shared),
         })
     }
@@ -273,7 +274,7 @@ impl Writer {
             return false;
         }
         let sequence = self.sequence;
-        self.shared.fingerprints.catch_up(disk.engine(), sequence, self.fingerprint);
+        self.shared.fingerprints.catch_up(&*disk, sequence, self.fingerprint);
         if !self.shared.fingerprints.is_due(sequence, when) {
             return false;
         }
@@ -289,6 +290,9 @@ impl Writer {
             && let Err(error) = self.disk.sync()
         {
             tracing::warn!(%error, "cannot store the checkpoint of fingerprints for the next start");
+        } else if self.shared.failure().is_none() {
+            // The batches that are left needed no sync, so losing them breaks no guarantee.
+            let _ = self.disk.pass_on();
         }
     }
 
@@ -299,7 +303,7 @@ impl Writer {
         if self.had_room.and_then(|then| now.get().checked_sub(then.get())).is_some_and(|age| age < ROOM_VALID_NANOS) {
             return Room::Ample;
         }
-        let reserve_bytes = options.reserve_bytes.saturating_add(self.disk.engine().room_needed());
+        let reserve_bytes = options.reserve_bytes.saturating_add(self.disk.room_needed());
         let short = (options.free_bytes)().is_some_and(|free| free < reserve_bytes);
         self.had_room = (!short).then_some(now);
         if short { Room::Short { reserve_bytes } } else { Room::Ample }
@@ -469,7 +473,7 @@ impl Writer {
 
     /// Asserts the invariants that hold between groups, also while the disk fails. Reads no row.
     pub(crate) fn check(&self) {
-        assert_eq!(self.disk.check(self.shared.durable()), self.sequence, "every decided fact is committed");
+        assert_eq!(self.disk.check_sequences(self.shared.durable()), self.sequence, "every decided fact is committed");
         let facts = self.usages.values().fold(self.other_facts, |sum, usage| sum.wrapping_add(usage.facts));
         assert_eq!(facts, self.fingerprint.count, "the facts of the tenants add up to the store's");
         self.shared.fingerprints.check(self.sequence, self.fingerprint);
