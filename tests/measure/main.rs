@@ -12,6 +12,7 @@ mod bytes;
 mod calibration;
 mod console;
 mod copies;
+mod cursors;
 mod distance;
 mod fleet;
 mod floor;
@@ -57,12 +58,13 @@ const ALL: &str = "all";
 const HOW_TO_COMPARE: &str =
     "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
 
-const MEASURES: [Measure; 31] = [
+const MEASURES: [Measure; 32] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
     ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
+    ("cursors", "cursors with If-None-Match or an Origin, beside those without", cursors::measure),
     ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),
     ("deliveries", "500 open change feeds, beside Redis publishing to as many subscribers", pages::deliveries),
     ("pages", "ten thousand open change feeds through a restart and a failover, and posts beside them", pages::measure),

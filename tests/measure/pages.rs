@@ -1,6 +1,5 @@
 //! What open pages cost a node. Each page is one change feed of the same tenant.
 
-mod cors;
 mod failover;
 mod readers;
 pub(crate) mod teams;
@@ -59,7 +58,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     backlog_of_other_prefixes(table, &folder.path().join("prefixes"))?;
     failover::measure(table, folder.path())?;
     posts_beside_feeds(table, &folder.path().join("posts"))?;
-    cors::measure(table, folder.path())
+    Ok(())
 }
 
 fn post(url: &str, id: &str) -> bool {

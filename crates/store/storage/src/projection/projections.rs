@@ -236,10 +236,9 @@ impl Projections {
         }
     }
 
-    /// The cursor of an artifact, where it is in memory and the artifact is projected here. Any text may be asked for.
-    pub fn cached_cursor(&self, tenant: &TenantId, artifact: &str) -> Option<Cursor> {
-        let entry = self.shared.cursors.get(layout::head_of_text(tenant, artifact).as_slice())?;
-        entry.cursor(ArtifactId::parse(artifact).ok()?)
+    /// The same, if it is in memory.
+    pub fn cached_version(&self, tenant: &TenantId, artifact: &ArtifactId) -> Option<CursorEntry> {
+        self.shared.cursors.get(layout::head(tenant, artifact).as_slice())
     }
 
     async fn load_cursor(&self, key: &[u8], artifact: &ArtifactId) -> Result<Option<CursorEntry>, ReadError> {

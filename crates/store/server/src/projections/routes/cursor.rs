@@ -2,6 +2,9 @@
 //!
 //! A long poll reads, waits for a notification about the artifact, and reads again. It subscribes before each read, so that it misses no
 //! change.
+//!
+//! The router calls `get_cursor`. A request that cannot wait skips the router by `fast_path`, if its version is in memory. Both ways have the
+//! access check of [`ArtifactReader`], and get their response from `Question::respond`.
 
 use std::pin::pin;
 
@@ -24,12 +27,15 @@ use crate::http::access::Caller;
 use crate::http::app::{App, stopped};
 use crate::http::error::ApiError;
 use crate::http::extract::{
-    PREFER, Query, Wait, check_none_match, matches_none, newer_than, preferred_wait, segment_text,
+    PREFER, Query, RateLimit, Wait, check_none_match, matches_none, newer_than, preferred_wait, segment_text,
 };
 use crate::http::prefix_access::Reader;
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED, entity_tag};
 use crate::parameters;
 use crate::problems;
+
+/// The headers of a response, with those for staleness and CORS that the middleware adds.
+const HEADERS: usize = 12;
 
 parameters! {
     pub(super) struct Contains in Query {
@@ -136,7 +142,11 @@ impl Question<'_> {
         {
             return Ok(Err(Unmet::NotYetReplicated));
         }
-        let entry = projections.version(&self.caller.tenant, &self.artifact).await?;
+        self.respond(projections.version(&self.caller.tenant, &self.artifact).await?)
+    }
+
+    /// The response to the request, if the artifact has this version.
+    fn respond(&self, entry: Option<CursorEntry>) -> Result<Result<Response, Unmet>, ApiError> {
         // An older version is no change. Answering with it would make the client ask again at once.
         if self.deadline.is_some() && self.contains.is_none() {
             let known = entry.filter(|entry| entry.presence != Presence::Incomplete);
@@ -187,30 +197,30 @@ impl Question<'_> {
     }
 }
 
-/// The answer to the plainest request for a cursor that is in memory: what clients ask most, without the router and all
-/// that it needs to call a handler. `None` for everything else, problems also: the router answers that, and would have
-/// answered the same. Nothing is counted or charged before it is certain that there is an answer.
+/// Answers the most common request without the router: one for a cursor that is in memory, with no query and no wait.
+///
+/// Returns `None` for all others, and for problems. The router then answers, so only a request that is answered here counts against the rate
+/// limit here.
 pub fn fast_path(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Response> {
     let segment = uri.path().strip_prefix("/projections/")?.strip_suffix("/cursor")?;
     // With one more segment it is another route.
-    let is_cursor = !segment.contains('/');
-    let is_more = headers.contains_key(header::IF_NONE_MATCH) || headers.contains_key(PREFER);
-    if !is_cursor || uri.query().is_some() || is_more {
+    if segment.contains('/') || uri.query().is_some() || headers.contains_key(PREFER) {
         return None;
     }
-    let reader = app.access.authorize_projections(headers).ok()?;
-    app.require_cluster().ok()?;
-    let cursor = app.projections.cached_cursor(&reader.caller.tenant, &segment_text(segment)?)?;
-    reader.check(&cursor.artifact).ok()?;
-    app.rate_limits.check(&reader.caller).ok()?;
-    Some(cursor_response(&cursor))
+    let artifact = ArtifactId::parse(&*segment_text(segment)?).ok()?;
+    let ArtifactReader(Reader { caller, .. }, artifact) =
+        ArtifactReader::authorize(app, headers, RateLimit::Later, || Ok(artifact)).ok()?;
+    check_none_match(headers).ok()?;
+    let entry = app.projections.cached_version(&caller.tenant, &artifact)?;
+    let question = Question { app, caller, artifact, contains: None, headers, deadline: None };
+    let response = question.respond(Some(entry)).ok()?.or_else(Unmet::answer).ok()?;
+    app.rate_limits.check(&question.caller).ok()?;
+    Some(response)
 }
 
 fn cursor_response(cursor: &Cursor) -> Response {
     /// Two texts of a token, three names, punctuation.
     const FIXED_BYTES: usize = 160;
-    /// With those for staleness and CORS, which the middleware adds.
-    const HEADERS: usize = 12;
     let artifact_id = cursor.artifact.as_str();
     let mut json = Vec::with_capacity(FIXED_BYTES + artifact_id.len());
     json.extend_from_slice(b"{\"artifact_id\":");
@@ -249,6 +259,7 @@ pub(super) fn not_modified(token: &str) -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NOT_MODIFIED;
     let headers = response.headers_mut();
+    headers.reserve(HEADERS);
     headers.insert(header::ETAG, entity_tag(token));
     headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);
     response

@@ -179,3 +179,22 @@ async fn cursors_come_in_bulk() {
         assert_eq!(answer.problem("invalid-field").as_deref(), Some(field));
     }
 }
+
+#[tokio::test]
+async fn a_cursor_with_if_none_match_skips_the_router_unless_it_waits_or_is_refused() {
+    let node = Node::new();
+    let old = quoted(&node.accept("spec", "t-1", "draft").await);
+    let current = quoted(&node.accept("spec", "t-2", "approved").await);
+    let poll = |version: &str| get("/projections/spec/cursor").header("if-none-match", version);
+    let fast = |call: Call| {
+        let request: Request<Body> = call.into();
+        let response = crate::projections::routes::cursor::fast_path(&node.app, request.uri(), request.headers());
+        response.map(|response| response.status().as_u16())
+    };
+    for (version, status) in [(current.as_str(), 304), (&format!("{old}, W/{current}"), 304), ("*", 304), (&old, 200)] {
+        assert_eq!(fast(poll(version)), Some(status), "{version}");
+        assert_eq!(node.send(poll(version)).await.status, status, "{version}");
+    }
+    assert_eq!(fast(poll("not quoted")), None);
+    assert_eq!(fast(poll(&current).header("prefer", "wait=1")), None);
+}
