@@ -18,7 +18,7 @@ pub type FreeBytes = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 /// Limits, cache sizes, and the sources of time and free space.
 #[derive(Clone)]
 pub struct Options {
-    /// How far ahead of this node's clock a token may lie: 500 ms where nothing is set.
+    /// How far ahead of this node's clock a peer's timestamp or a post's time may be. Such a post waits until its time has come.
     pub drift_max: Duration,
     /// Bytes of memory for the cursors that were read or written lately: some 140 bytes an artifact.
     pub cursor_cache_bytes: u64,

@@ -28,6 +28,7 @@ mod conflicts;
 mod durability;
 mod engine_recovery;
 mod fairness;
+mod fast_clocks;
 mod faults;
 mod feed;
 mod formats;
@@ -181,7 +182,7 @@ fn with_refs(draft: Draft, produced_refs: Vec<RefDraft>) -> Draft {
 }
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
+    tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(future)
 }
 
 /// Runs a future until it has to wait for another thread; `None` if it is not done by then.

@@ -11,6 +11,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
     Expectation, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Submission, Token, Winner,
 };
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredRefs};
 use quick_cache::sync::GuardResult;
@@ -19,7 +20,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
 use crate::error::{ReadError, StoreFailure, WriteError};
 use crate::format::{self, Format, FormatError};
-use crate::options::Options;
+use crate::options::{Options, WallClock};
 use crate::projection::commit::queue::{Admission, Queue};
 use crate::projection::commit::request::{Delivery, Outcome, Reply, Request, Series, Work, unless_hanging};
 use crate::projection::commit::staging::{Known, Staging};
@@ -59,6 +60,8 @@ pub struct Projections {
     admission: Arc<Admission>,
     identity: StoredIdentity,
     format: Format,
+    wall_clock: WallClock,
+    drift_max: Duration,
     pub(crate) stamps_ahead_max: Duration,
     pub(crate) horizon: Horizon,
     pub(super) runs: Arc<Runs>,
@@ -91,7 +94,19 @@ impl Projections {
         let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
-        let projections = Self { engine, shared, queue, admission, identity, format, stamps_ahead_max, horizon, runs };
+        let projections = Self {
+            engine,
+            shared,
+            queue,
+            admission,
+            identity,
+            format,
+            wall_clock: Arc::clone(&options.wall_clock),
+            drift_max: options.drift_max,
+            stamps_ahead_max,
+            horizon,
+            runs,
+        };
         Ok((projections, writer))
     }
 
@@ -213,13 +228,31 @@ impl Projections {
             }
         };
         let ticket = ticket.ok_or(WriteError::Overloaded { retry_after: OVERLOADED_RETRY })?;
+        let arrived_at = self.wait_for_times(&work).await;
         let (reply, outcomes) = oneshot::channel();
         let _waiting = Arc::clone(&self.admission.waiting);
-        let request = Request { outcomes: Vec::with_capacity(work.writes()), work, reply, ticket, _waiting, hangs };
+        let request =
+            Request { outcomes: Vec::with_capacity(work.writes()), work, reply, ticket, arrived_at, _waiting, hangs };
         self.queue
             .send(request)
             .map_err(|_| WriteError::Failed(self.shared.failure().unwrap_or(StoreFailure::Closed)))?;
         Ok(Reply { outcomes, patience })
+    }
+
+    /// Waits until the times in some posts have come, except those that are too far ahead to be accepted. Returns when the wait began, or
+    /// `None` if no post has a time.
+    ///
+    /// A post's timestamp is never before its times. Without the wait, a client with a fast clock would push the timestamps of all others
+    /// into the future, and their next posts with a correct `occurred_at` would count as older.
+    async fn wait_for_times(&self, work: &Work) -> Option<UnixNanos> {
+        work.times().next()?;
+        let now = (self.wall_clock)();
+        let latest = work.times().filter(|time| *time > now && time.since(now) <= self.drift_max).max();
+        // A member with a faster clock may have moved the timestamps past it already.
+        if let Some(latest) = latest.filter(|latest| *latest > self.progress().latest) {
+            tokio::time::sleep(latest.since(now)).await;
+        }
+        Some(now)
     }
 
     /// The cursor of an artifact, if it is projected here. From memory, where it was read or written lately.

@@ -94,6 +94,12 @@ pub(super) fn bytes_of(transition: &Transition) -> usize {
     REQUEST_BYTES + 64 * transition.refs().len() + transition.text_bytes()
 }
 
+/// The later of the times in a post, and its field. The post's timestamp must not be earlier.
+pub(super) fn latest_time(post: &Submission) -> Option<(UnixNanos, &'static str)> {
+    let occurred_at = post.occurred_at.map(|time| (time, "occurred_at"));
+    occurred_at.max(post.after.map(|after| (after.stamp.time, "committed_version")))
+}
+
 pub(crate) struct Request {
     /// The writes that are not decided yet. A request can span several groups.
     pub(crate) work: Work,
@@ -101,6 +107,8 @@ pub(crate) struct Request {
     pub(crate) outcomes: Vec<Outcome>,
     pub(crate) reply: oneshot::Sender<Vec<Outcome>>,
     pub(crate) ticket: Ticket,
+    /// When it arrived, if it has posts with times.
+    pub(crate) arrived_at: Option<UnixNanos>,
     /// Each undecided request holds one reference, so their count is the length of the queue.
     pub(crate) _waiting: Arc<()>,
     /// Whether the disk hangs, last seen before the request was queued.
@@ -169,6 +177,12 @@ impl Work {
     /// Whether it writes rows without advancing the sequence.
     pub(super) const fn changes_no_sequence(&self) -> bool {
         matches!(self, Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction)
+    }
+
+    /// The latest time in each of its posts that has one.
+    pub(crate) fn times(&self) -> impl Iterator<Item = UnixNanos> {
+        let posts = if let Self::Submit(_, _, posts, _) = self { posts.as_slice() } else { &[] };
+        posts.iter().filter_map(latest_time).map(|(time, _)| time)
     }
 
     /// The facts of other nodes.

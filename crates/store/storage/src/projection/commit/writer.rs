@@ -43,7 +43,9 @@ use crate::options::Options;
 use crate::projection::commit::caches::{self, Heads, KeyFilter};
 use crate::projection::commit::disk::Disk;
 use crate::projection::commit::queue::{Budget, GROUP_TIME_MAX, Queue, weight_of};
-use crate::projection::commit::request::{Accepted, Delivery, Outcome, RepairOrder, Request, Target, Work};
+use crate::projection::commit::request::{
+    Accepted, Delivery, Outcome, RepairOrder, Request, Target, Work, latest_time,
+};
 use crate::projection::commit::staging::{Known, LocatedFact, Removal, Staging, retired_with_history};
 use crate::projection::commit::syncer::{Committed, Decided, Syncer, answer_failed, fail};
 use crate::projection::compaction_schedule::Compactions;
@@ -109,6 +111,8 @@ pub struct Writer {
 
     // The remaining fields describe the group that is being decided.
     now: UnixNanos,
+    /// When the current request arrived, if it has posts with times. Otherwise it is `now`.
+    arrived_at: UnixNanos,
     room: Room,
     fence: Option<Fence>,
     staging: Staging,
@@ -178,6 +182,7 @@ impl Writer {
             fingerprint,
             compactions_needed: shared.compactions.needed(),
             now: UnixNanos::default(),
+            arrived_at: UnixNanos::default(),
             room: Room::Ample,
             fence: None,
             staging: Staging::with_filter(Arc::clone(&disk) as _, KeyFilter::new(filter_bytes, fingerprint.count)),
@@ -371,7 +376,8 @@ impl Writer {
 
     /// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
     fn decide(&mut self, request: &mut Request, budget: &mut Budget) -> Completion {
-        let Request { work, outcomes, .. } = request;
+        let Request { work, outcomes, arrived_at, .. } = request;
+        self.arrived_at = arrived_at.map_or(self.now, |arrived_at| arrived_at.min(self.now));
         match work {
             Work::Submit(tenant, author, posts, series) => {
                 let mut undecided = std::mem::take(posts).into_iter();
@@ -551,14 +557,13 @@ impl Writer {
         self.clock.stamp(self.now)
     }
 
-    /// Moves the clock past the times of a post, so that its stamp is later than both. If either is too far ahead, nothing moves.
+    /// Moves the clock past the times of a post, so that its timestamp is later than both. If either is too far ahead, nothing moves.
+    ///
+    /// The request has waited for the times that were near enough when it arrived. Any other time that is still ahead is refused, even if it
+    /// is near enough by now: it would put the clock ahead for all clients.
     fn observe_times(&mut self, submission: &Submission) -> Result<(), WriteError> {
-        let times: [(Option<UnixNanos>, _); 2] = [
-            (submission.occurred_at, "occurred_at"),
-            (submission.after.map(|after| after.stamp.time), "committed_version"),
-        ];
-        let Some((Some(time), field)) = times.into_iter().max() else { return Ok(()) };
-        let now = self.now;
+        let Some((time, field)) = latest_time(submission) else { return Ok(()) };
+        let now = if time <= self.now { self.now } else { self.arrived_at };
         let told = Timestamp { time, node: self.clock.node() };
         let observed = self.clock.observe_told(now, told);
         let clock_lag = &self.options.clock_lag;
