@@ -78,10 +78,12 @@ pub struct Draft {
     pub removed_refs: Vec<(String, String)>,
     pub restored_refs: Vec<(String, String)>,
     pub limits: Limits,
+    /// Whether other artifacts may have a transition with the same id.
+    pub is_id_per_artifact: bool,
 }
 
 impl Submission {
-    /// Checks every rule of a draft. The post has no precondition, and its id is unique in the tenant.
+    /// Checks every rule of a draft. The post has no precondition.
     ///
     /// # Errors
     /// The first field that breaks its rule.
@@ -114,7 +116,7 @@ impl Submission {
                 after,
                 limits: draft.limits,
                 expectation: Expectation::Any,
-                id_scope: IdScope::Tenant,
+                id_scope: if draft.is_id_per_artifact { IdScope::Artifact } else { IdScope::Tenant },
             }),
         }
     }

@@ -9,6 +9,7 @@
 mod artifact;
 mod line;
 mod resolutions;
+mod shared_ids;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
@@ -32,6 +33,7 @@ use thiserror::Error;
 
 use self::artifact::Artifact;
 use self::line::{Acceptance, DeletionLine, TransitionLine};
+use self::shared_ids::SharedIds;
 use crate::system_clock::system_time;
 
 /// Most reads are sequential.
@@ -154,13 +156,16 @@ async fn write(projections: &Projections, folder: &Path, authors: Authors) -> Re
     let mut reader = Reader { projections, pages: VecDeque::new() };
     let mut order = Vec::new();
     let mut artifacts = BTreeMap::<(TenantId, ArtifactId), Artifact>::new();
+    let mut ids = SharedIds::default();
     let mut at = 0;
     while let Some((sequence, StoredFact { tenant, fact })) = reader.next(at).await? {
         at = sequence;
         order.push((fact.first, sequence));
+        ids.observe(&tenant, &fact);
         artifacts.entry((tenant, fact.artifact().clone())).or_default().observe(&fact);
     }
     order.sort_unstable();
+    ids.settle();
     artifacts.values_mut().for_each(Artifact::settle);
     let now = system_time();
     let mut files = Files::new(&unfinished);
@@ -168,7 +173,8 @@ async fn write(projections: &Projections, folder: &Path, authors: Authors) -> Re
     for (_, sequence) in order {
         let Some((_, StoredFact { tenant, fact })) = reader.next(sequence - 1).await? else { continue };
         let Some(artifact) = artifacts.get_mut(&(tenant.clone(), fact.artifact().clone())) else { continue };
-        for post in artifact.lines(&tenant, &fact, now) {
+        for mut post in artifact.lines(&fact, now) {
+            post.id_per_artifact = ids.is_shared(&tenant, &fact);
             let acceptance = (authors == Authors::Included).then(|| Acceptance::of(&fact));
             files.write(&tenant, TRANSITIONS, &TransitionLine { post, acceptance }).map_err(failed)?;
             transitions += 1;

@@ -3,18 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use plimsoll_domain::id::{Status, TenantId, TransitionId};
+use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{
-    ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, Fact, FactKey, IdScope, Metadata, Place, REMEMBERED_NAMES_MAX, RefMark,
-    Transition,
+    ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, Fact, Metadata, Place, REMEMBERED_NAMES_MAX, RefMark, Transition,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef, RefName};
 
 use super::resolutions::{Resolutions, hash};
-
-/// With the suffix of [`exported_id`], an id then has the 128 bytes that are allowed.
-const ID_PREFIX_MAX: usize = 111;
 
 /// What an export has to know about an artifact.
 #[derive(Default)]
@@ -59,7 +55,7 @@ impl Artifact {
     /// An import refuses a resolved ref that no line has opened. If a callback under the same id has resolved it, the transition becomes two
     /// lines again: the original, and the callback. If the transition that opened it is hidden or undone, a line of its own opens it, at a
     /// time at which it cannot win.
-    pub(super) fn lines(&mut self, tenant: &TenantId, fact: &Fact, now: UnixNanos) -> Vec<NewTransition> {
+    pub(super) fn lines(&mut self, fact: &Fact, now: UnixNanos) -> Vec<NewTransition> {
         let Some((transition, (latest, status))) = fact.live_transition().zip(self.latest.clone()) else {
             return Vec::new();
         };
@@ -69,7 +65,6 @@ impl Artifact {
         let metadata = &transition.metadata;
         self.count_names(metadata);
         let exceed_limits = self.may_exceed_limits(metadata);
-        let id = exported_id(tenant, fact, &transition.id);
         // An import refuses a time from a clock that was ahead. Without one it keeps the order of the lines, unless others have times.
         let time = Some(fact.place().time()).filter(|time| self.has_times || *time <= now);
         let (original, whole) = self.refs_of(transition);
@@ -77,7 +72,7 @@ impl Artifact {
             return Vec::new();
         }
         let line = |refs| {
-            let mut line = NewTransition::callback(transition.artifact.as_str(), id.as_str(), refs);
+            let mut line = NewTransition::callback(transition.artifact.as_str(), transition.id.as_str(), refs);
             line.status = transition.status.as_ref().map(ToString::to_string);
             line.title = metadata.title.as_ref().map(ToString::to_string);
             line.url = metadata.url.as_ref().map(ToString::to_string);
@@ -137,16 +132,5 @@ impl Artifact {
             || self.attribute_bytes.values().sum::<usize>() > ATTRIBUTES_BYTES_MAX;
         let by_marks = self.marked.len() > REMEMBERED_NAMES_MAX;
         (by_attributes && !metadata.attributes.is_empty()) || (by_marks && !metadata.ref_marks.is_empty())
-    }
-}
-
-/// An import accepts an id for only one artifact. So the transition that has given up its claim to the id gets a suffix.
-fn exported_id(tenant: &TenantId, fact: &Fact, id: &TransitionId) -> String {
-    match fact.id_scope {
-        IdScope::Tenant => id.to_string(),
-        IdScope::Artifact => {
-            let key = u128::from_be_bytes(FactKey::of(tenant, fact).bytes());
-            format!("{:.ID_PREFIX_MAX$}~{:016x}", id.as_str(), key >> 64)
-        }
     }
 }

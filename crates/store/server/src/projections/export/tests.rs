@@ -21,7 +21,7 @@ fn lines_of(facts: &[StoredFact]) -> Vec<NewTransition> {
     let mut artifact = Artifact::default();
     facts.iter().for_each(|stored| artifact.observe(&stored.fact));
     artifact.settle();
-    facts.iter().flat_map(|stored| artifact.lines(&stored.tenant, &stored.fact, UnixNanos::new(100))).collect()
+    facts.iter().flat_map(|stored| artifact.lines(&stored.fact, UnixNanos::new(100))).collect()
 }
 
 #[tokio::test]
@@ -89,17 +89,14 @@ async fn exporting_a_missing_store_fails_and_creates_nothing() {
 }
 
 #[test]
-fn an_id_that_another_artifact_has_too_gets_a_suffix_within_the_limit() {
-    let exported_id = |artifact: &str, id: &str| {
-        let mut stored = transition(artifact, id, 10);
-        stored.fact.id_scope = IdScope::Artifact;
-        let line = lines_of(&[stored]).remove(0);
-        Submission::parse(line.into()).unwrap().transition.id.to_string()
-    };
-    assert!(exported_id("b", "commit").starts_with("commit~"));
-    assert_ne!(exported_id("b", "commit"), exported_id("c", "commit"));
-    let [long, other] = ["1", "2"].map(|end| "x".repeat(127) + end);
-    assert_ne!(exported_id("b", &long), exported_id("b", &other));
+fn only_an_id_that_another_artifact_has_too_is_marked() {
+    let mut facts = [("a", "shared"), ("b", "shared"), ("c", "own")].map(|(artifact, id)| transition(artifact, id, 10));
+    facts[1..].iter_mut().for_each(|stored| stored.fact.id_scope = IdScope::Artifact);
+    let mut ids = SharedIds::default();
+    facts.iter().for_each(|stored| ids.observe(&stored.tenant, &stored.fact));
+    ids.observe(&TenantId::parse("other").unwrap(), &facts[2].fact);
+    ids.settle();
+    assert_eq!(facts.map(|stored| ids.is_shared(&stored.tenant, &stored.fact)), [false, true, false]);
 }
 
 #[test]

@@ -69,6 +69,9 @@ pub struct NewTransition {
     /// export, and is not stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exceed_limits: bool,
+    /// Lets other artifacts have a transition with the same id, as a limited token always does. An export sets it for such ids.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub id_per_artifact: bool,
 }
 
 impl NewTransition {
@@ -97,6 +100,7 @@ impl NewTransition {
             restored_refs: Vec::new(),
             since: None,
             exceed_limits: false,
+            id_per_artifact: false,
         }
     }
 
@@ -173,6 +177,7 @@ impl From<NewTransition> for Draft {
             removed_refs: post.removed_refs.into_iter().map(RefName::into_parts).collect(),
             restored_refs: post.restored_refs.into_iter().map(RefName::into_parts).collect(),
             limits: if post.exceed_limits { Limits::OfMergedState } else { Limits::Usual },
+            is_id_per_artifact: post.id_per_artifact,
         }
     }
 }
