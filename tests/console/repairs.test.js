@@ -230,6 +230,13 @@ test("each page can come from another node, whose log has another order", async 
   cluster.end();
 });
 
+test("the page of an author has the writes that it has undone, but no command for them", async () => {
+  await post("audited/one", { status: "draft" }, JOB);
+  await node.repair("undo", { prefix: "audited/" });
+  await visit("/activity?author=ops&prefix=audited/");
+  assert.deepEqual([await listed(), await tab.locator(".command").count()], [["audited/one"], 0]);
+});
+
 test("a visitor without a token sees neither authors nor undone writes", async () => {
   await post("public/a", { status: "draft" });
   await post("public/a", { status: "mistaken" }, JOB);

@@ -3,9 +3,10 @@
 //! A node does such a request in bounded steps, and only that node can continue it. If it is lost, the client starts again at another.
 //! That is safe, because a write that is already as requested stays as it is.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use plimsoll_wire::http::v1::{EraseRequest, Remainder, RepairExample, RepairStep, UndoRequest};
+use plimsoll_wire::http::v1::{EraseRequest, Remainder, RemainderReason, RepairExample, RepairStep, UndoRequest};
 use plimsoll_wire::problem::Kind;
 use serde::Serialize;
 
@@ -46,22 +47,27 @@ pub struct Repair {
     pub unchanged: u64,
     /// In a dry run, the effect on up to five artifacts.
     pub examples: Vec<RepairExample>,
-    /// What an undo cannot take back: the first 100,000.
+    /// What an undo cannot take back, or where the text of an erasure stays: the first 100,000.
     pub remainders: Vec<Remainder>,
     /// How many more remainders there are.
     pub remainders_omitted: u64,
+    /// How many of all remainders mean that the repair is incomplete. A status that another write has repeated does not.
+    pub unfinished: u64,
     /// The time of the node's latest write at the first step. To change only the writes that a dry run has counted, select this time as `until`.
     pub started_at: String,
     /// Whether the node had all writes of all members. If not, repeat the request once it has them.
     pub current: bool,
     /// The regions of the members whose writes the node could not fetch.
     pub regions_missing: Vec<String>,
+    /// Unless it is `current`, the ids of the members whose writes the node had, including its own.
+    pub members_reached: Vec<String>,
 }
 
 impl Repair {
     fn begun_by(step: &RepairStep) -> Self {
         let (started_at, regions_missing) = (step.started_at.clone(), step.regions_missing.clone());
-        Self { started_at, current: step.current, regions_missing, ..Self::default() }
+        let members_reached = step.members_reached.clone();
+        Self { started_at, current: step.current, regions_missing, members_reached, ..Self::default() }
     }
 
     fn add(&mut self, step: RepairStep) {
@@ -73,6 +79,8 @@ impl Repair {
                 self.examples.push(example);
             }
         }
+        let repeated = RemainderReason::RepeatedStatus.to_string();
+        self.unfinished += step.remainders.iter().filter(|remainder| remainder.reason != repeated).count() as u64;
         let room = REMAINDERS_MAX - self.remainders.len();
         self.remainders_omitted += step.remainders.len().saturating_sub(room) as u64;
         self.remainders.extend(step.remainders.into_iter().take(room));
@@ -163,8 +171,13 @@ impl Client {
         let mut route = None;
         let mut step = self.repair_step(&mut route, &request.step(None)).await?;
         let mut sum = Repair::begun_by(&step);
+        let mut places = BTreeSet::new();
         loop {
             let after = step.next.take();
+            if matches!(request, RepairRequest::Erase(_)) {
+                // Each step names the places of its own writes.
+                step.remainders.retain(|left| places.insert((left.artifact_id.clone(), left.reason.clone())));
+            }
             sum.add(step);
             on_step(&sum);
             if after.is_none() {

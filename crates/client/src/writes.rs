@@ -185,12 +185,14 @@ impl WriteFeed {
 }
 
 fn with_selection(path: &str, selection: &WriteSelection) -> String {
-    let WriteSelection { author, since, until, prefix, artifact_id, transition_id, deletions, .. } = selection;
+    let WriteSelection { author, since, until, except_after, prefix, artifact_id, transition_id, deletions, .. } =
+        selection;
     let mut path = path.to_owned();
     for (name, value) in [
         ("author", author.as_deref()),
         ("since", since.as_deref()),
         ("until", until.as_deref()),
+        ("except_after", except_after.as_deref()),
         ("prefix", prefix.as_deref()),
         ("artifact_id", artifact_id.as_deref()),
         ("transition_id", transition_id.as_deref()),

@@ -37,6 +37,8 @@ pub(crate) enum Failure {
         /// What, and why.
         detail: String,
     },
+    /// A repair has done what it can, and has named what it has left.
+    Incomplete { detail: String },
     /// What the user names is not there.
     Missing { detail: String },
     /// The commit that a script waits for is red.
@@ -123,7 +125,9 @@ impl Failure {
             Self::Request { error, .. } => Exit::of_error(error),
             Self::Config { .. } => Exit::Config,
             Self::Input(problem) => Exit::of_problem(problem),
-            Self::Missing { .. } | Self::Refused { .. } | Self::Ambiguous { .. } => Exit::Refused,
+            Self::Missing { .. } | Self::Refused { .. } | Self::Incomplete { .. } | Self::Ambiguous { .. } => {
+                Exit::Refused
+            }
             Self::Lines(exit) => *exit,
             Self::Red { .. } | Self::Withdrawn { .. } | Self::Undoes { .. } | Self::Doubted { .. } => Exit::Conflict,
             Self::Passing { .. } | Self::NotGreen { .. } | Self::NotReached { .. } | Self::Unreachable(_) => {
@@ -154,6 +158,7 @@ impl Failure {
             Self::Passing { detail } => vec![detail.clone(), "This can be temporary: try again.".to_owned()],
             Self::Missing { detail }
             | Self::Refused { detail }
+            | Self::Incomplete { detail }
             | Self::Red { detail }
             | Self::NotGreen { detail }
             | Self::NotReached { detail }
@@ -204,6 +209,7 @@ impl Failure {
             Self::Passing { detail } => own("not-now", NOT_NOW, detail.clone()),
             Self::Input(problem) => json!(problem),
             Self::Refused { detail } => own("refused", "The command was rejected as unsafe", detail.clone()),
+            Self::Incomplete { detail } => own("incomplete", "The repair has left something", detail.clone()),
             Self::Red { detail } => own("red", "The commit is red", detail.clone()),
             Self::NotGreen { detail } => own("not-green", "The commit has not become green in time", detail.clone()),
             Self::NotReached { detail } => {

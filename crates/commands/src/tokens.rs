@@ -55,7 +55,7 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArguments {
-    /// The name, which histories show as the author. Several tokens may have the same name.
+    /// The name, which histories show as the author. Tokens that write may share a name only if they have the same rights.
     name: String,
     /// The tenant whose data the token can access. A new name creates a tenant.
     #[arg(long)]

@@ -504,6 +504,10 @@ impl Config {
                 // The tenant of a request would be ambiguous.
                 return Err(format!("tokens {} and {place} must not have the same secret", before + 1).into());
             }
+            if let Some(before) = tokens[..place - 1].iter().position(|other| other.clashes_with(token)) {
+                let rule = "write with different rights, so they must not have the same name";
+                return Err(format!("tokens {} and {place} {rule}", before + 1).into());
+            }
         }
         self.tokens = tokens;
         Ok(())

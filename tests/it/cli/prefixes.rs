@@ -98,7 +98,10 @@ fn a_doubtful_prefix_is_refused_and_the_list_shows_prefixes() {
     }
     let literal = secret(&node, "--prefix web --literal-prefixes");
     assert_eq!(status_of(&node, &literal, "/projections/website"), 404, "it may ask");
-    assert_eq!(create(&node, "--prefix a/ --prefix b/ --write-prefix a/x/").code, 0);
+    let limits = "--prefix a/ --prefix b/ --write-prefix a/x/";
+    assert!(create(&node, limits).remarks.contains("choose another name"));
+    let other = format!("tokens create api --tenant acme --scope projections:read,projections:write {limits}");
+    assert_eq!(run_as(OPERATOR, &node.url, &other).code, 0);
     let list = super::order::in_words(&node, &["tokens", "list", "--token", OPERATOR], "").answers;
     assert!(list.contains("projections:read(a/ b/),projections:write(a/x/)"), "{list}");
 }
@@ -202,4 +205,29 @@ fn no_member_and_no_restore_widens_a_limited_token() {
         assert_eq!(restore(program, backup, data).code, 0);
         assert!(is_limited(&start(program, &path(data), &[])));
     }
+}
+
+#[test]
+fn after_an_export_and_its_import_the_retries_of_a_limited_token_are_repeats() {
+    let folder = tempfile::tempdir().unwrap();
+    let [old, new, exported] = ["old", "new", "exported"].map(|name| folder.path().join(name));
+    let posts = [("web/a", "own", "draft"), ("web/a", "shared", "in_review"), ("web/b", "shared", "draft")];
+    let post_all = |node: &Node| {
+        let bearer = format!("Bearer {}", secret(node, "--prefix web/"));
+        let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+        posts.map(|(artifact, id, status)| {
+            let body = transition(artifact, id, status, &[]).to_string();
+            node.send("POST", "/projections/transitions", &headers, body.as_bytes()).status
+        })
+    };
+    let original = start(binary(), &old, &[]);
+    assert_eq!(post_all(&original), [201; 3]);
+    assert_eq!(original.post(&transition("api/c", "shared", "draft", &[])).status, 201);
+    assert!(original.stop().success());
+    assert_eq!(run("", &["artifacts", "export", "--data-dir", text(&old), text(&exported)]).code, 0);
+
+    let copy = start(binary(), &new, &[]);
+    assert_eq!(run(&copy.url, &["artifacts", "import", text(&exported.join("acme.ndjson"))]).json()["accepted"], 4);
+    assert_eq!(post_all(&copy), [200; 3]);
+    assert_eq!(copy.post(&transition("api/c", "shared", "draft", &[])).status, 200);
 }

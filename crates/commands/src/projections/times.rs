@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use plimsoll_client::UnixNanos;
+use plimsoll_domain::time_span::TimeSpan;
+pub(super) use plimsoll_domain::time_span::start_text as exact_text;
 use plimsoll_node::platform::system_time;
 
 use crate::tokens::lifetime_in_seconds;
 
 /// A day begins at midnight in UTC.
 pub(super) fn day_or_time(text: &str) -> Result<UnixNanos, &'static str> {
-    let time = UnixNanos::from_rfc3339(text).or_else(|| UnixNanos::from_rfc3339(&format!("{text}T00:00:00Z")));
+    let time = TimeSpan::parse(text).map(|span| span.first);
     time.ok_or("must be a day or an RFC 3339 time, such as 2026-12-24 or 2026-12-24T18:00:00Z")
 }
 
@@ -21,11 +23,9 @@ pub(crate) fn past_time(text: &str) -> Result<UnixNanos, &'static str> {
     })
 }
 
-/// The shortest text that gives exactly this time, and needs no quotes in a shell.
-pub(super) fn exact_text(time: UnixNanos) -> String {
-    let text = time.to_text();
-    let digits = text.trim_end_matches("+00:00");
-    format!("{}Z", digits.trim_end_matches('0').trim_end_matches('.'))
+/// Like [`past_time`], but a day, a minute or a second stands for its end.
+pub(super) fn end_of_past_time(text: &str) -> Result<UnixNanos, &'static str> {
+    TimeSpan::parse(text).map_or_else(|| past_time(text), |span| Ok(span.last))
 }
 
 #[cfg(test)]

@@ -28,7 +28,8 @@ Examples:
     /// Take back writes or deletions
     ///
     /// Each artifact gets the state that its remaining writes give. The command shows the effect and asks first. It is safe to interrupt
-    /// and repeat. If the node lacks the writes of some regions, it does its work and exits with 3.
+    /// and repeat. If the node lacks the writes of some regions, it does its work and exits with 3. If it cannot take back an
+    /// effect, it names that and exits with 5.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts undo --author ci --since 2026-04-24T14:00:00Z
@@ -41,7 +42,8 @@ Example:
     Redo(RepairArguments),
     /// Remove titles, URLs or attributes from the history permanently
     ///
-    /// It asks first, like `undo`, and requires an API token with the admin scope. Earlier backups keep the values.
+    /// It asks first, like `undo`, and requires an API token with the admin scope. Earlier backups keep the values. If the text of
+    /// --containing-file stays somewhere, such as in a status or an id, the command names the place and exits with 5.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts erase --artifact spec-7 --field title

@@ -99,7 +99,12 @@ fn commands(selection: &Selection<'_>, latest: &Latest, before: Option<Timestamp
     if selection.is_everything() {
         return html! { p.nothing.soft { "Filter the writes to get the command that undoes them." } };
     }
-    let undone = latest.writes.iter().filter(|write| write.amendments.undone.is_some()).count();
+    // The page also lists the writes of others that the author has changed, but no command selects those.
+    let selected = Vec::from_iter(latest.writes.iter().filter(|write| {
+        UnixNanos::from_rfc3339(&write.accepted_at)
+            .is_some_and(|time| selection.includes(write.author.as_deref(), time))
+    }));
+    let undone = selected.iter().filter(|write| write.amendments.undone.is_some()).count();
     let shows_all = latest.is_complete && latest.next.is_none() && before.is_none();
     let command = |verb: &str, heading: &str| {
         let command = selection.command(verb);
@@ -109,7 +114,7 @@ fn commands(selection: &Selection<'_>, latest: &Latest, before: Option<Timestamp
     };
     html! {
         ol.rows {
-            @if undone < latest.writes.len() || !shows_all { (command("undo", "Undo them")) }
+            @if undone < selected.len() || !shows_all { (command("undo", "Undo them")) }
             @if undone > 0 { (command("redo", "Bring them back")) }
         }
     }

@@ -190,6 +190,21 @@ fn the_error_for_a_non_string_secret_does_not_echo_it() {
 }
 
 #[test]
+fn tokens_that_write_with_different_rights_cannot_be_given_one_name() {
+    let loaded = |tokens| load("", &[("PLIMSOLL_TOKENS", tokens)], &[]).map(drop);
+    let error = loaded("a:one:write:ci,a:two:projections:write:ci").unwrap_err();
+    assert!(error.contains("tokens 1 and 2 write with different rights"), "{error}");
+    for tokens in [
+        "a:one:write:ci,a:two:write:ci",
+        "a:one:write:ci,a:two:read:ci",
+        "a:one:write:ci,b:two:read+write:ci",
+        "a:one:write,a:two:read+write",
+    ] {
+        assert_eq!(loaded(tokens), Ok(()), "{tokens}");
+    }
+}
+
+#[test]
 fn two_tokens_have_two_secrets() {
     let rule = "tokens 1 and 3 must not have the same secret";
     let line = load("", &[("PLIMSOLL_TOKENS", "a:one,a:two,b:one:read")], &[]);

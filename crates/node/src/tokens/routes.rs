@@ -96,6 +96,11 @@ async fn create_token(
     if !is_new_tenant_meant {
         refuse_misspelt_tenant(&app, &token.tenant)?;
     }
+    if app.access.has_clash_with(&token) {
+        let rule = "belongs to another writer of this tenant, which has other scopes or prefixes. An undo by author could not tell \
+                    the two apart, so choose another name";
+        return Err(invalid("name", rule));
+    }
     let entry = TokenEntry::created(secret.id, token);
 
     require_replication(&app, "no token was created")?;

@@ -149,6 +149,18 @@ text_newtype! {
     Actor, 64, check_plain
 }
 
+impl Actor {
+    /// Takes a name of any length. One that is too long keeps its start and its end, and gets a hash of the whole, so that different
+    /// names stay different. The end often tells the jobs of one repository apart.
+    pub fn shortened(name: &str) -> Result<Self, TextRule> {
+        if name.len() <= Self::BYTES_MAX {
+            return Self::parse(name);
+        }
+        let (start, end) = (&name[..name.floor_char_boundary(18)], &name[name.ceil_char_boundary(name.len() - 26)..]);
+        Self::parse(format!("{start}…{end}~{:.16}", blake3::hash(name.as_bytes()).to_hex()))
+    }
+}
+
 impl From<Actor> for Author {
     fn from(actor: Actor) -> Self {
         Self::parse(actor.0).expect("an actor is a plain text, and shorter than the longest author")

@@ -37,6 +37,7 @@ pub mod shell;
 pub mod skew;
 pub mod split_mix;
 pub mod text;
+pub mod time_span;
 pub mod timestamp;
 pub mod tokens;
 pub mod whereabouts;

@@ -30,6 +30,7 @@ pub mod freshness;
 pub mod https;
 pub mod idle_connections;
 pub mod issuers;
+pub(crate) mod limited_writer;
 mod loopback;
 pub mod managed_token;
 pub mod metrics;

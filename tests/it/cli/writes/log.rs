@@ -94,3 +94,27 @@ fn a_follower_gets_every_status_and_misses_none_from_any_printed_position() {
     let again = next(&mut follower);
     assert_eq!((&again["status"], &again["undone"]["author"]), (&json!("merged"), &json!("ops")));
 }
+
+#[test]
+fn the_log_of_an_author_has_its_repairs_but_no_repair_selects_those() {
+    let store = Store::start(&[]);
+    for id in ["undone", "redone", "erased", "untouched"] {
+        store.post("ci", id, id, json!({"status": "draft", "title": "Refunds"}));
+    }
+    let last_post = store.run("artifacts log --limit 1").json()["accepted_at"].as_str().unwrap().to_owned();
+    for repair in [
+        "undo --artifact undone",
+        "undo --artifact redone",
+        "redo --artifact redone",
+        "erase --artifact erased --field title",
+    ] {
+        assert_eq!(store.run(&format!("artifacts {repair} --yes")).code, 0);
+    }
+    assert_eq!(store.logged(&format!("--author ops --since {last_post}")), ["undone", "redone", "erased"]);
+    assert_eq!(store.logged(&format!("--author ops --until {last_post}")), [""; 0]);
+    assert_eq!(store.logged(&format!("--since {last_post}")), ["untouched"]);
+    for repair in ["undo", "redo", "erase --field title"] {
+        let done = store.in_words(&format!("artifacts {repair} --author ops --yes"));
+        assert_eq!((done.code, &*done.answers), (0, "No write matches.\n"), "{repair}");
+    }
+}

@@ -148,11 +148,18 @@ fn an_undo_names_what_it_cannot_take_back() {
     for part in ["cannot be undone:\n", "\n  repeated (t-3): ", "\n  moved (t-4): "] {
         assert_has(&text, part);
     }
-    let done = store.run("artifacts undo --author ci --yes").json();
+    let undone = store.run("artifacts undo --author ci --yes");
+    assert_eq!((undone.code, &undone.problem()["type"]), (5, &json!("urn:plimsoll:client:incomplete")));
+    let done = &undone.lines()[0];
     let mut reasons =
         Vec::from_iter(done["remainders"].as_array().unwrap().iter().map(|one| one["reason"].as_str().unwrap()));
     reasons.sort_unstable();
     assert_eq!((&done["changed"], reasons), (&json!(1), vec!["earlier_time", "repeated_status"]));
+
+    let only_repeated = store.in_words("artifacts undo --author ci --artifact repeated --yes");
+    assert!(only_repeated.code == 0 && only_repeated.answers.contains("repeated (t-3): "), "{only_repeated:?}");
+    let nothing_else = store.in_words("artifacts undo --author ci --artifact moved --yes");
+    assert!(nothing_else.code == 5 && nothing_else.remarks.contains("1 listed effect"), "{nothing_else:?}");
 }
 
 #[test]
@@ -186,11 +193,45 @@ fn during_a_partition_an_undo_does_its_work_and_names_the_missing_region() {
     assert_eq!([status_at(eu, "job/near"), status_at(ap, "job/far")], [5, 0]);
 
     assert_eq!(dev.run(eu, &["set", "job/repaired", "right"]).code, 0);
+    assert_eq!(dev.run(ap, &["set", "job/later", "wrong"]).code, 0);
     dev.order("heal");
     let problem = partial.problem();
     let (_, advice) = problem["detail"].as_str().unwrap().split_once("run: plimsoll ").unwrap();
     let finished = dev.run(eu, &Vec::from_iter(advice.split(' ').chain(["--yes"]))).json();
-    assert_eq!((&finished["changed"], &finished["unchanged"]), (&json!(1), &json!(1)));
-    until("ap has the undo", || status_at(ap, "job/far") == 5);
+    assert_eq!((&finished["changed"], &finished["unchanged"]), (&json!(2), &json!(1)));
+    until("ap has the undo", || [status_at(ap, "job/far"), status_at(ap, "job/later")] == [5, 5]);
     assert_eq!(status_at(eu, "job/repaired"), 0);
+}
+
+#[test]
+fn the_command_for_after_a_partition_takes_all_later_writes_of_the_author() {
+    let dev = Regions::start();
+    let [eu, _, ap] = &dev.urls;
+    let write = |url: &str, artifact: &str| assert_eq!(dev.run(url, &["set", artifact, "wrong"]).code, 0);
+    dev.order("cut ap");
+    write(eu, "job/near");
+    let logged = dev.run(eu, &["artifacts", "log", "--artifact", "job/near"]).json();
+    let author = logged["author"].as_str().unwrap();
+    let partial = dev.run(eu, &["artifacts", "undo", "--author", author, "--prefix", "job/", "--since", "2h", "--yes"]);
+    assert_eq!(partial.code, 3, "{partial:?}");
+    write(ap, "job/far");
+    write(eu, "job/still-running");
+    dev.order("heal");
+    let problem = partial.problem();
+    let (_, advice) = problem["detail"].as_str().unwrap().split_once("run: plimsoll ").unwrap();
+    assert_eq!(dev.run(eu, &Vec::from_iter(advice.split(' ').chain(["--yes"]))).json()["changed"], 2);
+    assert_eq!(dev.run(eu, &["list", "--prefix", "job/"]).answers, "");
+}
+
+#[test]
+fn until_includes_the_whole_second_minute_or_day_that_the_log_has_printed() {
+    let store = Store::start(&[]);
+    store.post("ci", "spec", "t-1", status("rejected"));
+    let line = store.in_words("artifacts log").answers;
+    for time in [&line[..20], &format!("{}Z", &line[..16]), &line[..10]] {
+        let undone = store.in_words(&format!("artifacts undo --since {time} --until {time} --yes"));
+        assert_eq!((undone.code, &*undone.answers), (0, "Undid 1 write.\n"), "{time}");
+        store.follow_advice(&undone.remarks);
+    }
+    assert_eq!(store.logged(&format!("--until {}.0Z", &line[..19])), [""; 0], "a fraction makes it exact");
 }

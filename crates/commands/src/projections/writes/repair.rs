@@ -95,9 +95,10 @@ pub(super) async fn repair(
     let tried = format!("{} the writes", action.verb());
     let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(Failure::request(&tried))?;
     let started_at = UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?;
-    // The command that finishes the job after a partition must not take the good writes of the time in between.
-    let until_now = selection.up_to(started_at.max(system_time()));
-    let planned = Report { action, selection: &until_now, repair: &plan, mode: Mode::DryRun };
+    // The answer to the question may take hours, and nobody has seen the writes of that time.
+    let counted = selection.up_to(started_at);
+    let rest = if plan.current { counted.clone() } else { action.after_partition(selection, &plan, started_at) };
+    let planned = Report { action, selection: &rest, repair: &plan, mode: Mode::DryRun };
     if arguments.dry_run {
         return planned.conclude(printer);
     }
@@ -108,12 +109,9 @@ pub(super) async fn repair(
     if !arguments.yes {
         confirm(action, &plan, printer)?;
     }
-    // The answer may have taken hours, and nobody has seen the writes of that time.
-    let counted = selection.up_to(started_at);
     let mut done = action.send(client, &counted, Mode::Apply, printer).await.map_err(|error| {
         let is_partial = error.outcome() != Outcome::NotApplied;
-        let hint =
-            is_partial.then(|| format!("A part may be done. To finish, run: {}", action.command(&counted)).into());
+        let hint = is_partial.then(|| format!("A part may be done. To finish, run: {}", action.command(&rest)).into());
         Failure::Request { tried, error: Box::new(error), hint }
     })?;
     done.examples = plan.examples;
@@ -121,8 +119,9 @@ pub(super) async fn repair(
     if done.current && !plan.current {
         done.current = false;
         done.regions_missing = plan.regions_missing;
+        done.members_reached = plan.members_reached;
     }
-    let result = Report { action, selection: &until_now, repair: &done, mode: Mode::Apply }.conclude(printer);
+    let result = Report { action, selection: &rest, repair: &done, mode: Mode::Apply }.conclude(printer);
     if matches!(action, Action::Undo) && done.changed > 0 {
         let writes = if done.unchanged == 0 { "To reverse this" } else { "To reverse this and the earlier undo" };
         printer.remark(format!("{writes}, run: {}", Action::Redo.command(&counted)));
@@ -159,6 +158,18 @@ impl Action<'_> {
 
     pub(super) const fn has_text(&self) -> bool {
         matches!(self, Self::Erase { containing: Some(_), .. })
+    }
+
+    /// The selection that finishes the job after a partition. The other side may accept bad writes until then, so it gets no end.
+    ///
+    /// People may correct the data on this side meanwhile. Those writes are left out, unless the selection tells them from bad ones.
+    /// An author does not do that well enough for an erasure, which is final.
+    fn after_partition(&self, selection: &Selection, plan: &Repair, started_at: UnixNanos) -> Selection {
+        if self.has_text() || (selection.names_a_job() && !matches!(self, Self::Erase { .. })) {
+            selection.clone()
+        } else {
+            selection.except_after(started_at.max(system_time()), &plan.members_reached)
+        }
     }
 
     /// A command to copy into a shell.

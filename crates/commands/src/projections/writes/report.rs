@@ -19,7 +19,7 @@ const VALUE_COLUMNS_MAX: usize = 40;
 
 const AFTER_ERASURE: [&str; 2] = [
     "Earlier backups and exports keep the values.",
-    "With fjall, the bytes leave the files within an hour. To remove them now, and check each node, run: plimsoll cluster compact",
+    "The bytes leave the files within an hour. To remove them now, and check each node, run: plimsoll cluster compact",
 ];
 
 #[derive(Clone, Copy)]
@@ -38,7 +38,7 @@ impl Report<'_> {
         lines
     }
 
-    /// Prints the result, and fails if the node may lack some of the selected writes.
+    /// Prints the result, and fails if the node may lack some of the selected writes, or if the repair has left something.
     pub(super) fn conclude(&self, printer: &mut Printer) -> Result<(), Failure> {
         let mut value = json!(self.repair);
         value["dry_run"] = (self.mode == Mode::DryRun).into();
@@ -53,14 +53,26 @@ impl Report<'_> {
             lines
         });
         let printed = printed.and_then(|()| printer.flush());
-        // A reader that has left, as `head` does, must not turn exit code 3 into 0.
-        let Some(gap) = self.gap() else { return printed };
+        // A reader that has left, as `head` does, must not turn a failure into exit code 0.
+        let Some(gap) = self.gap() else { return self.check_finished().and(printed) };
         let command = self.action.command(self.selection);
         let detail = match self.mode {
             Mode::DryRun => format!("the count may be incomplete: {gap}"),
             Mode::Apply => format!("the work may be incomplete: {gap}. Once it has them, run: {command}"),
         };
         Err(Failure::Passing { detail })
+    }
+
+    fn check_finished(&self) -> Result<(), Failure> {
+        if self.mode == Mode::DryRun || self.repair.unfinished == 0 {
+            return Ok(());
+        }
+        if self.action.has_text() {
+            let places = counted(self.repair.unfinished, "listed place");
+            return Err(Failure::Incomplete { detail: format!("the text stays in {places}") });
+        }
+        let (verb, effects) = (self.action.verb(), counted(self.repair.unfinished, "listed effect"));
+        Err(Failure::Incomplete { detail: format!("the {verb} is incomplete: you have to correct {effects} yourself") })
     }
 
     fn gap(&self) -> Option<String> {
@@ -81,10 +93,10 @@ impl Report<'_> {
             )]);
         }
         if !remainders.is_empty() {
-            let heading = if matches!(self.action, Action::Redo) {
-                "These are not redone:"
-            } else {
-                "These effects cannot be undone:"
+            let heading = match self.action {
+                Action::Undo => "These effects cannot be undone:",
+                Action::Redo => "These are not redone:",
+                Action::Erase { .. } => "The text stays in these artifacts:",
             };
             lines.extend([heading.to_owned()]);
             lines.extend(remainders.iter().take(remainders_max).map(remainder_line));
@@ -119,8 +131,10 @@ impl Report<'_> {
     }
 
     fn no_match(&self) -> &'static str {
-        if self.action.has_text() {
-            "No title, URL or attribute of a selected write still contains the text. Letter case and spaces must match."
+        if self.action.has_text() && self.repair.remainders.is_empty() {
+            "No title, URL or attribute of a selected write still contains the text."
+        } else if self.action.has_text() {
+            "No value with the text can be erased."
         } else if self.repair.remainders.is_empty() {
             "No write matches."
         } else if matches!(self.action, Action::Redo) {

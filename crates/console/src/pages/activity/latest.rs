@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::http::v1::{LoggedWrite, WritePage};
+use plimsoll_wire::http::v1::{Amendments, LoggedWrite, WritePage};
 
 use super::selection::Selection;
 use crate::api::{Api, Read};
@@ -65,15 +65,16 @@ pub(super) async fn read(api: &Api, selection: &Selection<'_>, before: Option<Ti
     Ok(Latest { writes: found.into_values().rev().collect(), next, is_complete: start.is_none() })
 }
 
-/// The stamp of a write. If it is listed only because a selected repeat has changed it, the stamp has the time of that repeat.
+/// The stamp of a write. If it is listed only because a selected repeat or repair has changed it, the stamp has the time of that change.
 fn selected_at(write: &LoggedWrite, selection: &Selection<'_>) -> Option<Timestamp> {
     let stamp = Timestamp::parse(&write.stamp).ok()?;
     if selection.includes(write.author.as_deref(), stamp.time) {
         return Some(stamp);
     }
-    let mut repeats = write.amendments.backdated.iter().chain(&write.amendments.resolved);
-    repeats.find_map(|repeat| {
-        let time = UnixNanos::from_rfc3339(&repeat.at)?;
-        selection.includes(repeat.author.as_deref(), time).then_some(Timestamp { time, ..stamp })
+    let Amendments { undone, redone, erased, backdated, resolved } = &write.amendments;
+    let repairs = undone.iter().chain(redone).chain(erased.values()).filter(|_| selection.author.is_some());
+    backdated.iter().chain(resolved).chain(repairs).find_map(|change| {
+        let time = UnixNanos::from_rfc3339(&change.at)?;
+        selection.includes(change.author.as_deref(), time).then_some(Timestamp { time, ..stamp })
     })
 }

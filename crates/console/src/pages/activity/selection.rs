@@ -1,8 +1,10 @@
 //! The writes that the activity page shows, as its address, as a request to the API, and as a command.
 
+use plimsoll_domain::id::Actor;
+use plimsoll_domain::time_span::{end_text, start_text};
 use plimsoll_domain::timestamp::UnixNanos;
 
-use super::times::{self, Edge};
+use super::times;
 use crate::context::Context;
 use crate::links::{self, Url};
 use crate::shell::Command;
@@ -19,11 +21,11 @@ pub(super) struct Selection<'a> {
 impl<'a> Selection<'a> {
     /// The error is a text that is not a time.
     pub(super) fn of(Context { query, now, .. }: &'a Context) -> Result<Self, &'a str> {
-        let time = |name, edge| query.trimmed(name).map(|text| times::parse(text, edge, *now).ok_or(text)).transpose();
+        let time = |name| query.trimmed(name).map(|text| times::parse(text, *now).ok_or(text)).transpose();
         Ok(Self {
             author: query.get("author"),
-            since: time("since", Edge::Start)?,
-            until: time("until", Edge::End)?,
+            since: time("since")?.map(|span| span.first),
+            until: time("until")?.map(|span| span.last),
             prefix: query.get("prefix"),
             artifact: query.get("artifact"),
         })
@@ -34,7 +36,8 @@ impl<'a> Selection<'a> {
     }
 
     pub(super) fn includes(&self, author: Option<&str>, time: UnixNanos) -> bool {
-        (self.author.is_none() || self.author == author)
+        let is_author = |name| Actor::shortened(name).is_ok_and(|name| Some(name.as_str()) == author);
+        self.author.is_none_or(is_author)
             && self.since.is_none_or(|since| since <= time)
             && self.until.is_none_or(|until| time <= until)
     }
@@ -50,16 +53,16 @@ impl<'a> Selection<'a> {
     pub(super) fn command(&self, verb: &str) -> Command {
         Command::new(&format!("artifacts {verb}"))
             .option("author", self.author)
-            .option("since", self.since.map(times::text).as_deref())
-            .option("until", self.until.map(times::text).as_deref())
+            .option("since", self.since.map(start_text).as_deref())
+            .option("until", self.until.map(end_text).as_deref())
             .option("prefix", self.prefix)
             .option("artifact", self.artifact)
     }
 
     fn added_to(&self, url: Url) -> Url {
         url.with_some("author", self.author)
-            .with_some("since", self.since.map(times::text))
-            .with_some("until", self.until.map(times::text))
+            .with_some("since", self.since.map(start_text))
+            .with_some("until", self.until.map(end_text))
             .with_some("prefix", self.prefix)
     }
 }

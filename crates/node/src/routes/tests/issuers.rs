@@ -1,5 +1,6 @@
 //! A node in memory and its issuer, in simulated time.
 
+mod authors;
 mod checks;
 mod every_route;
 mod kinds;

@@ -31,11 +31,13 @@ pub struct CaughtUp {
     pub is_current: bool,
     /// The regions of the members whose facts could not be fetched.
     pub regions_missing: BTreeSet<Region>,
+    /// The other members whose facts were fetched.
+    pub reached: Vec<NodeId>,
 }
 
 impl CaughtUp {
     /// A node that runs alone lacks nothing.
-    pub const ALONE: Self = Self { is_current: true, regions_missing: BTreeSet::new() };
+    pub const ALONE: Self = Self { is_current: true, regions_missing: BTreeSet::new(), reached: Vec::new() };
 }
 
 impl Cluster {
@@ -47,13 +49,16 @@ impl Cluster {
             members.map(|member| (member.node, member.region.clone())).collect()
         });
         let fetching = members.into_iter().map(|(node, region)| async move {
-            let error = catch_up_with(context, node).await.err()?;
-            tracing::debug!(peer = %node, %error, "cannot fetch the writes of a member");
-            Some(region)
+            catch_up_with(context, node).await.map(|()| node).map_err(|error| {
+                tracing::debug!(peer = %node, %error, "cannot fetch the writes of a member");
+                region
+            })
         });
-        let regions_missing: BTreeSet<Region> = join_all(fetching).await.into_iter().flatten().collect();
+        let fetched = join_all(fetching).await;
+        let reached = fetched.iter().flatten().copied().collect();
+        let regions_missing: BTreeSet<Region> = fetched.into_iter().filter_map(Result::err).collect();
         let knows_all_members = context.lifecycle.is_ready() && !context.lifecycle.awaits_contact();
-        CaughtUp { is_current: knows_all_members && regions_missing.is_empty(), regions_missing }
+        CaughtUp { is_current: knows_all_members && regions_missing.is_empty(), regions_missing, reached }
     }
 }
 

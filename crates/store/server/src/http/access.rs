@@ -11,9 +11,10 @@ use http::{HeaderMap, HeaderValue, header};
 use plimsoll_cluster::managed_tokens::KnownTokens;
 use plimsoll_cluster::net::cluster_key::{ClusterKeys, OPERATOR_TOKEN_PREFIX};
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::id::{Actor, TenantId};
+use plimsoll_domain::id::{Actor, Author, TenantId};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::tokens::ManagedToken;
 use plimsoll_wire::http::v1::Rights;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
@@ -26,6 +27,7 @@ use super::configured_tokens::ConfiguredTokens;
 use super::error::ApiError;
 use super::issuers::refusal::Refusal;
 use super::issuers::{Issuers, RECHECK_INTERVAL};
+use super::limited_writer::LimitedWriter;
 use super::managed_token;
 use super::prefix_access::Reader;
 use super::scopes::{Grant, Need};
@@ -209,6 +211,29 @@ impl Access {
         let managed = self.managed.borrow();
         let of_managed = managed.set.valid(self.now()).map(|token| &token.tenant);
         of_tokens.chain(of_managed).chain(&self.anonymous).chain(&self.anonymous_projections).cloned().collect()
+    }
+
+    /// Whether a valid token or an issuer's rule writes under the name of a new token, but with other rights.
+    pub fn has_clash_with(&self, token: &ManagedToken) -> bool {
+        let new = managed_token::grant_of(token);
+        self.tokens.borrow().of_settings.iter().any(|known| known.grant.clashes_with(&new))
+            || self
+                .managed
+                .borrow()
+                .set
+                .valid(self.now())
+                .any(|known| managed_token::grant_of(known).clashes_with(&new))
+            || self.issuers.rules().any(|rule| rule.clashes_with(&new))
+    }
+
+    /// The limited tokens that may have written as this author. Revoked and expired ones count, because their writes stay.
+    pub(crate) fn limited_writers(&self, tenant: &TenantId, author: &Author) -> Vec<LimitedWriter> {
+        let (configured, managed) = (self.tokens.borrow(), self.managed.borrow());
+        let managed = managed.set.after(None).filter_map(|entry| entry.token.as_ref().map(managed_token::grant_of));
+        let grants = configured.of_settings.iter().map(|token| token.grant.clone()).chain(managed);
+        let named = grants.filter(|grant| grant.tenant == *tenant && grant.actor.as_str() == author.as_str());
+        let limited = named.filter(|grant| grant.limits.is_limited()).map(|grant| LimitedWriter::of(&grant.writable()));
+        limited.chain(self.issuers.limited_writers(tenant, author)).collect()
     }
 
     pub fn admits_guests(&self) -> bool {

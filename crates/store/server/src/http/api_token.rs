@@ -152,6 +152,12 @@ impl BearerToken {
         self.digest == other.digest
     }
 
+    /// Whether another token was given the same name, and writes with other rights. Tokens without a name all have that of their tenant.
+    #[doc(hidden)]
+    pub fn clashes_with(&self, other: &Self) -> bool {
+        self.name() != self.tenant().as_str() && self.grant.clashes_with(&other.grant)
+    }
+
     /// Whether the secret is long enough not to be guessed, if it is random, and is not copied from the manual.
     #[must_use]
     pub const fn is_safe(&self) -> bool {

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jsonwebtoken::dangerous::insecure_decode_claims;
+use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::options::WallClock;
 use plimsoll_wire::http::v1::{IssuerStatus, RefusedTokens};
@@ -31,6 +32,7 @@ use self::issuer::{Issuer, Verified};
 use self::options::{IssuerOptions, Rule};
 use self::refusal::Refusal;
 use self::refusal_log::{Disclosure, RefusalLog};
+use super::limited_writer::LimitedWriter;
 use super::scopes::Grant;
 use crate::metrics::text_format::{escaped, gauge};
 
@@ -74,6 +76,10 @@ impl Issuers {
 
     pub(crate) fn rules(&self) -> impl Iterator<Item = &Rule> {
         self.all.iter().flat_map(|issuer| &issuer.options.rules)
+    }
+
+    pub(super) fn limited_writers(&self, tenant: &TenantId, author: &Author) -> Vec<LimitedWriter> {
+        self.all.iter().flat_map(|issuer| issuer.options.limited_writers(tenant, author.as_str())).collect()
     }
 
     pub(super) fn now(&self) -> UnixNanos {

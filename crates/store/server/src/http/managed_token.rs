@@ -7,7 +7,7 @@ use data_encoding::HEXLOWER;
 use plimsoll_cluster::managed_tokens::KnownTokens;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::tokens::TokenId;
+use plimsoll_domain::tokens::{ManagedToken, TokenId};
 
 use super::api_token::{SecretKind, session_secret};
 use super::issuers::refusal::Refusal;
@@ -65,6 +65,9 @@ pub(super) fn check(
             return Some(Err(Refusal::Expired { at, now }));
         }
     }
-    let scopes = Scopes::from_bits(token.scopes);
-    Some(Ok(Grant::new(token.tenant.clone(), token.name.clone(), scopes, token.limits.clone())))
+    Some(Ok(grant_of(token)))
+}
+
+pub(super) fn grant_of(token: &ManagedToken) -> Grant {
+    Grant::new(token.tenant.clone(), token.name.clone(), Scopes::from_bits(token.scopes), token.limits.clone())
 }

@@ -203,6 +203,13 @@ impl Grant {
         if self.scopes.allow(Need::POST_TRANSITIONS) { self.limits.write.clone() } else { Prefixes::of([]) }
     }
 
+    /// Whether both would write as one author, although their rights differ. An undo by author could not tell them apart.
+    pub(crate) fn clashes_with(&self, other: &Self) -> bool {
+        (&self.tenant, &self.actor) == (&other.tenant, &other.actor)
+            && (self.scopes, &self.limits) != (other.scopes, &other.limits)
+            && [self, other].iter().all(|grant| grant.scopes.allow(Need::POST_TRANSITIONS))
+    }
+
     /// Adds the rights of another grant of the same tenant, separately for reading and for writing.
     pub(crate) fn add(&mut self, other: &Self) {
         let (read, write) = (self.readable().union(&other.readable()), self.writable().union(&other.writable()));

@@ -31,7 +31,7 @@ pub enum LogOrder {
     NewestFirst,
 }
 
-/// A write that the selection matches, or that a matching repeat has changed.
+/// A write that the selection matches, or that a matching repeat or repair has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logged {
     pub sequence: u64,
@@ -235,7 +235,8 @@ impl<'a> Collector<'a> {
         }
         let repeats = self.projections.repeats_of(self.tenant, &fact)?;
         let is_selected = |repeat: &Signature| self.selection.matches_acceptance(Some(&repeat.author), repeat.stamp);
-        if !self.selection.matches(&fact) && !repeats.backdated.iter().chain(&repeats.resolved).any(is_selected) {
+        let has_selected_repeat = repeats.backdated.iter().chain(&repeats.resolved).any(is_selected);
+        if !self.selection.matches(&fact) && !has_selected_repeat && !self.selection.matches_repair_of(&fact) {
             return Ok(());
         }
         let is_hidden = self.is_hidden(&fact)?;

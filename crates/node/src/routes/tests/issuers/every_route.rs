@@ -59,7 +59,7 @@ async fn each_route_is_open_to_its_scopes_only_with_each_kind_of_token() {
     node.app.access.set_cluster_keys(&ClusterKeys::parse(&cluster_key.reveal()).unwrap());
     let mut managed = Vec::new();
     for scope in SCOPES {
-        let request = json!({"name": "managed", "tenant": "acme", "scopes": [scope]});
+        let request = json!({"name": scope, "tenant": "acme", "scopes": [scope]});
         let (_, created) = managed_tokens::call(&node, "POST", "/tokens", &request).await;
         managed.push(created["secret"].as_str().unwrap().to_owned());
     }

@@ -55,7 +55,9 @@ fn the_first_matching_rule_gives_the_author_and_a_long_one_is_cut() {
     let of = |claims: Value| author(&rules, &claims);
     assert_eq!(of(json!({"ref": "main", "repository": "web", "actor": "bot"})).unwrap(), "release");
     assert_eq!(of(json!({"repository": "web", "actor": "bot"})).unwrap(), "bot");
-    assert_eq!(of(json!({"repository": "web", "actor": "é".repeat(40)})).unwrap(), "é".repeat(30) + "…");
+    let [one, other] = ["1", "2"]
+        .map(|middle| of(json!({"repository": "web", "actor": format!("{0}{middle}{0}", "é".repeat(40))})).unwrap());
+    assert!(one != other && one.starts_with(&format!("{}…{}~", "é".repeat(9), "é".repeat(13))), "{one}");
     for actor in [Value::Null, json!(""), json!("two\nlines")] {
         assert!(of(json!({"repository": "web", "actor": actor})).unwrap_err().contains("`actor`"));
     }

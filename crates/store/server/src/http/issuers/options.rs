@@ -13,9 +13,10 @@ use super::claims::{Claims, claim_at, text_of};
 use super::prefix_template::PrefixTemplate;
 use super::refusal::{Refusal, quoted};
 use super::shared::SharedIssuer;
+use crate::http::limited_writer::LimitedWriter;
 use crate::http::prefix_access::PrefixLists;
 use crate::http::remote_server::Url;
-use crate::http::scopes::{Grant, Scopes, UnusedRule};
+use crate::http::scopes::{Grant, Need, Scopes, UnusedRule};
 use crate::settings::BrokenRule;
 use crate::settings::fields::{self, Fields};
 use crate::settings::rules::path;
@@ -27,9 +28,6 @@ const ISSUERS_MAX: usize = 32;
 const AUDIENCES_MAX: usize = 32;
 const RULES_MAX: usize = 1_024;
 const URL_BYTES_MAX: usize = 512;
-
-/// The most bytes of an author in the ledger. A longer claim is cut, and ends in `…`.
-const AUTHOR_BYTES_MAX: usize = 64;
 
 /// Every valid token has the issuer and the audience, so a rule on these claims alone would match all tokens.
 const COMMON_CLAIMS: [&str; 2] = ["iss", "aud"];
@@ -115,6 +113,26 @@ impl IssuerOptions {
         grant.ok_or_else(|| Refusal::NoPrefix { claims: first.claims_of_prefixes() })
     }
 
+    /// The limited tokens of this issuer that may have written as an author. A claim can give any name.
+    pub(super) fn limited_writers(&self, tenant: &TenantId, author: &str) -> Vec<LimitedWriter> {
+        let rules = Vec::from_iter(self.rules.iter().filter(|rule| rule.tenant == *tenant));
+        let mut writers = Vec::new();
+        for (index, first) in rules.iter().enumerate() {
+            let applied = if self.combines_rules { &rules[index..] } else { &rules[index..=index] };
+            let has_other_name = matches!(&first.author, Author::Name(name) if name.as_str() != author);
+            if !has_other_name && applied.iter().any(|rule| rule.templates().next().is_some()) {
+                let mut writer = LimitedWriter::default();
+                applied.iter().for_each(|rule| rule.add_to(&mut writer, &first.author));
+                writers.push(writer);
+            }
+            // Its writer has the rights of all later rules.
+            if self.combines_rules && matches!(first.author, Author::Claim(_)) {
+                break;
+            }
+        }
+        writers
+    }
+
     /// The token's values of the claims that the rules compare. The values in the rules stay secret.
     fn describe(&self, claims: &Claims) -> String {
         let paths: BTreeSet<_> =
@@ -154,6 +172,30 @@ impl Rule {
         Some(Grant::new(self.tenant.clone(), actor.clone(), self.scopes, PrefixLimits::new(both, write)))
     }
 
+    /// Whether it gives the name of an API token to writers with other rights.
+    pub(crate) fn clashes_with(&self, token: &Grant) -> bool {
+        let Author::Name(name) = &self.author else { return false };
+        // Prefixes with a claim differ from those of any API token.
+        let by_claims =
+            Grant::new(self.tenant.clone(), name.clone(), self.scopes, PrefixLimits::new(Some(Prefixes::of([])), None));
+        self.grant(&Claims::new(), name).unwrap_or(by_claims).clashes_with(token)
+    }
+
+    /// Adds where it lets a token write. One person may be in several teams, but teams that share a fixed name are different writers.
+    fn add_to(&self, writer: &mut LimitedWriter, author: &Author) {
+        if !self.scopes.allow(Need::POST_TRANSITIONS) {
+            return;
+        }
+        let Some(templates) = self.prefixes.write.as_ref().or(self.prefixes.both.as_ref()) else {
+            return writer.prefixes.push(String::new());
+        };
+        for template in templates {
+            let is_per_token = template.claim().is_some() && matches!(author, Author::Name(_));
+            let list = if is_per_token { &mut writer.before_folders } else { &mut writer.prefixes };
+            list.push(template.start().to_owned());
+        }
+    }
+
     fn templates(&self) -> impl Iterator<Item = &PrefixTemplate> {
         self.prefixes.both.iter().chain(&self.prefixes.write).flatten()
     }
@@ -184,12 +226,7 @@ impl Condition {
 }
 
 fn actor(claim: &Json) -> Option<Actor> {
-    let mut name = text_of(claim)?;
-    if name.len() > AUTHOR_BYTES_MAX {
-        name.truncate(name.floor_char_boundary(AUTHOR_BYTES_MAX - '…'.len_utf8()));
-        name.push('…');
-    }
-    Actor::parse(name).ok()
+    Actor::shortened(&text_of(claim)?).ok()
 }
 
 /// Reads `[[issuers]]`.

@@ -41,6 +41,14 @@ impl PrefixTemplate {
         }
     }
 
+    /// The text with which all its prefixes begin.
+    pub(super) fn start(&self) -> &str {
+        match self {
+            Self::Fixed(prefix) => prefix.as_str(),
+            Self::WithClaim { before, .. } => before,
+        }
+    }
+
     /// A claim that is a list gives a prefix for each of its values.
     pub(super) fn prefixes(&self, claims: &Claims) -> Vec<ArtifactId> {
         let (before, claim, after) = match self {

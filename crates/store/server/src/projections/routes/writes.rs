@@ -1,5 +1,6 @@
 //! The routes below `/writes`: the log of a tenant's writes, and undoing, redoing and erasing them.
 
+mod author_check;
 mod feed;
 mod log;
 mod place;

@@ -11,7 +11,7 @@ use super::states::{TokenSource, TokenState, typed_fields};
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct NewToken {
-    /// The author of the changes that are made with it: 1 to 64 bytes. Several tokens may have the same name.
+    /// The author of the changes that are made with it: 1 to 64 bytes. Tokens that write may share a name only if they have the same rights.
     #[schema(example = "smugglr")]
     pub name: String,
     /// The tenant whose data it opens.

@@ -130,18 +130,22 @@ pub struct WriteFeedPage {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct WriteSelection {
-    /// The name of the API token that first sent the write.
+    /// The name of the API token that first sent the write, or the whole claim from which an issuer's rule has taken that name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(min_length = 1, max_length = 256, example = "ci")]
+    #[schema(min_length = 1, example = "ci")]
     pub author: Option<String>,
     /// A node first accepted the write at this time or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub since: Option<String>,
-    /// A node first accepted the write at this time or earlier.
+    /// A node first accepted the write at this time or earlier. A day, a minute or a time without a fraction is included to its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub until: Option<String>,
+    /// `TIME@NODE,NODE`: leaves out the writes that these nodes first accepted after that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(example = "2026-04-24T15:10:01.7Z@5be1c07a9d3f4e21")]
+    pub except_after: Option<String>,
     /// The id of its artifact begins with this text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1)]
@@ -187,7 +191,7 @@ pub struct EraseRequest {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 256, example = json!(["title"]))]
     pub fields: Vec<String>,
-    /// Erase only values that contain this text, byte for byte. The node neither logs nor stores it.
+    /// Erase only values that contain this text, in any form that looks the same, or percent-encoded. The node neither logs nor stores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 4096)]
     pub containing: Option<String>,
@@ -209,7 +213,7 @@ pub struct RepairStep {
     /// In a dry run, the effect on a few artifacts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<RepairExample>,
-    /// What an undo cannot take back.
+    /// What an undo cannot take back, or where the text of an erasure stays.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remainders: Vec<Remainder>,
     /// The time of the node's latest write at the first step. To change only the writes that a dry run has counted, send this time as `until`.
@@ -220,6 +224,10 @@ pub struct RepairStep {
     /// In the first step, the regions of the members whose writes the node could not fetch, sorted by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub regions_missing: Vec<String>,
+    /// In the first step, unless it is `current`: the ids of the members whose writes the node has, including its own. They are for
+    /// `except_after`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub members_reached: Vec<String>,
     /// Send the request again with this as `after`; `null` after the last step.
     #[schema(required = true)]
     pub next: Option<String>,
@@ -247,17 +255,18 @@ pub struct FieldChange {
     pub after: Option<Value>,
 }
 
-/// An effect of the selected writes that an undo leaves in place.
+/// An effect of the selected writes that an undo leaves in place, or a place in which the text of an erasure stays.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Remainder {
     /// The artifact.
     pub artifact_id: String,
-    /// The transition that keeps the effect. Absent for `purged`.
+    /// The transition that keeps the effect. Absent for `purged`, for a deletion, and if the id has the text of an erasure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub transition_id: Option<String>,
     /// `purged`: the deleted transitions are gone. `repeated_status`: a write that is not selected has repeated the status.
     /// `resolved_ref` and `earlier_time`: a selected repeat has changed a transition that is not selected.
+    /// `text_in_…`: the text is in a place that cannot be erased. `similar_value`: a value has its words in another letter case or order.
     #[schema(value_type = RemainderReason)]
     pub reason: String,
     /// The same in words, with a way to repair it.

@@ -107,3 +107,15 @@ async fn a_position_from_before_a_purge_still_gets_the_deletion() {
     node.app.projections.purge(node.app.projections.progress().latest).await.unwrap();
     assert_eq!(ids(&after(&node, &start, "").await), ["deletion"]);
 }
+
+#[tokio::test]
+async fn until_includes_the_whole_second_minute_or_day_that_it_names() {
+    let node = Node::new();
+    write(&node, JOB, "t-1", json!({"status": "new"})).await;
+    let last = write(&node, JOB, "t-2", json!({"status": "new"})).await;
+    for time in [format!("{}Z", &last[..19]), format!("{}Z", &last[..16]), last[..10].to_owned()] {
+        assert_eq!(ids(&read(&node, &format!("/writes?since={time}&until={time}")).await), ["t-1", "t-2"], "{time}");
+        let request = json!({"selection": {"since": time, "until": time}, "dry_run": true});
+        assert_eq!(step(&node, "undo", request).await["changed"], 2, "{time}");
+    }
+}

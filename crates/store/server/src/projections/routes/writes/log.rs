@@ -44,7 +44,8 @@ problems! {
 /// repeated, undone or erased moves to the end. A page can have fewer than `limit` items, or none, and still have a next one, which only the
 /// same node can give.
 ///
-/// A transition is also listed if a repeat that matches has given it an earlier time, or resolved one of its refs.
+/// A transition is also listed if a repeat that matches has given it an earlier time, or resolved one of its refs. With
+/// `author`, a write is also listed if that author has undone, redone or erased it between `since` and `until`.
 #[utoipa::path(
     get,
     path = "/writes",

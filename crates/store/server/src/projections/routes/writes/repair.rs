@@ -8,12 +8,13 @@ use axum::response::{IntoResponse as _, Response};
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_cluster::projection::catching_up::CaughtUp;
 use plimsoll_domain::id::{Author, TenantId};
-use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
+use plimsoll_domain::projection::{Erasure, Field, Repair, Selection, SoughtText};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::projection::{Position, RepairJob, RepairMode, RepairOrder};
+use plimsoll_storage::projection::{Position, RepairJob, RepairMode, RepairOrder, RepairStep as StoredStep};
 use plimsoll_wire::http::v1::{EraseRequest, RepairStep, UndoRequest};
 use serde::de::DeserializeOwned;
 
+use super::author_check::{AuthorCheck, Checked};
 use super::place::{position_of, sequence_at};
 use super::{repair_report, selection};
 use crate::http::access::{Caller, Scope};
@@ -98,7 +99,8 @@ pub(super) async fn redo_writes(
 /// Erase values
 ///
 /// Removes titles, URLs or attributes from the selected transitions for good, even from hidden and undone ones. A transition then behaves as
-/// if it had never named those fields. Earlier backups keep the values. It takes steps as an undo does, and needs the scope `admin`.
+/// if it had never named those fields. `remainders` names the places in which the text of `containing` stays.
+/// Earlier backups keep the values. It takes steps as an undo does, and needs the scope `admin`.
 #[utoipa::path(
     post,
     path = "/writes/erase",
@@ -178,34 +180,40 @@ impl Intent {
         for (index, text) in body.fields.iter().enumerate() {
             fields.insert(Field::parse(text).map_err(|rule| invalid(&format!("fields[{index}]"), rule))?);
         }
-        let repair = Repair::Erase(Erasure { fields, containing: body.containing });
+        let sought = |text| SoughtText::new(text).ok_or_else(|| invalid("containing", "must have a visible character"));
+        let repair = Repair::Erase(Erasure { fields, containing: body.containing.as_deref().map(sought).transpose()? });
         Ok(Self { repair, selection, is_dry_run: body.dry_run, after: body.after })
     }
 }
 
 /// What one step of a repair passes to the next.
-#[derive(Clone, Copy)]
 struct Progress {
     position: Position,
     started_at: UnixNanos,
     is_current: bool,
     has_examples: bool,
+    author_check: AuthorCheck,
 }
 
 impl Progress {
-    fn to_text(self) -> String {
-        let Self { position, started_at, is_current, has_examples } = self;
-        page::encode(STEPS_LIST, &format!("{position} {} {is_current} {has_examples}", started_at.get()))
+    fn into_text(self) -> String {
+        let Self { position, started_at, is_current, has_examples, author_check } = self;
+        let author_check = serde_json::json!(author_check);
+        page::encode(STEPS_LIST, &format!("{position} {} {is_current} {has_examples} {author_check}", started_at.get()))
     }
 
     fn parse(text: &str) -> Option<Self> {
         let text = page::decode(STEPS_LIST, text)?;
-        let [position, started_at, is_current, has_examples] = Vec::from_iter(text.split(' '))[..] else { return None };
+        let [position, started_at, is_current, has_examples, author_check] = Vec::from_iter(text.splitn(5, ' '))[..]
+        else {
+            return None;
+        };
         Some(Self {
             position: position.parse().ok()?,
             started_at: UnixNanos::new(started_at.parse().ok()?),
             is_current: is_current.parse().ok()?,
             has_examples: has_examples.parse().ok()?,
+            author_check: serde_json::from_str(author_check).ok()?,
         })
     }
 }
@@ -215,14 +223,16 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
     let Intent { repair, selection, is_dry_run, after } = intent;
     let projections = &plane.app.projections;
     let _permit = plane.app.requests.limits.batches.acquire_as(&Caller::with_token(&tenant))?;
-    let (progress, regions_missing) = match after {
+    let (mut progress, caught_up) = match after {
         None => begin(plane).await,
         Some(text) => {
             let progress = Progress::parse(&text);
-            (progress.ok_or_else(|| invalid("after", "must be the `next` of the previous response"))?, Vec::new())
+            (progress.ok_or_else(|| invalid("after", "must be the `next` of the previous response"))?, CaughtUp::ALONE)
         }
     };
-    let Progress { position, started_at, is_current, has_examples } = progress;
+    let Progress { position, started_at, is_current, has_examples, .. } = progress;
+    let checked =
+        progress.author_check.advance(&plane.app, &tenant, &selection, sequence_at(projections, position)?).await?;
     let mode = match (is_dry_run, may_read && !has_examples) {
         (false, _) => RepairMode::Apply,
         (true, false) => RepairMode::Count,
@@ -232,7 +242,10 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
     let job = RepairJob { order, selection, purge_cutoff: plane.purge_cutoff(), mode };
     plane.clock_checked().await;
     let replication = (mode == RepairMode::Apply).then(|| Replication::begin(plane, ack, Written::Repair));
-    let step = projections.repair(&tenant, &job, sequence_at(projections, position)?).await?;
+    let step = match checked {
+        Checked::UpTo(sequence) => StoredStep { next: Some(sequence), ..StoredStep::default() },
+        Checked::Passed(sequence) => projections.repair(&tenant, &job, sequence).await?,
+    };
     if mode == RepairMode::Apply && step.changed > 0 {
         let RepairOrder { repair, author, .. } = &job.order;
         plane.writes.repaired(repair, step.changed);
@@ -256,20 +269,28 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
         remainders: step.remainders.into_iter().map(repair_report::remainder).collect(),
         started_at: started_at.to_text(),
         current: is_current,
-        regions_missing,
-        next: next.map(Progress::to_text),
+        regions_missing: caught_up.regions_missing.iter().map(ToString::to_string).collect(),
+        members_reached: caught_up.reached.iter().filter(|_| !is_current).map(ToString::to_string).collect(),
+        next: next.map(Progress::into_text),
     });
     Ok((copies, body).into_response())
 }
 
-/// Fetches the writes of the other members. Returns the start of the repair, and the regions whose writes may be missing.
-async fn begin(plane: &ProjectionPlane) -> (Progress, Vec<String>) {
-    let CaughtUp { is_current, regions_missing } = match &plane.app.cluster {
+/// Fetches the writes of the other members. Returns the start of the repair, and the members whose writes the node has now.
+async fn begin(plane: &ProjectionPlane) -> (Progress, CaughtUp) {
+    let mut caught_up = match &plane.app.cluster {
         Some(cluster) => cluster.catch_up_with_all().await,
         None => CaughtUp { is_current: !plane.app.lacks_peer_port, ..CaughtUp::ALONE },
     };
     let projections = &plane.app.projections;
     let started_at = projections.progress().latest;
-    let progress = Progress { position: position_of(projections, 0), started_at, is_current, has_examples: false };
-    (progress, regions_missing.iter().map(ToString::to_string).collect())
+    caught_up.reached.push(projections.identity().node);
+    let progress = Progress {
+        position: position_of(projections, 0),
+        started_at,
+        is_current: caught_up.is_current,
+        has_examples: false,
+        author_check: AuthorCheck::default(),
+    };
+    (progress, caught_up)
 }

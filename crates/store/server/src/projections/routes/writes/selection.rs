@@ -2,30 +2,37 @@
 
 use std::fmt::Display;
 
-use plimsoll_domain::id::{ArtifactId, Author, TransitionId};
+use plimsoll_domain::id::{Actor, ArtifactId, Author, TextRule, TransitionId};
 use plimsoll_domain::prefixes::Prefixes;
-use plimsoll_domain::projection::Selection;
+use plimsoll_domain::projection::{ExceptAfter, Selection};
+use plimsoll_domain::time_span::TimeSpan;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::WriteSelection;
 
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{any_text, time, true_or_false};
+use crate::http::extract::{any_text, true_or_false};
 use crate::http::prefix_access::Reader;
 use crate::parameters;
+
+const NOT_A_TIME: &str =
+    "must be a time or a day, such as 2027-01-31T00:00:00Z or 2027-01-31. In a URL, write a + as %2B";
 
 const UNTIL_BEFORE_SINCE: &str = "must not be before since";
 
 parameters! {
     pub(super) struct Filters in Query {
-        /// Only writes that the API token with this name has sent first. It needs an API token.
-        #[param(value_type = Option<String>, min_length = 1, max_length = 256)]
-        author: Option<Author> = Author::parse,
+        /// Only writes that the API token with this name has sent first, or has undone, redone or erased. It needs an API token.
+        #[param(value_type = Option<String>, min_length = 1)]
+        author: Option<Author> = author_named,
         /// Only writes that a node first accepted at this time or later.
         #[param(value_type = Option<String>, format = DateTime)]
-        since: Option<UnixNanos> = time,
-        /// Only writes that a node first accepted at this time or earlier.
+        since: Option<UnixNanos> = start_of,
+        /// Only writes that a node first accepted at this time or earlier. A day, a minute or a time without a fraction is included to its end.
         #[param(value_type = Option<String>, format = DateTime)]
-        until: Option<UnixNanos> = time,
+        until: Option<UnixNanos> = end_of,
+        /// `TIME@NODE,NODE`: leaves out the writes that these nodes first accepted after that time.
+        #[param(value_type = Option<String>)]
+        except_after: Option<ExceptAfter> = ExceptAfter::parse,
         /// Only writes to artifacts whose id begins with this text, byte for byte.
         prefix: Option<String> = any_text,
         /// Only writes to this artifact.
@@ -47,6 +54,7 @@ pub(super) fn from_query(filters: Filters, reader: &Reader) -> Result<Selection,
         author: filters.author,
         since: filters.since,
         until: filters.until,
+        except_after: filters.except_after,
         prefix: filters.prefix.unwrap_or_default(),
         within: reader.readable.clone(),
         artifact: filters.artifact_id,
@@ -61,14 +69,14 @@ pub(super) fn from_query(filters: Filters, reader: &Reader) -> Result<Selection,
 
 /// Unlike a query, it refuses an empty prefix. That is what an unset variable in a script gives, and it would select every artifact.
 pub(super) fn from_body(body: &WriteSelection) -> Result<Selection, ApiError> {
-    let rfc3339 = |text| UnixNanos::from_rfc3339(text).ok_or("must be a time, such as 2027-01-31T00:00:00Z");
     if body.prefix.as_deref() == Some("") {
         return Err(invalid("selection.prefix", "must not be empty"));
     }
     let selection = Selection {
-        author: field("author", body.author.as_deref(), Author::parse)?,
-        since: field("since", body.since.as_deref(), rfc3339)?,
-        until: field("until", body.until.as_deref(), rfc3339)?,
+        author: field("author", body.author.as_deref(), author_named)?,
+        since: field("since", body.since.as_deref(), start_of)?,
+        until: field("until", body.until.as_deref(), end_of)?,
+        except_after: field("except_after", body.except_after.as_deref(), ExceptAfter::parse)?,
         prefix: body.prefix.clone().unwrap_or_default(),
         within: Prefixes::ALL,
         artifact: field("artifact_id", body.artifact_id.as_deref(), ArtifactId::parse)?,
@@ -79,6 +87,19 @@ pub(super) fn from_body(body: &WriteSelection) -> Result<Selection, ApiError> {
         return Err(invalid("selection.until", UNTIL_BEFORE_SINCE));
     }
     Ok(selection)
+}
+
+/// A long name is shortened as it was when its token wrote.
+fn author_named(name: &str) -> Result<Author, TextRule> {
+    Actor::shortened(name).map(Author::from)
+}
+
+fn start_of(text: &str) -> Result<UnixNanos, &'static str> {
+    TimeSpan::parse(text).map(|span| span.first).ok_or(NOT_A_TIME)
+}
+
+fn end_of(text: &str) -> Result<UnixNanos, &'static str> {
+    TimeSpan::parse(text).map(|span| span.last).ok_or(NOT_A_TIME)
 }
 
 fn field<'a, Value, Rule: Display>(
