@@ -1,4 +1,4 @@
-//! Erased and purged values leave the files of a data directory: by themselves, with `cluster compact`, or by the manual's steps.
+//! Erased and purged values leave the files of a data directory: by themselves, or with `cluster compact`.
 
 use std::thread;
 use std::time::Duration;
@@ -40,7 +40,11 @@ fn is_compacted(machine: &Machine) -> bool {
 
 #[test]
 fn the_command_reaches_all_members_and_one_that_was_down_compacts_by_itself() {
-    let [tokyo, paris, mut lima] = form(only_projections(machines()));
+    let mut all = only_projections(machines::<3>());
+    for (machine, engine) in all.iter_mut().zip(["sled", "redb", "fjall"]) {
+        machine.set("engine", engine);
+    }
+    let [tokyo, paris, mut lima] = form(all);
     post_secret(&tokyo, "spec");
     until("all members have the secret", || [&tokyo, &paris, &lima].into_iter().all(has_secret));
     let down = lima.name();
@@ -63,10 +67,9 @@ fn the_command_reaches_all_members_and_one_that_was_down_compacts_by_itself() {
     assert!([&tokyo, &paris, &lima].iter().all(|machine| machine.has("spec") && !has_secret(machine)));
 }
 
-#[test]
-fn a_purged_artifact_leaves_the_files_of_a_quiet_node() {
+fn a_purged_artifact_leaves_the_files_of_a_quiet_node(engine: &str) {
     let mut node = single();
-    node.set("only", "projections").set("retention_s", 2).start();
+    node.set("engine", engine).set("only", "projections").set("retention_s", 2).start();
     post_secret(&node, "spec");
     assert!(node.node().send("DELETE", "/projections/spec", &[], &[]).status < 300);
     assert!(has_secret(&node));
@@ -74,14 +77,13 @@ fn a_purged_artifact_leaves_the_files_of_a_quiet_node() {
     assert!(is_compacted(&node) && !has_secret(&node));
 }
 
-#[test]
-fn a_node_that_is_killed_while_it_compacts_loses_no_post_and_finishes_after_its_start() {
+fn a_node_that_is_killed_while_it_compacts_loses_no_post_and_finishes_after_its_start(engine: &str) {
     let mut node = single();
-    node.set("only", "projections").start();
+    node.set("engine", engine).set("only", "projections").start();
     post_secret(&node, "spec");
     erase_secret(&node);
     let mut acknowledged = Vec::new();
-    for (round, delay_ms) in [20, 150, 400, 900, 1_600].into_iter().enumerate() {
+    for (round, delay_ms) in [20, 60, 150, 400, 900, 1_600].into_iter().enumerate() {
         assert_eq!(node.node().send("POST", "/cluster/compaction", &[], &[]).status, 200);
         let url = node.node().url.clone();
         let posting = thread::spawn(move || {
@@ -103,10 +105,9 @@ fn a_node_that_is_killed_while_it_compacts_loses_no_post_and_finishes_after_its_
     assert!(acknowledged.iter().all(|artifact| node.has(artifact)));
 }
 
-#[test]
-fn a_node_without_room_refuses_deletes_but_compacts() {
+fn a_node_without_room_refuses_deletes_but_compacts(engine: &str) {
     let mut node = single();
-    node.set("only", "projections").start();
+    node.set("engine", engine).set("only", "projections").start();
     post_secret(&node, "spec");
     erase_secret(&node);
     node.kill();
@@ -127,40 +128,52 @@ fn compacting_needs_the_scope_admin() {
     assert_eq!(node.node().get("/cluster/compaction").json()["members"][0]["state"], "done");
 }
 
-#[test]
-fn with_redb_and_sled_replacing_each_member_removes_the_value() {
-    let mut all = only_projections(machines::<2>());
-    all[0].set("engine", "redb");
-    all[1].set("engine", "sled");
-    let mut all = form(all);
-    post_secret(&all[0], "spec");
-    until("both members have the secret", || all.iter().all(has_secret));
-    erase_secret(&all[0]);
-    let run = all[0].run("cluster compact");
-    assert_eq!(run.code, 5, "{run:?}");
-    assert_line(&run.remarks, &["redb and sled", "`Compaction`"]);
-
-    for machine in &mut all {
-        machine.succeeds("cluster leave");
-        machine.wipe();
-        machine.start();
-        machine.succeeds("status --wait 60 --members 2");
-    }
-    assert!(all.iter().all(|machine| machine.has("spec") && !has_secret(machine)));
+fn requests_go_on_while_an_erased_value_leaves_the_files(engine: &str) {
+    let mut node = single();
+    node.set("engine", engine).set("only", "projections").start();
+    post_secret(&node, "spec");
+    assert!(has_secret(&node));
+    erase_secret(&node);
+    let mut posted = Vec::new();
+    thread::scope(|scope| {
+        let compacting = scope.spawn(|| node.succeeds("cluster compact"));
+        while !compacting.is_finished() {
+            let id = format!("a-{}", posted.len());
+            assert_eq!(node.node().post(&transition(&id, &id, "draft", &[])).status, 201);
+            assert_eq!(node.node().get("/projections/spec/transitions").status, 200);
+            posted.push(id);
+        }
+    });
+    assert!(!has_secret(&node));
+    node.kill();
+    node.start();
+    assert!(node.has("spec") && posted.iter().all(|artifact| node.has(artifact)));
 }
 
-#[test]
-fn with_redb_and_sled_restoring_a_new_backup_removes_the_value_from_a_single_node() {
-    for engine in ["redb", "sled"] {
-        let mut node = single();
-        node.set("engine", engine).start();
-        post_secret(&node, "spec");
-        assert!(has_secret(&node));
-        erase_secret(&node);
-        node.succeeds("backup backups");
-        node.wipe();
-        node.succeeds(&format!("restore backups --data-dir data --engine {engine}"));
-        node.start();
-        assert!(node.has("spec") && !has_secret(&node), "{engine}");
-    }
+macro_rules! with_each_engine {
+    ($($behaviour:ident),* $(,)?) => {$(
+        mod $behaviour {
+            #[test]
+            fn fjall() {
+                super::$behaviour("fjall");
+            }
+
+            #[test]
+            fn redb() {
+                super::$behaviour("redb");
+            }
+
+            #[test]
+            fn sled() {
+                super::$behaviour("sled");
+            }
+        }
+    )*};
 }
+
+with_each_engine!(
+    a_purged_artifact_leaves_the_files_of_a_quiet_node,
+    a_node_that_is_killed_while_it_compacts_loses_no_post_and_finishes_after_its_start,
+    a_node_without_room_refuses_deletes_but_compacts,
+    requests_go_on_while_an_erased_value_leaves_the_files,
+);

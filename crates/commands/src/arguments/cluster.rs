@@ -89,7 +89,7 @@ Examples:
     /// Remove erased and purged values from the files of all members now
     ///
     /// Each member rewrites the files of its statuses, and keeps serving. The command waits for all of them. It exits with 3 if a member
-    /// cannot be reached or fails, and with 5 if a member uses redb or sled. Requires the cluster key or an API token with the admin scope.
+    /// cannot be reached or fails. Requires the cluster key or an API token with the admin scope.
     #[command(after_help = "\
 Example:
   $ plimsoll cluster compact")]

@@ -54,7 +54,7 @@ fn line(member: &MemberCompaction) -> String {
         CompactionState::Done => "compacted".to_owned(),
         CompactionState::Failed => format!("failed: {}", member.detail.as_deref().unwrap_or("see its log")),
         CompactionState::Unreachable => "cannot be reached".to_owned(),
-        CompactionState::Unsupported => "has a storage engine that cannot compact".to_owned(),
+        CompactionState::Unsupported => "has a release that cannot compact its storage engine".to_owned(),
         _ => member.state.clone(),
     };
     format!("{}: {outcome}", member.member)
@@ -69,9 +69,7 @@ fn verdict(members: &[MemberCompaction]) -> Result<(), Failure> {
     let names = Vec::from_iter(unfinished.iter().map(|member| member.member.to_string())).join(", ");
     let detail = format!("erased and purged values may still be in the files of {names}");
     if unfinished.iter().all(|member| member.state() == CompactionState::Unsupported) {
-        let detail =
-            format!("{detail}. For redb and sled, see `Compaction` in the manual's page on the data directory");
-        return Err(Failure::Refused { detail });
+        return Err(Failure::Refused { detail: format!("{detail}. Upgrade them, and run this command again") });
     }
     Err(Failure::Passing { detail })
 }

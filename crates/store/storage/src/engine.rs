@@ -13,6 +13,7 @@ pub mod fjall;
 pub mod memory;
 pub mod redb;
 mod reopening;
+mod rewriting;
 pub mod sled;
 
 #[cfg(test)]
@@ -419,7 +420,11 @@ fn files_below(directory: &Path) -> Result<Vec<(PathBuf, Metadata)>, EngineError
     let mut files = Vec::new();
     let mut pending = vec![directory.to_path_buf()];
     while let Some(next) = pending.pop() {
-        for entry in fs::read_dir(next)? {
+        let entries = match fs::read_dir(&next) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && next != directory => continue,
+            entries => entries?,
+        };
+        for entry in entries {
             let entry = entry?;
             match entry.metadata() {
                 Ok(metadata) if metadata.is_dir() => pending.push(entry.path()),

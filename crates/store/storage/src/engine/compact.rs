@@ -47,6 +47,9 @@ pub enum CompactionError {
     /// The step that ran was given up, and its files are removed.
     #[error("the data disk filled up during the compaction")]
     DiskFilled,
+    /// The copy of sled or redb was given up, and is removed. Its size is not known in advance.
+    #[error("the data disk has no room for a copy of the store")]
+    NoRoomForCopy,
     #[error("the store was closed, or its disk failed")]
     Cancelled,
     #[error("gave up waiting for {waited_for}")]

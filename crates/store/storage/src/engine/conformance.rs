@@ -1,5 +1,6 @@
 //! What every engine does alike, as one suite: each behaviour here becomes one test for each engine.
 
+mod compaction;
 mod damage;
 mod disk;
 mod filling;
@@ -15,6 +16,7 @@ use std::thread;
 use plimsoll_test_size::small_or_full;
 use tempfile::TempDir;
 
+use self::compaction::*;
 use self::damage::*;
 use self::disk::*;
 use self::filling::*;
@@ -131,6 +133,21 @@ every_disk!(
     truncation_is_never_a_panic,
     flipped_bits_are_never_a_panic,
     missing_files_are_never_a_panic,
+    a_compaction_leaves_no_removed_or_replaced_bytes,
+);
+
+/// The engines that compact by making a copy.
+macro_rules! every_copying_disk {
+    ($($behaviour:ident),* $(,)?) => {
+        conformance!(sled_copy, super::SLED, [$($behaviour),*]);
+        conformance!(redb_copy, super::REDB, [$($behaviour),*]);
+    };
+}
+
+every_copying_disk!(
+    commits_and_reads_go_on_during_compactions,
+    a_crash_during_a_copy_loses_no_row_and_brings_none_back,
+    a_copy_that_runs_out_of_room_at_any_step_is_removed,
 );
 
 fn put(engine: &dyn Engine, table: Table, key: &[u8], value: &[u8]) {

@@ -18,6 +18,8 @@
 //!   and an empty file under the final name is damage.
 //! - After an I/O error every write, and every read that is not answered from the cache, is refused (`PreviousIo`) until
 //!   the file is opened again.
+//! - Freed pages keep their bytes, and redb's own `compact` only moves pages and shortens the file. So a compaction copies the database:
+//!   see `rewriting`. redb never uses the path of an open file, so the copy takes over with one rename, and scans finish in the old file.
 //! - Locks are of open file descriptions: a second opening in the same process is refused as well.
 //!
 //! It owns no threads. Memory: [`EngineOptions::cache_bytes`], which includes the pages not yet written.
@@ -41,7 +43,9 @@ use ::redb::{
 use parking_lot::RwLock;
 
 use self::checked_file::CheckedFile;
-use super::reopening::Reopenable;
+use super::compact::{Compact, CompactionError, Limits};
+use super::reopening::{Reopenable, wait_for_readers};
+use super::rewriting::{self, Rewriter, of_copy};
 use super::{
     Batch, Direction, Engine, EngineError, EngineOptions, KeyRange, Plane, Row, Rows, Table, catch_panic,
     create_directory, directory_bytes, drop_page_cache, sync_directory,
@@ -59,6 +63,7 @@ pub struct Redb {
     backing: Backing,
     options: EngineOptions,
     plane: Plane,
+    rewriter: Rewriter,
 }
 
 struct Files {
@@ -106,7 +111,9 @@ impl Redb {
 
     pub fn open_for(plane: Plane, directory: &Path, options: EngineOptions) -> Result<Self, EngineError> {
         create_directory(directory)?;
-        Self::at(Backing::Directory(directory.to_path_buf()), options, plane)
+        let engine = Self::at(Backing::Directory(directory.to_path_buf()), options, plane)?;
+        rewriting::remove_folder(directory)?;
+        Ok(engine)
     }
 
     /// Opens the database over pages that are in no file, or makes one where there are none: for simulations, which lose and
@@ -125,7 +132,7 @@ impl Redb {
 
     fn at(backing: Backing, options: EngineOptions, plane: Plane) -> Result<Self, EngineError> {
         let files = Reopenable::new(Files::open(&backing, options, plane)?);
-        Ok(Self { files, backing, options, plane })
+        Ok(Self { files, backing, options, plane, rewriter: Rewriter::default() })
     }
 }
 
@@ -191,8 +198,10 @@ impl Engine for Redb {
     }
 
     fn commit(&self, batch: Batch) -> Result<(), EngineError> {
-        let files = self.files.files()?;
-        files.noting_failure(|| files.write(&batch))
+        self.rewriter.record(batch, |batch| {
+            let files = self.files.files()?;
+            files.noting_failure(|| files.write(batch))
+        })
     }
 
     fn sync(&self) -> Result<(), EngineError> {
@@ -211,6 +220,7 @@ impl Engine for Redb {
     }
 
     fn reopen(&self) -> Result<(), EngineError> {
+        let _no_compaction = self.rewriter.exclude();
         self.files.renew(|| {
             if let Backing::Directory(directory) = &self.backing {
                 drop_page_cache(directory)?;
@@ -221,6 +231,34 @@ impl Engine for Redb {
 
     fn is_readable(&self) -> bool {
         self.files.files().is_ok_and(|files| !files.failed.load(Ordering::Acquire))
+    }
+
+    fn compaction(&self) -> Option<&dyn Compact> {
+        matches!(self.backing, Backing::Directory(_)).then_some(self)
+    }
+}
+
+impl Compact for Redb {
+    fn compact(&self, limits: &Limits) -> Result<(), CompactionError> {
+        let Backing::Directory(directory) = &self.backing else { unreachable!("pages offer no compaction") };
+        let folder = directory.join(rewriting::FOLDER);
+        let install = || {
+            fs::rename(folder.join(FILE), directory.join(FILE))?;
+            sync_directory(directory)
+        };
+        self.rewriter.run(
+            self,
+            limits,
+            || rewriting::remove_folder(directory),
+            |rewrite| {
+                let copy = Self::open_for(self.plane, &folder, self.options).map_err(of_copy)?;
+                rewrite.copy_rows(self.plane.tables(), &copy)?;
+                let old = rewrite.finish(copy, |copy| self.files.replace(copy.files, install))?;
+                // Closing the old file frees its blocks, which takes too long for a reader's thread.
+                drop(old.map(wait_for_readers));
+                Ok(())
+            },
+        )
     }
 }
 
@@ -248,6 +286,8 @@ fn open_database(directory: &Path, builder: &mut Builder, plane: Plane) -> Resul
         if fs::metadata(&path)?.len() == 0 {
             return Err(EngineError::Damaged { detail: format!("{FILE} is empty") });
         }
+        // A compaction may have ended between its rename and the sync of it.
+        sync_directory(directory)?;
         return open_file(builder.set_check_integrity_on_open(true), &path);
     }
     let unfinished = directory.join(UNFINISHED_FILE);

@@ -59,13 +59,40 @@ impl<Files: Send + Sync + 'static> Reopenable<Files> {
         Ok(())
     }
 
+    /// As [`Reopenable::renew`], but new readers wait instead of failing. So no reader may ask for the files while it holds them.
+    pub(super) fn renew_while_readers_wait(
+        &self,
+        open: impl FnOnce() -> Result<Files, EngineError>,
+    ) -> Result<(), EngineError> {
+        let mut files = self.write();
+        if let Some(Err(old)) = files.take().map(wait_for_readers) {
+            *files = Some(old);
+            return Err(EngineError::InUse);
+        }
+        *files = Some(Arc::new(open()?));
+        Ok(())
+    }
+
+    /// Gives new readers the files of `other`, once `install` has put them in place, and returns the old files. If `install` fails, it is
+    /// unknown which of the two a restart would find, so neither is used until they are reopened.
+    pub(super) fn replace(
+        &self,
+        other: Self,
+        install: impl FnOnce() -> Result<(), EngineError>,
+    ) -> Result<Option<Arc<Files>>, EngineError> {
+        let installed = install();
+        let new = other.0.into_inner().filter(|_| installed.is_ok());
+        let old = std::mem::replace(&mut *self.write(), new);
+        installed.map(|()| old)
+    }
+
     fn write(&self) -> RwLockWriteGuard<'_, Option<Arc<Files>>> {
         self.0.write()
     }
 }
 
 /// Returns the files once no reader holds them.
-fn wait_for_readers<Files>(mut files: Arc<Files>) -> Result<Files, Arc<Files>> {
+pub(super) fn wait_for_readers<Files>(mut files: Arc<Files>) -> Result<Files, Arc<Files>> {
     let begun = Instant::now();
     loop {
         match Arc::try_unwrap(files) {

@@ -24,6 +24,8 @@
 //! - Reads write too, as they split and merge pages. After a failed write of the log, any read may fail, also one that a commit would
 //!   depend on. So no commit need ever meet the failure, and [`Engine::check`] looks for it.
 //! - A failed write of a blob leaves a gap in the log, and no flush ends after it: see `closing`.
+//! - Freed segments keep their bytes, so a compaction copies the database: see `rewriting` and `replacing`. sled's buffers are not zeroed,
+//!   but it fills every byte that it writes, so the copy gets nothing from freed memory.
 //! - A damaged directory makes it panic, in `open` and in reads. Both are contained here and told as damage.
 //! - The lock is `flock` on `db`, and a failure to get it is told as text. Dropped handles may hold it for a moment
 //!   through sled's thread pool, so opening tries for a while.
@@ -32,6 +34,8 @@
 //! practice that is about the size of the data after opening.
 
 mod closing;
+mod replacing;
+mod scan;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests;
@@ -41,7 +45,6 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -49,8 +52,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use self::scan::Scan;
 use self::watchdog::Watchdog;
+use super::compact::{Compact, CompactionError, Limits};
 use super::reopening::Reopenable;
+use super::rewriting::{Rewriter, of_copy};
 use super::{
     Batch, Direction, Engine, EngineError, EngineOptions, KeyRange, Rows, Table, catch_panic, create_directory,
     directory_bytes, drop_page_cache, sync_directory,
@@ -60,11 +66,15 @@ use super::{
 const LOCK_ATTEMPTS: u32 = 10;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
+/// A copy is written in the order of its keys, so it needs few pages at a time.
+const COPY_OPTIONS: EngineOptions = EngineOptions { cache_bytes: 4 << 20 };
+
 /// A sled database in a directory of its own.
 pub struct Sled {
     files: Reopenable<Files>,
     directory: PathBuf,
     options: EngineOptions,
+    rewriter: Rewriter,
 }
 
 struct Files {
@@ -92,13 +102,20 @@ impl Sled {
     /// the data is whole, since sled writes while it opens.
     pub fn open(directory: &Path, options: EngineOptions) -> Result<Self, EngineError> {
         let files = Reopenable::new(Files::open(directory, options)?);
-        Ok(Self { files, directory: directory.to_path_buf(), options })
+        replacing::tidy(directory)?;
+        Ok(Self { files, directory: directory.to_path_buf(), options, rewriter: Rewriter::default() })
+    }
+
+    fn close(self) -> Result<(), EngineError> {
+        drop(self.files);
+        replacing::wait_until_closed(&self.directory)
     }
 }
 
 impl Files {
     fn open(directory: &Path, options: EngineOptions) -> Result<Self, EngineError> {
         create_directory(directory)?;
+        replacing::complete(directory)?;
         let database = open_patiently(directory, options)?;
         let log = OpenOptions::new().read(true).write(true).open(directory.join("db"))?;
         let files = Self {
@@ -187,21 +204,7 @@ impl Engine for Sled {
     }
 
     fn scan<'a>(&'a self, table: Table, range: KeyRange, direction: Direction) -> Rows<'a> {
-        let row = |row: ::sled::Result<(::sled::IVec, ::sled::IVec)>| match row {
-            Ok((key, value)) => Ok((key[1..].to_vec(), value.to_vec())),
-            Err(error) => Err(translate(error)),
-        };
-        self.files.scan(range, direction, |files, range| {
-            let start = match range.start {
-                Bound::Unbounded => Bound::Included(vec![table.number()]),
-                bound => bound.map(|key| prefixed(table, &key)),
-            };
-            let end = match range.end {
-                Bound::Unbounded => Bound::Excluded(vec![table.number() + 1]),
-                bound => bound.map(|key| prefixed(table, &key)),
-            };
-            Ok(files.database.range::<Vec<u8>, _>((start, end)).map(row))
-        })
+        Box::new(Scan::new(&self.files, table, range, direction))
     }
 
     fn commit(&self, batch: Batch) -> Result<(), EngineError> {
@@ -213,9 +216,11 @@ impl Engine for Sled {
                 None => writes.remove(key),
             }
         }
-        let files = self.files.files()?;
-        files.write(|database| database.apply_batch(writes))?;
-        files.fenced(|| files.sync_new_blobs())
+        self.rewriter.record(batch, |_| {
+            let files = self.files.files()?;
+            files.write(|database| database.apply_batch(writes))?;
+            files.fenced(|| files.sync_new_blobs())
+        })
     }
 
     fn sync(&self) -> Result<(), EngineError> {
@@ -232,6 +237,7 @@ impl Engine for Sled {
     }
 
     fn reopen(&self) -> Result<(), EngineError> {
+        let _no_compaction = self.rewriter.exclude();
         self.files.renew(|| {
             drop_page_cache(&self.directory)?;
             Files::open(&self.directory, self.options)
@@ -246,6 +252,37 @@ impl Engine for Sled {
     fn is_readable(&self) -> bool {
         let Ok(files) = self.files.files() else { return false };
         !files.failed.load(Ordering::Acquire) && files.database.context.global_error().is_ok()
+    }
+
+    fn compaction(&self) -> Option<&dyn Compact> {
+        Some(self)
+    }
+}
+
+impl Compact for Sled {
+    fn compact(&self, limits: &Limits) -> Result<(), CompactionError> {
+        let directory = &self.directory;
+        let open_copy = || Self::open(&replacing::new_folder(directory), COPY_OPTIONS).map_err(of_copy);
+        self.rewriter.run(
+            self,
+            limits,
+            || replacing::tidy(directory),
+            |rewrite| {
+                replacing::create_folders(directory)?;
+                let copy = open_copy()?;
+                rewrite.copy_rows(&Table::ALL, &copy)?;
+                // An opening reads the log since the last snapshot, and writes a new one. This one spares readers the wait for the whole log.
+                copy.close()?;
+                rewrite.finish(open_copy()?, |copy| {
+                    copy.close()?;
+                    self.files.renew_while_readers_wait(|| {
+                        replacing::wait_until_closed(directory)?;
+                        replacing::begin(directory)?;
+                        Files::open(directory, self.options)
+                    })
+                })
+            },
+        )
     }
 }
 

@@ -108,3 +108,46 @@ fn a_snapshot_that_a_failed_start_left_unfinished_is_no_damage() {
     let engine = Sled::open(folder.path(), OPTIONS).unwrap();
     assert!(engine.get(Table::Head, b"before").unwrap().is_some());
 }
+
+#[test]
+fn a_crash_after_any_move_of_a_replacement_leaves_one_whole_database() {
+    let fill = |folder: &Path, value: u8| {
+        for key in [b"first", b"later"] {
+            // Each opening leaves a snapshot, and each row a blob.
+            let engine = Sled::open(folder, OPTIONS).unwrap();
+            let mut batch = Batch::default();
+            batch.put(Table::Head, key.to_vec(), vec![value; 192 << 10]);
+            engine.commit(batch).and_then(|()| engine.sync()).unwrap();
+            engine.close().unwrap();
+        }
+    };
+    for moves in 0..=8 {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = folder.path();
+        fill(directory, 1);
+        fs::create_dir(directory.join("lost+found")).unwrap();
+        replacing::create_folders(directory).unwrap();
+        fill(&replacing::new_folder(directory), 2);
+        if moves > 0 {
+            replacing::begin(directory).unwrap();
+        }
+        assert!((1..moves).all(|_| replacing::move_next(directory).unwrap()));
+        assert!(moves < 8 || !replacing::move_next(directory).unwrap(), "that was the last move");
+
+        let engine = Sled::open(directory, OPTIONS).unwrap();
+        let expected = Some(vec![if moves == 0 { 1 } else { 2 }; 192 << 10]);
+        assert!([b"first", b"later"].iter().all(|key| engine.get(Table::Head, *key).unwrap() == expected), "{moves}");
+        assert!(!directory.join("compaction").exists() && directory.join("lost+found").exists());
+    }
+}
+
+#[test]
+fn a_scan_goes_on_in_the_files_of_a_compaction() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Sled::open(folder.path(), OPTIONS).unwrap();
+    (1..=9).for_each(|key| put(&engine, &[key]));
+    let mut keys = engine.scan(Table::Head, KeyRange::prefix(b""), Direction::Backward).map(|row| row.unwrap().0[0]);
+    assert_eq!(keys.next(), Some(9));
+    engine.compact(&Limits { spare_bytes: Arc::new(|| u64::MAX), is_cancelled: Arc::new(|| false) }).unwrap();
+    assert_eq!(Vec::from_iter(keys), [8, 7, 6, 5, 4, 3, 2, 1]);
+}

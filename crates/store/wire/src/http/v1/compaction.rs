@@ -20,7 +20,7 @@ pub struct MemberCompaction {
     #[serde(flatten)]
     pub member: MemberName,
     /// `done`, `scheduled` if a compaction will begin by itself, `running`, or `failed` if the last one will be retried. `unsupported` means
-    /// an engine other than fjall, and `unreachable` that the member did not answer.
+    /// redb or sled in an earlier release, and `unreachable` that the member did not answer.
     #[schema(value_type = CompactionState)]
     pub state: String,
     /// Why the last compaction has failed.
