@@ -175,8 +175,8 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
         let silent = comparison::print(&chosen, compare, &mut withdrawals, global, printer).await?;
         if *check {
             // The nodes are usually stopped before the restore, so the check does not count on them.
-            chosen.check(&of_backups, printer).await?;
-            if chosen.count_withdrawn(&withdrawals).await? > chosen.count_withdrawn(&of_backups).await? {
+            let recorded = chosen.check(&of_backups, printer).await?;
+            if withdrawals != of_backups && chosen.count_withdrawn(&withdrawals).await? > recorded {
                 let warning = "a compared node has erasures or revocations that no backup records. Back it up to this source before \
                                you stop it, or the restore brings those values and tokens back";
                 printer.remark_or(&serde_json::json!({"warning": warning}), || warning);

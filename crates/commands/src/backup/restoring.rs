@@ -135,8 +135,8 @@ impl Backup {
         Ok(())
     }
 
-    /// Reads every object, and names the first that is damaged or missing.
-    pub(super) async fn check(&self, withdrawals: &Withdrawals, printer: &mut Printer) -> Result<(), Failure> {
+    /// Reads every object, and names the first that is damaged or missing. Returns what [`Backup::count_withdrawn`] would.
+    pub(super) async fn check(&self, withdrawals: &Withdrawals, printer: &mut Printer) -> Result<usize, Failure> {
         let objects = self.repository.objects_of(&self.manifest).await?;
         let reads =
             stream::iter(&objects).map(|object| self.repository.object(object)).buffer_unordered(OBJECTS_AT_ONCE);
@@ -277,7 +277,8 @@ impl Backup {
         stream::iter(names).map(async |name| self.repository.object(&digest(name)?).await).buffered(OBJECTS_AT_ONCE)
     }
 
-    async fn print(&self, done: &str, withdrawals: &Withdrawals, printer: &mut Printer) -> Result<(), Failure> {
+    /// Returns how many values and tokens are withdrawn.
+    async fn print(&self, done: &str, withdrawals: &Withdrawals, printer: &mut Printer) -> Result<usize, Failure> {
         for file in self.manifest.tenants.iter().flat_map(|tenant| &tenant.missing_files) {
             printer.remark(format!("the backup lacks the file {file}, which no node could supply"));
         }
@@ -318,10 +319,10 @@ impl Backup {
         for token in valid {
             printer.remark(format!("  {}", token.describe()));
         }
-        Ok(())
+        Ok(revoked.len() + erased)
     }
 
-    /// How many values and tokens of this backup a restore would leave out.
+    /// How many values and tokens of this backup a restore would leave out. It reads all facts if there are erasures.
     pub(super) async fn count_withdrawn(&self, withdrawals: &Withdrawals) -> anyhow::Result<usize> {
         let revoked = tokens::valid_where(&self.tokens().await?, system_time(), |id| withdrawals.revokes(id));
         Ok(revoked.len() + self.count_erased_values(withdrawals).await?)

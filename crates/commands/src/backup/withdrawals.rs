@@ -16,13 +16,13 @@ use super::repairs::{WriteName, name_of};
 use super::repository::facts_of;
 
 /// What the operator wants back.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Revived {
     pub(super) values: bool,
     pub(super) tokens: bool,
 }
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Withdrawals {
     /// The cluster of the backup that is restored.
     origin: String,
