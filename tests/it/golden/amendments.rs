@@ -1,7 +1,7 @@
 //! Facts and heads with undo marks, erasures, or an id that another artifact has too: records of version 6.
 
 use plimsoll_domain::id::Author;
-use plimsoll_domain::projection::{Erasure, IdScope, Provenance, Repair, Repeats, Signature, Submission};
+use plimsoll_domain::projection::{Erasure, IdScope, Provenance, Repair, Repeats, Signature, SoughtText, Submission};
 use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::record::v6;
 
@@ -19,7 +19,7 @@ fn signature(time: u64) -> Signature {
 fn facts() -> [(&'static str, Fact); 3] {
     let post: NewTransition = serde_json::from_str(POSTED).unwrap();
     let posted = Fact::new(Body::Transition(Submission::parse(post.into()).unwrap().transition), stamp(1));
-    let erasure = Repair::Erase(Erasure { fields: [].into(), containing: Some("hunter2".into()) });
+    let erasure = Repair::Erase(Erasure { fields: [].into(), containing: SoughtText::new("hunter2") });
     let other = Transition::parse("spec-search", "t-2", Some("done"), Vec::new(), Metadata::default()).unwrap();
     let provenance = Provenance { author: Author::parse("ci").unwrap(), previous_tombstone: Some(stamp(0)) };
     let tombstone = Body::Tombstone(posted.artifact().clone());

@@ -53,3 +53,39 @@ fn the_text_of_a_file_or_of_standard_input_selects_values_and_is_shown_nowhere()
     let log = fs::read_to_string(store.folder.path().join("node.log")).unwrap();
     assert!(log.contains("/writes/erase") && !log.contains("nter2"), "{log}");
 }
+
+#[test]
+fn a_text_that_looks_the_same_is_erased() {
+    const NAME: &str = "Zoé Quénard";
+    let store = Store::start(&[]);
+    for (id, stored, typed) in [
+        ("decomposed", "Zoe\u{301} Que\u{301}nard", NAME),
+        ("no-break-space", "Zoé\u{a0}Quénard", NAME),
+        ("marks-in-the-file", NAME, "\u{202a}Zoé Quénard\u{202c}\r\n\u{200e}"),
+    ] {
+        let url = "https://example.com/?q=Zo%C3%A9+Qu%C3%A9nard";
+        store.post("ann", id, id, json!({"status": "draft", "title": format!("Call {stored}"), "url": url}));
+        let erased = store.shell("plimsoll artifacts erase --containing-file - --yes", typed);
+        assert_eq!(erased.code, 0, "{id}: {erased:?}");
+        assert_has(&erased.answers, "Erased values from 1 write.");
+        assert!(!store.in_words("artifacts log").answers.contains("nard"), "{id}");
+    }
+}
+
+#[test]
+fn places_that_keep_the_text_are_named_once_and_fail_the_command() {
+    let store = Store::start(&[]);
+    store.post("ann", "in-title", "t-1", json!({"status": "draft", "title": format!("Log in with {SECRET}")}));
+    // This write is erased, so the command meets it again at the end of the log.
+    store.post("ann", "in-status", "t-2", json!({"status": format!("failed: {SECRET}"), "title": SECRET}));
+    store.post("ann", "in-status", "t-3", json!({"status": format!("failed again: {SECRET}")}));
+    store.post("ann", "in-status", "t-4", json!({"status": "passed"}));
+    store.post("ann", "in-name", "t-5", json!({"status": "draft", "attributes": {SECRET: "yes"}}));
+    for (options, code) in [("--dry-run", 0), ("--yes", 5), ("--yes", 5)] {
+        let erased = store.shell(&format!("plimsoll artifacts erase --containing-file - {options}"), SECRET);
+        assert!(erased.code == code && !format!("{erased:?}").contains("nter2"), "{options}: {erased:?}");
+        assert_has(&erased.answers, "  in-name (t-5): an attribute's name has it: delete the artifact");
+        assert_eq!(erased.answers.matches("a status has it: delete the artifact").count(), 1, "{erased:?}");
+    }
+    assert_eq!(store.get("in-title")["title"], json!(null));
+}

@@ -144,7 +144,7 @@ fn the_crates_with_rules_have_only_pure_dependencies() {
     for (folder, pure) in [
         (
             "store/domain",
-            "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid",
+            "blake3 encoding_rs humantime percent-encoding serde_json shlex smol_str thiserror time unicode-normalization uuid",
         ),
         ("conventions", "blake3 percent-encoding plimsoll-domain quick-xml saphyr-parser serde_json thiserror toml"),
     ] {

@@ -3,6 +3,7 @@
 use std::io::Read as _;
 use std::path::Path;
 
+use plimsoll_domain::projection::as_it_looks;
 use plimsoll_domain::text::decode;
 
 use crate::failure::Failure;
@@ -41,11 +42,12 @@ fn parse(bytes: &[u8]) -> Result<String, &'static str> {
     if text.contains('\0') {
         return Err(NOT_TEXT);
     }
-    let mut lines = text.split(['\r', '\n']).filter(|line| !line.trim().is_empty());
+    let mut lines = text.split(['\r', '\n']).filter(|line| !as_it_looks(line).trim().is_empty());
     let text = lines.next().ok_or("is empty")?;
+    let looks = as_it_looks(text);
     if lines.next().is_some() {
         Err("has several lines. Give one line at a time: the whole value that contains it is erased")
-    } else if text.trim() != text {
+    } else if looks.trim() != looks {
         Err("begins or ends with a space or a tab. Remove it")
     } else if text.contains(|character: char| character.is_control() && character != '\t') {
         Err("has a control character. Remove it, or give only a part of the value")
@@ -83,6 +85,8 @@ mod tests {
     fn a_doubtful_file_is_refused_without_repeating_its_text() {
         for (bytes, rule) in [
             (Vec::from(" \r\n"), "is empty"),
+            (Vec::from("\u{202a}\u{200b}\n"), "is empty"),
+            (Vec::from("\u{202a}hunter\u{a0}\u{202c}"), "a space"),
             (Vec::from("hunter\nhunter\n"), "several lines"),
             (Vec::from("hunter \r\n"), "a space"),
             (Vec::from("hunter\u{1a}"), "control character"),

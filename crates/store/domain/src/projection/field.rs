@@ -4,8 +4,10 @@ use std::fmt;
 
 use thiserror::Error;
 
-use super::attribute::{AttributeName, AttributeRule};
+use super::attribute::{AttributeName, AttributeRule, AttributeValue};
 use super::metadata::Metadata;
+use super::sought_text::SoughtText;
+use crate::id::{DocumentUrl, Title};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Field {
@@ -37,6 +39,13 @@ impl Field {
             }
         }
     }
+
+    pub(super) fn attribute_name(&self) -> Option<&str> {
+        match self {
+            Self::Title | Self::Url => None,
+            Self::Attribute(name) => Some(name.as_str()),
+        }
+    }
 }
 
 impl fmt::Display for Field {
@@ -65,16 +74,25 @@ impl Metadata {
         }
     }
 
-    /// Whether the value of a field, or an item of its list, contains a text.
-    pub(super) fn contains(&self, field: &Field, text: &str) -> bool {
+    /// Whether the value of a field contains a text.
+    pub(super) fn contains(&self, field: &Field, text: &SoughtText) -> bool {
         match field {
-            Field::Title => self.title.as_ref().is_some_and(|title| title.as_str().contains(text)),
-            Field::Url => self.url.as_ref().is_some_and(|url| url.as_str().contains(text)),
-            Field::Attribute(name) => {
-                let value = self.attributes.get(name).and_then(Option::as_ref);
-                value.is_some_and(|value| value.texts().any(|item| item.contains(text)))
-            }
+            Field::Title | Field::Url => self.texts(field).iter().any(|value| text.is_in(value)),
+            Field::Attribute(name) => self.attribute(name).is_some_and(|value| text.is_in_attribute(value)),
         }
+    }
+
+    /// The value of a field, or the items of its list.
+    pub(super) fn texts(&self, field: &Field) -> Vec<&str> {
+        match field {
+            Field::Title => self.title.iter().map(Title::as_str).collect(),
+            Field::Url => self.url.iter().map(DocumentUrl::as_str).collect(),
+            Field::Attribute(name) => self.attribute(name).into_iter().flat_map(AttributeValue::texts).collect(),
+        }
+    }
+
+    fn attribute(&self, name: &AttributeName) -> Option<&AttributeValue> {
+        self.attributes.get(name)?.as_ref()
     }
 
     pub(super) fn erase(&mut self, field: &Field) {

@@ -6,6 +6,10 @@ use std::fmt;
 use super::amendments::{Amendments, Signature, UndoMark};
 use super::fact::Fact;
 use super::field::Field;
+use super::repeats::Repeats;
+use super::sought_text::SoughtText;
+use super::transition::Transition;
+use crate::id::TransitionId;
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,7 +25,7 @@ pub struct Erasure {
     /// Empty for any field.
     pub fields: BTreeSet<Field>,
     /// Only values with this text are erased.
-    pub containing: Option<String>,
+    pub containing: Option<SoughtText>,
 }
 
 /// The text is usually a secret, so it is left out.
@@ -29,6 +33,19 @@ impl fmt::Debug for Erasure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Erasure").field("fields", &self.fields).finish_non_exhaustive()
     }
+}
+
+/// Where the text of an erasure stays.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TextPlace {
+    ArtifactId,
+    TransitionId,
+    Status,
+    Ref,
+    AttributeName,
+    Author,
+    /// A value that could be erased, and has the text in another letter case or its words in another order.
+    SimilarValue,
 }
 
 /// What a repair does to a fact.
@@ -47,12 +64,61 @@ impl Erasure {
         let Some(transition) = fact.transition() else { return Vec::new() };
         let metadata = &transition.metadata;
         let has_text = |field: &Field| self.containing.as_ref().is_none_or(|text| metadata.contains(field, text));
-        metadata.fields().filter(|field| self.includes(field) && has_text(field)).collect()
+        metadata.fields().filter(|field| self.includes(field) && has_text(field) && !self.would_record(field)).collect()
+    }
+
+    /// The places of a write in which the text stays after this erasure.
+    pub fn places_left_in(&self, fact: &Fact, repeats: &Repeats) -> BTreeSet<TextPlace> {
+        let Some(text) = &self.containing else { return BTreeSet::new() };
+        let mut texts = vec![(TextPlace::ArtifactId, fact.artifact().as_str())];
+        let erasures = fact.amendments.erased().map(|(_, signature)| signature);
+        let mark = fact.amendments.undo_mark().map(|mark| &mark.signature);
+        let signatures = erasures.chain(mark).chain(&repeats.backdated).chain(&repeats.resolved);
+        let authors = signatures.map(|signature| &signature.author).chain(fact.author());
+        texts.extend(authors.map(|author| (TextPlace::Author, author.as_str())));
+        let erased_names = fact.amendments.erased().filter_map(|(field, _)| field.attribute_name());
+        texts.extend(erased_names.map(|name| (TextPlace::AttributeName, name)));
+        let mut places = BTreeSet::new();
+        if let Some(transition) = fact.transition() {
+            texts.extend(permanent_texts(transition));
+            let metadata = &transition.metadata;
+            let is_similar = |field: Field| {
+                self.includes(&field) && text.resembles(metadata.texts(&field)) && !metadata.contains(&field, text)
+            };
+            places.extend(metadata.fields().any(is_similar).then_some(TextPlace::SimilarValue));
+        }
+        places.extend(texts.into_iter().filter(|(_, value)| text.resembles([*value])).map(|(place, _)| place));
+        places
+    }
+
+    /// The id by which a report may name a write: none that would repeat the text.
+    pub fn name_of<'a>(&self, fact: &'a Fact) -> Option<&'a TransitionId> {
+        let id = &fact.transition()?.id;
+        self.containing.as_ref().is_none_or(|text| !text.resembles([id.as_str()])).then_some(id)
+    }
+
+    /// The name of an erased field outlives a purge. So an attribute with the text in its name is erased only if the user has named it.
+    fn would_record(&self, field: &Field) -> bool {
+        let both = self.containing.as_ref().zip(field.attribute_name());
+        self.fields.is_empty() && both.is_some_and(|(text, name)| text.is_in(name))
     }
 
     fn includes(&self, field: &Field) -> bool {
         self.fields.is_empty() || self.fields.contains(field)
     }
+}
+
+/// The texts of a transition that no erasure removes.
+fn permanent_texts(transition: &Transition) -> Vec<(TextPlace, &str)> {
+    let metadata = &transition.metadata;
+    let mut texts = vec![(TextPlace::TransitionId, transition.id.as_str())];
+    texts.extend(transition.status.iter().map(|status| (TextPlace::Status, status.as_str())));
+    texts.extend(metadata.attributes.keys().map(|name| (TextPlace::AttributeName, name.as_str())));
+    for key in transition.refs().iter().map(|produced| &produced.key).chain(metadata.ref_marks.keys()) {
+        texts.extend([(TextPlace::Ref, &*key.target_repo), (TextPlace::Ref, &*key.idempotency_key)]);
+    }
+    texts.extend(transition.resolutions().map(|(_, resolution)| (TextPlace::Ref, &*resolution.url)));
+    texts
 }
 
 impl Repair {

@@ -11,7 +11,7 @@ const SEPARATORS: [char; 3] = ['-', '_', ' '];
 const PUNCTUATION: [char; 7] = [',', ':', ';', '"', '“', '”', '–'];
 
 /// Words that all have to occur, in any order and letter case, and with composed or decomposed accents.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SearchTerm(BTreeSet<String>);
 
 impl SearchTerm {

@@ -41,6 +41,13 @@ impl Projections {
         rows.map(|row| Ok(v1::decode_fact(&row?.1)?.fact)).collect()
     }
 
+    /// The content that has lost to a transition of the same artifact. One with a single stamp was never joined.
+    pub(super) fn losing_content_of(&self, tenant: &TenantId, fact: &Fact) -> Result<Option<Fact>, ReadError> {
+        let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) else { return Ok(None) };
+        let key = layout::reuse(tenant, &transition.artifact, &transition.id);
+        layout::read_meta(&*self.engine, &key, |row| Ok(Some(v1::decode_fact(row)?.fact)))
+    }
+
     /// The rows of losing contents that still have values of their own, as in store format 7, without those values.
     pub(super) async fn scrubbed_losing_contents(&self) -> Result<Vec<(Vec<u8>, Option<Vec<u8>>)>, ReadError> {
         let mut rows = Vec::new();

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId, TransitionId, UNDELETE_PREFIX};
-use plimsoll_domain::projection::{Fact, Place, Selection, Signature};
+use plimsoll_domain::projection::{Fact, Place, Selection, Signature, TextPlace};
 use plimsoll_domain::timestamp::UnixNanos;
 
 use crate::engine::Direction;
@@ -36,6 +36,8 @@ pub enum Remainder {
     Undeleted(TransitionId),
     /// A selected deletion is not redone, because its artifact would be purged at once.
     OldDeletion,
+    /// The text of an erasure stays in this place of a write.
+    Text(TextPlace, Option<TransitionId>),
 }
 
 impl Projections {

@@ -3,10 +3,10 @@
 //! The selection is read outside the writer, so posts go on meanwhile. Each fact is amended by itself, and amending it twice changes
 //! nothing. So a repair can stop anywhere, and be repeated.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::{Effect, Fact, Field, Projection, Repair, Selection, Signature};
+use plimsoll_domain::projection::{Effect, Erasure, Fact, Field, Projection, Repair, Selection, Signature};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 
 use crate::error::{ReadError, WriteError};
@@ -65,6 +65,9 @@ impl Projections {
         let effect_on = |write: &Logged| job.order.repair.effect_on(&write.fact, job.order.started_at);
         let (mut selected, repeated): (Vec<Logged>, Vec<Logged>) =
             page.writes.into_iter().partition(|write| job.selection.matches(&write.fact));
+        if let Repair::Erase(erasure) = &job.order.repair {
+            step.remainders = self.text_left_in(tenant, erasure, &selected).await?;
+        }
         selected.retain(|write| effect_on(write) != Effect::None);
         let left_alone = match job.order.repair {
             Repair::Undo => self.purged_deletions(tenant, job.purge_cutoff, &selected).await?,
@@ -96,6 +99,27 @@ impl Projections {
             RepairMode::CountWithExamples => step.examples = self.examples(tenant, job, &changing).await?,
         }
         Ok(step)
+    }
+
+    /// Where the text of an erasure stays: each place of an artifact once, with the first write that has it there.
+    async fn text_left_in(
+        &self,
+        tenant: &TenantId,
+        erasure: &Erasure,
+        selected: &[Logged],
+    ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
+        let mut left = BTreeMap::new();
+        for Logged { fact, repeats, .. } in selected.iter().filter(|_| erasure.containing.is_some()) {
+            let mut places = erasure.places_left_in(fact, repeats);
+            if let Some(lost) = self.losing_content_of(tenant, fact)? {
+                places.extend(erasure.places_left_in(&lost, repeats));
+            }
+            for place in places {
+                left.entry((fact.artifact(), place)).or_insert_with(|| erasure.name_of(fact).cloned());
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(left.into_iter().map(|((artifact, place), id)| (artifact.clone(), Remainder::Text(place, id))).collect())
     }
 
     /// Returns how many of the writes were replaced or purged since they were read.

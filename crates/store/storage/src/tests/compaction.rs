@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use plimsoll_domain::projection::{Erasure, Repair, Selection};
+use plimsoll_domain::projection::{Erasure, Repair, Selection, SoughtText};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -96,7 +96,7 @@ async fn purge_one(store: &Fixture, id: &str) {
 }
 
 async fn erase(store: &Fixture, text: &str) {
-    let repair = Repair::Erase(Erasure { fields: [].into(), containing: Some(text.into()) });
+    let repair = Repair::Erase(Erasure { fields: [].into(), containing: SoughtText::new(text) });
     let started_at = store.projections.progress().latest;
     let order = RepairOrder { repair, author: author(), started_at, is_current: true };
     let job = RepairJob {

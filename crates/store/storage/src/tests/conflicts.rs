@@ -1,10 +1,12 @@
 //! What was lost to another content under the same id can be seen.
 
-use plimsoll_domain::projection::{Body, Fact, Metadata, Transition};
+use plimsoll_domain::projection::{Body, Fact, Metadata, Selection, TextPlace, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::StoredFact;
 
+use super::repairs::erasure_of;
 use super::*;
+use crate::projection::Remainder;
 use crate::projection::commit::staging::REUSES_MAX;
 
 fn fact(artifact: &str, id: &str, status: &str, time: u64) -> Fact {
@@ -47,5 +49,15 @@ async fn stored_conflicts_per_artifact_are_bounded() {
     }
     assert_eq!(reused(&store, "a").await.len(), REUSES_MAX);
     assert_eq!(store.projections.conflict_counts().reuses(), REUSES_MAX as u64 + 4);
+    store.close();
+}
+
+#[tokio::test]
+async fn an_erasure_names_a_status_that_has_lost_a_conflict() {
+    let store = Fixture::memory();
+    absorb(&store, &fact("a", "t", "new", 1)).await;
+    absorb(&store, &fact("a", "t", "failed: hunter2", 2)).await;
+    let step = store.repair(erasure_of("hunter2"), Selection::default()).await;
+    assert!(matches!(step.remainders[..], [(_, Remainder::Text(TextPlace::Status, Some(_)))]), "{step:?}");
     store.close();
 }

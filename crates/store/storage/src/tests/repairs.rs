@@ -1,6 +1,6 @@
 //! Undoing, redoing and erasing at one store.
 
-use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
+use plimsoll_domain::projection::{Erasure, Field, Repair, Selection, SoughtText};
 
 use super::*;
 use crate::projection::{Remainder, RepairJob, RepairMode, RepairOrder, RepairStep};
@@ -57,7 +57,7 @@ pub(super) fn titled(draft: Draft, title: &str) -> Draft {
 }
 
 pub(super) fn erasure_of(text: &str) -> Repair {
-    Repair::Erase(Erasure { fields: [].into(), containing: Some(text.into()) })
+    Repair::Erase(Erasure { fields: [].into(), containing: SoughtText::new(text) })
 }
 
 fn id(text: &str) -> TransitionId {

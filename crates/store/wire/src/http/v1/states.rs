@@ -169,10 +169,13 @@ open_enums! {
     RefReason {
         Alone = "alone", Resolved = "resolved", Later = "later",
     }
-    /// Why an undo leaves an effect in place.
+    /// Why an undo leaves an effect in place, or where an erasure leaves its text.
     RemainderReason {
         Purged = "purged", RepeatedStatus = "repeated_status", ResolvedRef = "resolved_ref", EarlierTime = "earlier_time",
         EarlierDeletion = "earlier_deletion", Undeleted = "undeleted", OldDeletion = "old_deletion",
+        TextInStatus = "text_in_status", TextInRef = "text_in_ref", TextInAttributeName = "text_in_attribute_name",
+        TextInTransitionId = "text_in_transition_id", TextInArtifactId = "text_in_artifact_id", TextInAuthor = "text_in_author",
+        SimilarValue = "similar_value",
     }
     /// The state of a node, as it reports it.
     NodeState {

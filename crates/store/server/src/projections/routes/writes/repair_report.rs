@@ -1,9 +1,9 @@
-//! Describes the examples of a repair, and what an undo cannot take back.
+//! Describes the examples of a repair, and what it has to leave.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{Field, Projection};
+use plimsoll_domain::projection::{Field, Projection, TextPlace};
 use plimsoll_storage::projection::{Example, Remainder};
 use plimsoll_wire::http::v1::{self, FieldChange, RemainderReason, RepairExample};
 use serde_json::Value;
@@ -103,11 +103,48 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
             None,
             "the deletion stays undone, because it is so old that the artifact would be purged at once: delete the artifact again",
         ),
+        Remainder::Text(place, id) => {
+            let (reason, detail) = text_left_in(place);
+            (reason, id, detail)
+        }
     };
     v1::Remainder {
         artifact_id: artifact.into(),
         transition_id: transition.map(String::from),
         reason: reason.to_string(),
         detail: detail.to_owned(),
+    }
+}
+
+const fn text_left_in(place: TextPlace) -> (RemainderReason, &'static str) {
+    match place {
+        TextPlace::Status => (
+            RemainderReason::TextInStatus,
+            "a status has it: delete the artifact, and post no status to it until it is purged",
+        ),
+        TextPlace::Ref => (
+            RemainderReason::TextInRef,
+            "a ref has it: delete the artifact, and post no status to it until it is purged",
+        ),
+        TextPlace::AttributeName => (
+            RemainderReason::TextInAttributeName,
+            "an attribute's name has it: delete the artifact, and post no status to it until it is purged. Do not erase that attribute, because its name would then stay for good",
+        ),
+        TextPlace::TransitionId => (
+            RemainderReason::TextInTransitionId,
+            "a transition id has it: delete the artifact, and post no status to it until it is purged. The id of an undone or erased transition stays even then",
+        ),
+        TextPlace::ArtifactId => (
+            RemainderReason::TextInArtifactId,
+            "the artifact's id has it, and stays even after a purge: import an edited export into a new cluster",
+        ),
+        TextPlace::Author => (
+            RemainderReason::TextInAuthor,
+            "an author's name has it, and may stay even after a purge: replace that API token, and import an export into a new cluster",
+        ),
+        TextPlace::SimilarValue => (
+            RemainderReason::SimilarValue,
+            "a value has its words in another letter case or order: look at it with `plimsoll artifacts log`, and erase that spelling too",
+        ),
     }
 }
