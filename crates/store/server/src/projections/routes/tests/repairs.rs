@@ -109,6 +109,7 @@ async fn a_request_that_would_select_everything_or_is_malformed_names_its_field(
         ("erase", json!({"selection": spec}), "fields"),
         ("erase", json!({"selection": spec, "fields": ["title", "status"]}), "fields[1]"),
         ("erase", json!({"containing": ""}), "containing"),
+        ("erase", json!({"containing": "\u{200b} "}), "containing"),
     ] {
         assert_eq!(node.send(repair(verb, &body)).await.problem("invalid-field").unwrap(), field, "{body}");
     }
@@ -190,6 +191,53 @@ async fn no_read_has_an_erased_value_even_if_it_was_all_that_its_transition_had(
     }
     let erased = &read(&node, "/writes").await["items"][1]["erased"];
     assert_eq!([&erased["title"]["author"], &erased["attribute:keys"]["author"]], ["root", "root"]);
+}
+
+#[tokio::test]
+async fn an_erasure_names_each_place_in_which_its_text_stays_without_repeating_it() {
+    let link = |repository: &str, key: &str, url: &str| json!([{"target_repo": repository, "idempotency_key": key, "number": 1, "url": url, "created_at": "2026-01-01T00:00:00Z"}]);
+    for (fields, reason) in [
+        (json!({"status": "failed: hunter2"}), "text_in_status"),
+        (json!({"status": "HUNTER2"}), "text_in_status"),
+        (json!({"transition_id": "login-hunter2"}), "text_in_transition_id"),
+        (json!({"attributes": {"hunter2": "hunter2"}}), "text_in_attribute_name"),
+        (json!({"attributes": {"hunter2": null}}), "text_in_attribute_name"),
+        (json!({"produced_refs": link("acme/hunter2", "k", "https://example.com")}), "text_in_ref"),
+        (json!({"produced_refs": link("acme/web", "hunter2", "https://example.com")}), "text_in_ref"),
+        (json!({"produced_refs": link("acme/web", "k", "https://example.com/hunter%32")}), "text_in_ref"),
+        (json!({"removed_refs": [{"target_repo": "acme/web", "idempotency_key": "hunter2"}]}), "text_in_ref"),
+        (json!({"attributes": {"note": "Hunter2"}}), "similar_value"),
+    ] {
+        let node = Node::new();
+        let mut body = json!({"artifact_id": "spec", "transition_id": "t-1", "status": "new", "title": "hunter2", "produced_refs": []});
+        body.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        assert_eq!(node.send(post(&body)).await.status, 201, "{fields}");
+        for (dry_run, changed) in [(true, 1), (false, 1), (false, 0)] {
+            let done = step(&node, "erase", json!({"containing": "hunter2", "dry_run": dry_run})).await;
+            let left = Vec::from_iter(done["remainders"].as_array().unwrap().iter().map(|left| left["reason"].clone()));
+            assert_eq!((&done["changed"], left), (&json!(changed), vec![json!(reason)]), "{fields}");
+            assert!(!done.to_string().contains("hunter2"), "{done}");
+        }
+        let erased = &read(&node, "/writes").await["items"][0]["erased"];
+        assert_eq!(Vec::from_iter(erased.as_object().unwrap().keys()), ["title"], "{fields}");
+    }
+}
+
+#[tokio::test]
+async fn an_erasure_names_ids_authors_and_erased_names_even_if_it_changes_nothing() {
+    let node = Node::new();
+    write(&node, JOB, "t-1", json!({"status": "new", "attributes": {"phone": "555"}})).await;
+    step(&node, "erase", json!({"selection": {"author": "job"}, "fields": ["attribute:phone"]})).await;
+    for (text, reason) in [
+        ("spec", "text_in_artifact_id"),
+        ("job", "text_in_author"),
+        ("root", "text_in_author"),
+        ("phone", "text_in_attribute_name"),
+    ] {
+        let done = step(&node, "erase", json!({"containing": text})).await;
+        assert_eq!((&done["changed"], &done["remainders"][0]["reason"]), (&json!(0), &json!(reason)), "{text}");
+    }
+    assert_eq!(step(&node, "erase", json!({"containing": "555"})).await["remainders"], Value::Null);
 }
 
 #[tokio::test]
