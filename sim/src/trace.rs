@@ -70,7 +70,7 @@ impl FormatTime for SimulatedTime {
 }
 
 /// What is traced: what the product and the clients say, and each message between hosts.
-const TRACED: &str = "plimsoll_node=debug,plimsoll_server=debug,plimsoll_cluster=debug,plimsoll_storage=debug,plimsoll_sim=debug,turmoil=trace";
+const TRACED: &str = "plimsoll=debug,turmoil=trace";
 
 /// Runs something, and returns with it the lines it wrote. Within [`recorded`](crate::record::recorded) or around it, both see
 /// all.

@@ -26,7 +26,7 @@ thread_local! {
 }
 
 /// The module whose only warning is that a node gives up a rolled-back seat.
-const ROLLBACK: &str = "plimsoll_cluster::consensus::rollback";
+const ROLLBACK: &str = "plimsoll_ledger_cluster::consensus::rollback";
 
 /// Writes votes down.
 struct Counter;
@@ -36,7 +36,7 @@ pub(crate) fn counter<S>() -> impl Layer<S>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
-    let votes = Targets::new().with_target("plimsoll_cluster::consensus::log_store", LevelFilter::DEBUG);
+    let votes = Targets::new().with_target("plimsoll_ledger_cluster::consensus::log_store", LevelFilter::DEBUG);
     Counter.with_filter(votes.with_target(ROLLBACK, LevelFilter::WARN))
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use plimsoll_domain::ledger::validation::LINE_COMMITS_MAX;
+use plimsoll_ledger_domain::validation::LINE_COMMITS_MAX;
 use plimsoll_tests::trunk::{QUEUE, Trunk};
 use serde_json::{Value, json};
 

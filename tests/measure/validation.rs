@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use plimsoll_domain::ledger::validation::LINE_COMMITS_MAX;
+use plimsoll_ledger_domain::validation::LINE_COMMITS_MAX;
 use plimsoll_tests::cli::Background;
 use plimsoll_tests::cluster::{until, until_every};
 use plimsoll_tests::trunk::{Trunk, send};

@@ -5,7 +5,7 @@
 
 use http::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
 use http::{HeaderMap, HeaderValue, Method};
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveWritten,
     PatchDirective, PutDirective, PutPullRequestState,
 };

@@ -1,7 +1,9 @@
 //! Environments: which package or commit runs where, and what ran before.
 
 use http::{HeaderValue, Method};
-use plimsoll_wire::http::v1::{DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage};
+use plimsoll_ledger_wire::http::v1::{
+    DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage,
+};
 
 use crate::call::{Call, Client, no_content};
 use crate::directives::{Consistency, VersionPrecondition};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::header::{ACCEPT, HeaderName};
 use http::{HeaderValue, Method};
-use plimsoll_wire::http::v1::{EventPage, LedgerFormed, LedgerVerification};
+use plimsoll_ledger_wire::http::v1::{EventPage, LedgerFormed, LedgerVerification};
 
 use crate::attempts::Repeat;
 use crate::call::{Call, Client, decode};

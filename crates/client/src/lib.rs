@@ -116,17 +116,16 @@ pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
 #[doc(hidden)]
 pub use plimsoll_domain::back_off::BackOff;
 pub use plimsoll_domain::digest::Digest;
-pub use plimsoll_domain::ledger::packages::{
+pub use plimsoll_domain::projection::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX};
+pub use plimsoll_ledger_domain::packages::{
     LINK_TARGET_BYTES_MAX, PathRule, RelativePath, SYMBOLIC_LINK, Texts, TextsRule, link_target,
 };
-pub use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
-pub use plimsoll_domain::projection::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX};
+pub use plimsoll_ledger_domain::validation::{AttemptOutcome, CommitId};
 // For the load generator of the command line; not part of the API.
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;
 pub use plimsoll_domain::timestamp::UnixNanos;
-pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, PullRequestName, RepositoryName, markdown_text};
-pub use plimsoll_wire as wire;
+pub use plimsoll_ledger_domain::whereabouts::{CommitRef, ImageRef, PullRequestName, RepositoryName, markdown_text};
 pub use positions::is_portable;
 pub use post::{PostOptions, Posted, Precondition};
 pub use projections::{CursorQuery, CursorState, HistoryQuery, PageQuery};
@@ -137,3 +136,17 @@ pub use validation::draw_lease_secret;
 pub use versions::is_older;
 pub use whereabouts::{CompareQuery, WhereQuery};
 pub use writes::{WriteFeed, WriteLog, WriteOrder};
+
+/// The formats of the store and of the ledger. [`wire::http::v1`] has the JSON of all routes.
+pub mod wire {
+    pub use plimsoll_wire::{backup, problem, record};
+
+    /// The JSON of the HTTP API, by version.
+    pub mod http {
+        /// Version 1.
+        pub mod v1 {
+            pub use plimsoll_ledger_wire::http::v1::*;
+            pub use plimsoll_wire::http::v1::*;
+        }
+    }
+}

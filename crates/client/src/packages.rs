@@ -12,9 +12,9 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::RelativePath;
-use plimsoll_wire::canonical::Value;
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_domain::packages::RelativePath;
+use plimsoll_ledger_wire::canonical::Value;
+use plimsoll_ledger_wire::http::v1::{
     ExtendRetention, FinalizePackage, NewPackageFile, Package, PackageFile, PackageFileLine, PackageFilePage,
     PackagePage, PostPackage, SmallPackageFile,
 };

@@ -1,6 +1,6 @@
 //! The repositories whose history a node follows.
 
-use plimsoll_wire::http::v1::RepositoryPage;
+use plimsoll_ledger_wire::http::v1::RepositoryPage;
 
 use crate::call::{Call, Client};
 use crate::error::Error;

@@ -7,7 +7,7 @@ use futures_util::Stream;
 use http::header::CONTENT_RANGE;
 use http::{HeaderMap, HeaderValue, Method};
 use plimsoll_domain::digest::Digest;
-use plimsoll_wire::http::v1::{CompleteUpload, NewPackageFile, PackageFile, PostUpload, Upload};
+use plimsoll_ledger_wire::http::v1::{CompleteUpload, NewPackageFile, PackageFile, PostUpload, Upload};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 

@@ -9,7 +9,7 @@ mod worker;
 use std::time::Duration;
 
 use http::Method;
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, ValidationCommit, ValidationCommitPage, ValidationQueue,
     ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy, VerdictReport,
 };

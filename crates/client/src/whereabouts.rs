@@ -1,6 +1,6 @@
 //! Where is my change?
 
-use plimsoll_wire::http::v1::{Comparison, Whereabouts};
+use plimsoll_ledger_wire::http::v1::{Comparison, Whereabouts};
 
 use crate::call::Client;
 use crate::directives::Consistency;

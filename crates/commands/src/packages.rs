@@ -18,10 +18,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use indicatif::ProgressBar;
-use plimsoll_client::wire::canonical::Value;
 use plimsoll_client::wire::http::v1::{Package, PackageStatus};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Consistency, Digest, PackageQuery};
+use plimsoll_ledger_wire::canonical::Value;
 
 use crate::failure::Failure;
 use crate::options::{ConsistencyArguments, PageArguments};

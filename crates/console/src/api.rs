@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use http::{HeaderMap, Request};
+use plimsoll_ledger_wire::http::v1::{
+    DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
+};
 use plimsoll_server::http::access::Caller;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::passive_reads::passively;
 use plimsoll_server::http::prefix_access::Reader;
-use plimsoll_wire::http::v1::{
-    DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
-};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde::de::DeserializeOwned;
 use tower::ServiceExt as _;

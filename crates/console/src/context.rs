@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_ledger_wire::http::v1::EventOrigin;
 use plimsoll_server::http::freshness;
-use plimsoll_wire::http::v1::{EventOrigin, FreshnessState, HistoryEntry, NodeList};
+use plimsoll_wire::http::v1::{FreshnessState, HistoryEntry, NodeList};
 
 use crate::api::{Api, Read};
 use crate::form::Form;

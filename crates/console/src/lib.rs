@@ -43,6 +43,7 @@ use axum::response::{Redirect, Response};
 use axum::routing::{get, post};
 use http::request::Parts;
 use http::{HeaderValue, Method, header};
+use plimsoll_ledger_cluster::consensus::Consensus;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::extract::accepted;
 use tower_http::compression::CompressionLayer;
@@ -57,7 +58,12 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// The routes of the console. `api` makes those of the HTTP API for a handle to the kernel.
-pub fn router(app: &App, histories: Box<dyn Histories>, api: impl FnOnce(&App) -> Router) -> Router {
+pub fn router(
+    app: &App,
+    ledger: Option<Consensus>,
+    histories: Box<dyn Histories>,
+    api: impl FnOnce(&App) -> Router,
+) -> Router {
     let mut router = Router::new();
     for (path, view) in View::ALL {
         router = router.route(path, get(move |State(console), head| show(console, view, head)));
@@ -74,7 +80,7 @@ pub fn router(app: &App, histories: Box<dyn Histories>, api: impl FnOnce(&App) -
         .route(links::DOWNLOAD, get(downloads::download))
         .route(links::LOG, get(downloads::log))
         .layer(map_response(protect))
-        .with_state(Arc::new(Console::new(app, histories, api)))
+        .with_state(Arc::new(Console::new(app, ledger, histories, api)))
 }
 
 /// The methods and paths that have metrics of their own.

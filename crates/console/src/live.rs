@@ -14,9 +14,9 @@ use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::{Consensus, Progress as LedgerProgress};
 use plimsoll_cluster::status::Contacts;
 use plimsoll_domain::id::TenantId;
+use plimsoll_ledger_cluster::consensus::{Consensus, Progress as LedgerProgress};
 use plimsoll_server::http::app::stopped;
 use plimsoll_server::http::concurrency_limits::Permit;
 use plimsoll_server::http::response::event_stream;
@@ -94,7 +94,7 @@ impl Follower {
         let app = &visit.api.console.app;
         visit.api.console.live_pages.fetch_add(1, Ordering::Relaxed);
         let (artifacts, ledger) =
-            (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
+            (app.projections.watch_progress(), visit.api.console.ledger.as_ref().map(Consensus::watch_progress));
         let histories = visit.api.console.histories.watch(tenant);
         let contacts = app.cluster.as_ref().map(Cluster::probe);
         Self {

@@ -2,9 +2,9 @@
 //! around it.
 
 use maud::{Markup, html};
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
-use plimsoll_wire::http::v1::Package;
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestName};
+use plimsoll_ledger_wire::http::v1::Package;
 
 use crate::links::{self, Url};
 use crate::words;

@@ -7,6 +7,4 @@ pub(crate) mod member_metrics;
 pub mod members_file;
 pub(crate) mod own_program;
 pub(crate) mod routes;
-#[cfg(test)]
-pub(crate) mod sole_voter;
 pub(crate) mod state;

@@ -22,10 +22,15 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use loading::{Sources, refuse_misspelt_variables, unknown_variables};
-use plimsoll_cluster::cluster::{Bootstrap, ClusterOptions};
-use plimsoll_cluster::consensus::VoterReplacement;
+use plimsoll_cluster::cluster::{Bootstrap, ClusterOptions, VoterReplacement};
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
+use plimsoll_ledger_server::environments::settings::ConfiguredEnvironments;
+use plimsoll_ledger_server::forges::github::GithubOptions;
+use plimsoll_ledger_server::forges::options::WebhookSecrets;
+use plimsoll_ledger_server::packages::PackageOptions;
+use plimsoll_ledger_server::repositories::options::RepositoryOptions;
+use plimsoll_ledger_server::repositories::settings::Locations;
 use plimsoll_server::http::api_token::{BearerToken, TOKENS_MAX};
 pub use plimsoll_server::http::cors::CorsOrigins;
 use plimsoll_server::http::issuers::options::IssuerOptions;
@@ -33,23 +38,17 @@ use plimsoll_server::http::rate_limits::Rate;
 use plimsoll_server::http::scopes::{Need, Scopes, only_tenant};
 use plimsoll_server::http::secret_forms;
 use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::table::{MIB, flag_of, variable_of};
 use plimsoll_storage::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::{ROSTER_MAX, SPOKEN};
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
 use thiserror::Error;
 
 use crate::compared_settings::ComparedSettings;
-use crate::environments::settings::ConfiguredEnvironments;
-use crate::forges::github::GithubOptions;
-use crate::forges::options::WebhookSecrets;
 use crate::node_options::{AccessOptions, HttpOptions, NodeOptions, ProductOptions, ProjectionOptions};
-use crate::packages::PackageOptions;
-use crate::repositories::options::RepositoryOptions;
-use crate::repositories::settings::Locations;
-use crate::settings::{MIB, flag_of, variable_of};
-pub use crate::settings::{SEEDS_MAX, VARIABLE_PREFIX};
-use crate::validation::leader::webhooks::WebhookOptions;
-use crate::validation::options::QueueOptions;
+use plimsoll_ledger_server::validation::leader::webhooks::WebhookOptions;
+use plimsoll_ledger_server::validation::options::QueueOptions;
+pub use plimsoll_server::settings::table::{SEEDS_MAX, VARIABLE_PREFIX};
 
 /// The tenant of anonymous reads if no token is configured, and no setting names a tenant.
 const LONE_TENANT: &str = "default";
@@ -152,20 +151,17 @@ pub struct Config {
 }
 
 /// A setting of a node.
-pub type Setting = crate::settings::Setting<Config>;
+pub type Setting = plimsoll_server::settings::table::Setting<Config>;
 
-impl Setting {
-    fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+impl Config {
+    fn apply(&mut self, setting: &Setting, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+        let broken = |rule| ConfigError::of_rule(setting.key, origin.clone(), &rule);
         // The settings that take secrets are those without a flag.
-        if let Some(rule) = secret_forms::misplaced(text).filter(|_| self.has_flag) {
-            return Err(self.broken(&rule.into(), origin));
+        if let Some(rule) = secret_forms::misplaced(text).filter(|_| setting.has_flag) {
+            return Err(broken(rule.into()));
         }
-        config.compared.note_text(self.key, text);
-        (self.set)(config, text).map_err(|rule| self.broken(&rule, origin))
-    }
-
-    fn broken(&self, rule: &BrokenRule, origin: &Origin) -> ConfigError {
-        ConfigError::of_rule(self.key, origin.clone(), rule)
+        self.compared.note_text(setting.key, text);
+        (setting.set)(self, text).map_err(broken)
     }
 }
 

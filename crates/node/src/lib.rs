@@ -18,41 +18,26 @@
 
 #![deny(missing_docs)]
 
-mod announcements;
 mod backup;
 mod cluster;
 mod compared_settings;
 pub mod config;
-mod directives;
-mod environments;
 mod error;
-#[cfg(test)]
-mod fake_server;
-mod forge_api;
-mod forges;
-mod ledger;
 mod metrics_page;
 pub mod node;
 mod node_options;
 mod observer;
-pub mod packages;
 pub mod platform;
 mod products;
 mod reloading;
-mod reports;
-pub mod repositories;
 mod routes;
 mod running_node;
-mod settings;
 mod setup;
 mod tokens;
 mod typo;
-pub mod validation;
-mod whereabouts;
 
 pub use backup::restore;
 pub use cluster::members_file;
-pub use forges::github;
 #[doc(hidden)]
 pub use observer::Observer;
 pub use plimsoll_cluster::net::{cluster_key, tls};
@@ -82,5 +67,29 @@ pub mod openapi {
 
 /// An S3-compatible bucket, which stores the files of packages for all members, or backups.
 pub mod shared_storage {
-    pub use crate::packages::bucket::{BucketAddress, BucketOptions, open_bucket, open_bucket_with_checksums};
+    pub use plimsoll_ledger_server::packages::bucket::{
+        BucketAddress, BucketOptions, open_bucket, open_bucket_with_checksums,
+    };
+}
+
+/// Keeps the state of pull requests up to date.
+pub mod github {
+    pub use plimsoll_ledger_server::forges::github::{ApiAddress, GithubOptions, ListedRepositories, NotAnApi, Secret};
+}
+
+/// The options of packages.
+pub mod packages {
+    pub use plimsoll_ledger_server::packages::{PackageOptions, RetentionClasses};
+}
+
+/// Follows the history of git repositories.
+pub mod repositories {
+    pub use plimsoll_ledger_server::repositories::{RepositorySettings, RepositorySetup};
+}
+
+/// Validates the heads of branches.
+pub mod validation {
+    pub use plimsoll_ledger_server::validation::{
+        Build, FakeRunner, QueueSettings, QueueSetup, RunStatus, Runner, RunnerError,
+    };
 }

@@ -7,6 +7,8 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::FutureExt as _;
 use http::{HeaderMap, header};
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
+use plimsoll_ledger_server::{reports, repositories, whereabouts};
 use plimsoll_server::http::access::VisibleNames;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::ApiError;
@@ -19,7 +21,6 @@ use utoipa_axum::routes;
 use crate::backup::last_backup;
 use crate::cluster::{ledger_metrics, member_metrics};
 use crate::products::Products;
-use crate::{reports, repositories, whereabouts};
 
 /// The media type of Prometheus' text format.
 const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -95,7 +96,7 @@ async fn render(app: &App, products: &Products) -> String {
 
 async fn render_other_products(app: &App, products: &Products) -> String {
     let mut text = String::new();
-    ledger_metrics::render(app.ledger.as_ref(), &mut text);
+    ledger_metrics::render(consensus_of(app), &mut text);
     products.packages.render_metrics(&mut text);
     products.validation.render_metrics(&mut text).await;
     repositories::metrics::render(&products.repositories, &mut text);

@@ -6,19 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::LocalBoxFuture;
-use futures_util::future::{OptionFuture, join as join_pair};
-use plimsoll_cluster::blobs::Bucket;
+use futures_util::future::{LocalBoxFuture, OptionFuture, join as join_pair};
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
+use plimsoll_ledger_cluster::blobs::Bucket;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_cluster::ledger_member::LedgerMember;
+use plimsoll_ledger_server::ledger::behind_mark::BehindMark;
+use plimsoll_ledger_server::ledger::node_ledger::NodeLedger;
 use plimsoll_server::http::access::Access;
 use plimsoll_server::http::app::{App, Inner, RequestState};
-use plimsoll_server::http::behind_mark::BehindMark;
 use plimsoll_server::http::issuers::{self, Issuers};
 use plimsoll_server::http::middleware::Api;
 use plimsoll_server::http::rate_limits::RateLimits;
@@ -48,8 +49,9 @@ use crate::products::{Products, Settings};
 use crate::reloading::Reloader;
 use crate::routes::{self, ROUTES};
 pub use crate::running_node::RunningNode;
+use plimsoll_ledger_server::validation::stovepipe::server::GrpcServer;
+
 use crate::setup::cluster_keys;
-use crate::validation::stovepipe::server::GrpcServer;
 
 /// See [`ProjectionOptions::has_small_batches`].
 const SMALL_GROUP_WRITES: usize = 8;
@@ -76,7 +78,10 @@ async fn start(mut options: NodeOptions, mut platform: Platform) -> Result<Runni
     platform.wall_clock = clock.as_wall_clock();
     let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
     let random = SplitMix64::new(platform.seed);
-    let grpc = platform.grpc_listener.take().map(|listener| GrpcServer::new(listener, &platform));
+    let grpc = platform
+        .grpc_listener
+        .take()
+        .map(|listener| GrpcServer::new(listener, platform.https.clone(), clock.as_wall_clock()));
     let grpc = grpc.transpose().map_err(StartError::Address)?;
     let mut supervisor = Supervisor::default();
     let keys = cluster_keys(options.access.cluster_key_file.as_deref())?;
@@ -86,18 +91,19 @@ async fn start(mut options: NodeOptions, mut platform: Platform) -> Result<Runni
     if !options.runs_only_projections {
         empty_ledger::remove_note(&projections).await;
     }
-    let joining = join(&options, platform.peers.take(), &projections, &clock, local_addr, &random);
+    let member = Arc::new(LedgerMember::default());
+    let joining = join(&options, platform.peers.take(), &projections, &member, &clock, local_addr, &random);
     let (cluster, cluster_tasks) = joining.await?.unzip();
     begin_run_if_alone(&projections, cluster.as_ref(), random.draw()).await;
     let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
 
     let alone = Peers::alone(projections.identity().node, &options.region, &clock, lacks_peer_port);
-    let peers = cluster.as_ref().map_or(alone, Peers::Members);
+    let peers = cluster.as_ref().map_or(alone, |cluster| Peers::Members(cluster, &member));
     let (ledger, ledger_tasks) =
         ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
 
     let (stop, stopping) = watch::channel(false);
-    let planes = Planes { projections, clock, cluster, ledger, lacks_peer_port };
+    let planes = Planes { projections, clock, cluster, ledger, member, lacks_peer_port };
     let app = kernel(planes, &options, &platform, &supervisor, stopping)?;
     if let Some(keys) = &keys {
         app.access.set_cluster_keys(keys);
@@ -143,6 +149,7 @@ struct Planes {
     clock: NodeClock,
     cluster: Option<Cluster>,
     ledger: Option<Consensus>,
+    member: Arc<LedgerMember>,
     lacks_peer_port: bool,
 }
 
@@ -153,21 +160,25 @@ fn kernel(
     supervisor: &Supervisor,
     stopping: watch::Receiver<bool>,
 ) -> Result<App, StartError> {
-    let Planes { projections, clock, cluster, ledger, lacks_peer_port } = planes;
+    let Planes { projections, clock, cluster, ledger, member, lacks_peer_port } = planes;
     let runs_only_projections = options.runs_only_projections;
     let directory = platform.directory.as_ref().map(Directory::path);
     let managed_tokens = managed_tokens(&projections, cluster.as_ref())?;
     let access = access(&options.access, &clock, &managed_tokens);
+    let ledger = NodeLedger {
+        is_lost: ledger.is_none() && directory.is_some() && !runs_only_projections,
+        is_closed: runs_only_projections && directory.is_some_and(Directory::has_ledger),
+        behind_mark: Arc::new(BehindMark::open(directory, ledger.as_ref())),
+        consensus: ledger,
+        member,
+    };
     Ok(App::new(Inner {
         own_settings: cluster.as_ref().map(Cluster::own_settings).unwrap_or_default(),
-        has_lost_ledger: ledger.is_none() && directory.is_some() && !runs_only_projections,
-        has_closed_ledger: runs_only_projections && directory.is_some_and(Directory::has_ledger),
-        behind_mark: BehindMark::open(directory, ledger.as_ref()),
         projections,
         region: options.region.clone(),
         clock,
         cluster,
-        ledger,
+        ledger: Some(Arc::new(ledger)),
         lacks_peer_port,
         is_drill: directory.is_some_and(restore_marks::is_drill),
         access,
@@ -286,8 +297,9 @@ fn start_proxy(app: &App, api: &Api, supervisor: &mut Supervisor) {
     let Some(cluster) = &app.cluster else { return };
     // It catches the panics of handlers, as the server does.
     supervisor.spawn_essential(api.clone().serve_proxied(cluster.take_proxied_requests()));
-    let app = app.clone();
-    supervisor.spawn_essential(async move { app.behind_mark.keep_clearing(app.ledger.as_ref()).await });
+    let Some(NodeLedger { behind_mark, consensus, .. }) = NodeLedger::of(app) else { return };
+    let (behind_mark, consensus) = (Arc::clone(behind_mark), consensus.clone());
+    supervisor.spawn_essential(async move { behind_mark.keep_clearing(consensus.as_ref()).await });
 }
 
 /// Starts the node's part in its cluster, where it has one.
@@ -295,6 +307,7 @@ async fn join(
     options: &NodeOptions,
     network: Option<Network>,
     projections: &Projections,
+    ledger: &Arc<LedgerMember>,
     clock: &NodeClock,
     local_addr: SocketAddr,
     random: &SplitMix64,
@@ -305,7 +318,9 @@ async fn join(
         told.http = http_address(local_addr, told.advertise.as_deref());
     }
     let has_seeds = !told.seeds.is_empty();
-    let (cluster, tasks) = Cluster::start(told, projections.clone(), network, clock.clone(), random.draw()).await?;
+    let (cluster, tasks) =
+        Cluster::start(told, projections.clone(), Arc::clone(ledger) as _, network, clock.clone(), random.draw())
+            .await?;
     if options.has_test_controls && has_seeds && cluster.size() == 1 {
         meet_local_seeds(&cluster).await;
     }
@@ -370,12 +385,15 @@ fn store_options(options: &ProjectionOptions, platform: &Platform, clock: &NodeC
 #[cfg(test)]
 mod tests {
     #[cfg(debug_assertions)]
+    mod grpc;
     mod panics;
 
     use std::collections::BTreeSet;
     use std::time::Duration;
 
     use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_ledger_server::forges::github::Secret;
+    use plimsoll_server::fixture::Handed;
     use plimsoll_server::http::signature;
     use plimsoll_storage::engine::memory::Memory;
     use plimsoll_storage::options::{FreeBytes, WallClock};
@@ -384,9 +402,7 @@ mod tests {
 
     use super::*;
     use crate::config::{Config, Sources};
-    use crate::forges::github::Secret;
     use crate::platform::fixture::in_memory;
-    use plimsoll_server::fixture::Handed;
 
     const NOW: UnixNanos = UnixNanos::new(1_776_000_000_000_000_000);
 

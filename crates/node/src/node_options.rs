@@ -8,21 +8,21 @@ use std::time::Duration;
 use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
+use plimsoll_ledger_server::environments::settings::ConfiguredEnvironments;
+use plimsoll_ledger_server::forge_api::account::Sessions;
+use plimsoll_ledger_server::forges::github::GithubOptions;
+use plimsoll_ledger_server::forges::options::WebhookSecrets;
+use plimsoll_ledger_server::packages::PackageOptions;
+use plimsoll_ledger_server::repositories::RepositorySetup;
+use plimsoll_ledger_server::repositories::real_setup::MirrorRoom;
+use plimsoll_ledger_server::validation::QueueSetup;
+use plimsoll_ledger_server::validation::leader::webhooks::Webhook;
 use plimsoll_server::http::access::BearerToken;
 use plimsoll_server::http::cors::CorsOrigins;
 use plimsoll_server::http::issuers::options::IssuerOptions;
 use plimsoll_server::http::rate_limits::Rate;
 
 use crate::compared_settings::ComparedSettings;
-use crate::environments::settings::ConfiguredEnvironments;
-use crate::forge_api::account::Sessions;
-use crate::forges::github::GithubOptions;
-use crate::forges::options::WebhookSecrets;
-use crate::packages::PackageOptions;
-use crate::repositories::RepositorySetup;
-use crate::repositories::real_setup::MirrorRoom;
-use crate::validation::QueueSetup;
-use crate::validation::leader::webhooks::Webhook;
 
 /// The options of a node. [`NodeOptions::real`] makes them from a `Config`, which documents each setting.
 #[derive(Debug)]

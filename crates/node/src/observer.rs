@@ -2,6 +2,7 @@
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::projection::Body;
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::app::App;
 use plimsoll_storage::projection::Position;
 use plimsoll_wire::record::v1::decode_fact;
@@ -20,12 +21,12 @@ impl Observer {
 
     /// The term in which the node leads the ledger, if it does.
     pub fn led_term(&self) -> Option<u64> {
-        *self.app.ledger.as_ref()?.watch_led_term().borrow()
+        *consensus_of(&self.app)?.watch_led_term().borrow()
     }
 
     /// The voters of the ledger as this node knows them, each with its address for clients. One that is no member has an empty one.
     pub fn voters(&self) -> Vec<String> {
-        let (Some(cluster), Some(ledger)) = (&self.app.cluster, &self.app.ledger) else { return Vec::new() };
+        let (Some(cluster), Some(ledger)) = (&self.app.cluster, consensus_of(&self.app)) else { return Vec::new() };
         let members = cluster.members().into_iter().filter(|status| !status.is_gone).map(|status| status.member);
         let members = Vec::from_iter(members.chain([cluster.here().clone()]));
         let address = |voter| members.iter().find(|member| member.node == voter).map(|member| member.http.clone());

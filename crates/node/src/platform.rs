@@ -12,20 +12,20 @@ use std::sync::Arc;
 pub use object_store::ObjectStore;
 pub use plimsoll_cluster::net::Security;
 pub use plimsoll_cluster::net::{Connecting, Connector, Listener, Network, Stream, Tcp};
+use plimsoll_ledger_storage::LedgerDisk;
+pub use plimsoll_ledger_storage::blobs::Blobs;
+/// The file system of package files, which a simulation replaces.
+pub use plimsoll_ledger_storage::blobs::disk::BlobDisk;
 use plimsoll_server::http::https::Https;
 pub use plimsoll_server::http::server::DateHeader;
 pub use plimsoll_server::system_clock::system_time;
 pub use plimsoll_server::tasks::writer::{SimulatedSync, Writing};
-pub use plimsoll_storage::blobs::Blobs;
-/// The file system of package files, which a simulation replaces.
-pub use plimsoll_storage::blobs::disk::BlobDisk;
 use plimsoll_storage::directory::Directory;
 /// A disk in memory that forgets what was not synced when it crashes: for simulations.
 pub use plimsoll_storage::engine::memory::Memory;
 /// redb over pages of the simulation's own.
 pub use plimsoll_storage::engine::redb::{Redb, StorageBackend};
 pub use plimsoll_storage::engine::{Engine, EngineError, EngineOptions, Plane};
-use plimsoll_storage::ledger::LedgerDisk;
 use plimsoll_storage::options::{FreeBytes, WallClock};
 
 use self::entropy::Entropy;

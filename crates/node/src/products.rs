@@ -4,31 +4,31 @@
 
 use std::sync::{Arc, OnceLock};
 
-use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::net::Connector;
+use plimsoll_ledger_cluster::blobs::Bucket;
+use plimsoll_ledger_server::directives::comparison_cache::ComparisonCache;
+use plimsoll_ledger_server::environments::state::AllEnvironments;
+use plimsoll_ledger_server::forges::state::Forges;
+use plimsoll_ledger_server::packages::state::{PackageSettings, Packages};
+use plimsoll_ledger_server::reports::state::Reports;
+use plimsoll_ledger_server::repositories::all::Repositories;
+use plimsoll_ledger_server::repositories::fetching;
+use plimsoll_ledger_server::validation::state::Validation;
+use plimsoll_ledger_server::whereabouts::comparisons_in_progress::ComparisonsInProgress;
+use plimsoll_ledger_server::whereabouts::lookup::Indexes;
+use plimsoll_ledger_server::whereabouts::merge_times::MergeTimes;
+use plimsoll_ledger_server::whereabouts::state::WhereState;
+use plimsoll_ledger_server::{announcements, forges};
+use plimsoll_ledger_storage::blobs::Blobs;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_server::projections::plane::{ProjectionPlane, ProjectionSettings};
 use plimsoll_server::tasks::supervisor::Supervisor;
-use plimsoll_storage::blobs::Blobs;
 use plimsoll_storage::error::ReadError;
 
 use crate::cluster::state::{Overview, OverviewSettings};
-use crate::directives::comparison_cache::ComparisonCache;
-use crate::environments::state::AllEnvironments;
-use crate::forges::state::Forges;
 use crate::node_options::ProductOptions;
-use crate::packages::state::{PackageSettings, Packages};
 use crate::platform::entropy::Entropy;
-use crate::reports::state::Reports;
-use crate::repositories::all::Repositories;
-use crate::repositories::fetching;
-use crate::validation::state::Validation;
-use crate::whereabouts::comparisons_in_progress::ComparisonsInProgress;
-use crate::whereabouts::lookup::Indexes;
-use crate::whereabouts::merge_times::MergeTimes;
-use crate::whereabouts::state::WhereState;
-use crate::{announcements, forges};
 
 /// What the products start with. [`crate::node`] takes it from the options and the platform.
 #[cfg_attr(test, derive(Default))]

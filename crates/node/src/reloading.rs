@@ -8,8 +8,7 @@ use std::time::Duration;
 use plimsoll_cluster::net::cluster_key::{ClusterKey, ClusterKeys};
 use plimsoll_server::http::access::BearerToken;
 use plimsoll_server::http::app::App;
-
-use crate::settings::{CLUSTER_KEY_FILE, TOKENS};
+use plimsoll_server::settings::table::{CLUSTER_KEY_FILE, TOKENS};
 
 /// How often the files are read. Kubernetes and certbot replace them without a signal.
 const INTERVAL: Duration = Duration::from_secs(5);

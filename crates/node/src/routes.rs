@@ -19,6 +19,15 @@ use axum::routing::any;
 use http::{HeaderMap, Method, Uri};
 use plimsoll_console::{Histories, Signal};
 use plimsoll_domain::id::TenantId;
+use plimsoll_ledger_server::environments::state::ENVIRONMENTS;
+use plimsoll_ledger_server::forges::state::FORGES;
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
+use plimsoll_ledger_server::packages::state::PACKAGES;
+use plimsoll_ledger_server::repositories::all::Repositories;
+use plimsoll_ledger_server::repositories::fetching::REPOSITORIES;
+use plimsoll_ledger_server::validation::queue_in_path;
+use plimsoll_ledger_server::validation::state::VALIDATION;
+use plimsoll_ledger_server::{directives, environments, forges, packages, repositories, validation, whereabouts};
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::cors::CorsOrigins;
 use plimsoll_server::http::error::ApiError;
@@ -33,18 +42,8 @@ use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
 use self::openapi::tagged;
-use crate::environments::state::ENVIRONMENTS;
-use crate::forges::state::FORGES;
-use crate::packages::state::PACKAGES;
 use crate::products::Products;
-use crate::repositories::all::Repositories;
-use crate::repositories::fetching::REPOSITORIES;
-use crate::validation::queue_in_path;
-use crate::validation::state::VALIDATION;
-use crate::{
-    backup, cluster, directives, environments, forges, metrics_page, packages, repositories, tokens, validation,
-    whereabouts,
-};
+use crate::{backup, cluster, metrics_page, tokens};
 
 /// Describing the routes is most of the start of a simulated node, so all nodes of a process share them.
 pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
@@ -153,8 +152,12 @@ fn described(description: &OpenApi) -> Vec<(Method, String)> {
 
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
 fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins) -> Router {
-    let console =
-        plimsoll_console::router(app, Box::new(products.repositories.clone()), |app| ROUTES.mount(app, products));
+    let console = plimsoll_console::router(
+        app,
+        consensus_of(app).cloned(),
+        Box::new(FollowedHistories(products.repositories.clone())),
+        |app| ROUTES.mount(app, products),
+    );
     let kernel = app.clone();
     let once_joined =
         map_request(move |request: Request| std::future::ready(kernel.require_cluster().map(|()| request)));
@@ -200,8 +203,11 @@ fn writes_to_ledger(method: &Method, path: &str) -> bool {
         }
 }
 
-impl Histories for Repositories {
+/// Tells the console when the history of a repository has changed.
+struct FollowedHistories(Repositories);
+
+impl Histories for FollowedHistories {
     fn watch(&self, tenant: &TenantId) -> Vec<Box<dyn Signal>> {
-        self.of(tenant).iter().map(|repository| Box::new(repository.watch_history()) as Box<dyn Signal>).collect()
+        self.0.of(tenant).iter().map(|repository| Box::new(repository.watch_history()) as Box<dyn Signal>).collect()
     }
 }

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
 use plimsoll_domain::id::NodeId;
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::access::BearerToken;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::trial::Trial;
+use plimsoll_server::settings::table::TOKENS;
 use plimsoll_server::tasks::connections::ServerTask;
 use plimsoll_server::tasks::error::StopError;
 use plimsoll_server::tasks::supervisor::Supervisor;
@@ -28,7 +30,6 @@ use crate::cluster::own_program::OwnProgram;
 use crate::cluster::state::Overview;
 use crate::observer::Observer;
 use crate::reloading::Reloader;
-use crate::settings::TOKENS;
 
 /// A node that serves. Dropping it stops it without waiting; [`RunningNode::stop`] waits.
 pub struct RunningNode {
@@ -186,7 +187,7 @@ impl RunningNode {
     /// # Errors
     /// [`StopError`]; the node has stopped all the same.
     pub async fn stop(mut self) -> Result<(), StopError> {
-        if let Some(ledger) = &self.app.ledger {
+        if let Some(ledger) = consensus_of(&self.app) {
             ledger.hand_over().await;
         }
         self.stop.send_replace(true);

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{self, Path, PathBuf};
 use std::{env, fs, io};
 
-use plimsoll_domain::ledger::validation::{CommitId, LINE_COMMITS_MAX};
+use plimsoll_ledger_domain::validation::{CommitId, LINE_COMMITS_MAX};
 
 use crate::command::GitCommand;
 use crate::files;

@@ -6,8 +6,8 @@ use std::iter;
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
 use plimsoll_conventions::history::{Commits, NewCommit, Refs, TagTarget};
-use plimsoll_domain::ledger::validation::{Commit, CommitId, Label, MERGED_COMMITS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{Commit, CommitId, Label, MERGED_COMMITS_MAX};
 
 use crate::repository::{Repository, ScmError};
 use crate::upstream::Upstream;

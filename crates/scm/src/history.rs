@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use plimsoll_domain::ledger::validation::{Commit, CommitId, LINE_COMMITS_MAX, Label, MERGED_COMMITS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{Commit, CommitId, LINE_COMMITS_MAX, Label, MERGED_COMMITS_MAX};
 use tokio::task::spawn_blocking;
 
 use crate::local::LocalRepository;

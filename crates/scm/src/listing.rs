@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_conventions::history::{Refs, TagTarget};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 const BRANCHES: &str = "refs/heads/";
 const ORIGIN_BRANCHES: &str = "refs/remotes/origin/";

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 use crate::command::GitCommand;
 use crate::location::{Transport, without_secrets};

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
 use plimsoll_conventions::history::{Commits, Refs};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use tokio::sync::watch;
 
 use crate::commit_stream;

@@ -5,7 +5,7 @@ use std::path::{self, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use tokio::sync::Semaphore;
 
 use crate::command::{GitCommand, GitOutput};

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use plimsoll_domain::ledger::validation::{Commit, CommitId};
+use plimsoll_ledger_domain::validation::{Commit, CommitId};
 use thiserror::Error;
 
 /// A repository that others push to. Refs have their full names, such as `refs/heads/main`.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use plimsoll_conventions::history::{Commits, Edit, FileChange, Lines, Refs};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 use crate::repository::ScmError;
 

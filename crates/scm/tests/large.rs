@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use plimsoll_domain::ledger::validation::{CommitId, LINE_COMMITS_MAX};
+use plimsoll_ledger_domain::validation::{CommitId, LINE_COMMITS_MAX};
 use plimsoll_scm::{Checkout, Git, Repository as _};
 
 const MAIN: &str = "refs/heads/main";

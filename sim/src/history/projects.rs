@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::http::v1::BuildResults;
 use serde_json::json;
 
 pub(crate) const PROJECTS: [&str; 3] = ["cart", "checkout", "search"];

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::iter;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::AttemptOutcome;
-use plimsoll_wire::http::v1::{ValidationCommit, ValidationQueue, ValidationRequest};
+use plimsoll_ledger_domain::validation::AttemptOutcome;
+use plimsoll_ledger_wire::http::v1::{ValidationCommit, ValidationQueue, ValidationRequest};
 
 use super::projects::RealResults;
 

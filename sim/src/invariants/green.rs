@@ -8,8 +8,8 @@ mod projects;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::AttemptOutcome;
-use plimsoll_wire::http::v1::{ValidationAttempt, ValidationQueue, ValidationRequest};
+use plimsoll_ledger_domain::validation::AttemptOutcome;
+use plimsoll_ledger_wire::http::v1::{ValidationAttempt, ValidationQueue, ValidationRequest};
 
 use super::Run;
 use crate::history::validation::{AcknowledgedIngest, QueueCopy, QueueHistory, QueueRead, RealBuild, RefUpdate};

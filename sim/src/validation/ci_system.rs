@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
-use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Run};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{AttemptOutcome, Label, Run};
+use plimsoll_ledger_wire::http::v1::BuildResults;
 use plimsoll_node::validation::{Build, FakeRunner, RunStatus, Runner, RunnerError};
-use plimsoll_wire::http::v1::BuildResults;
 
 use super::queue::SimulatedQueue;
 use crate::workload::now;

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_wire::http::v1::Ingested;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_wire::http::v1::Ingested;
 use rand::RngExt as _;
 use serde_json::json;
 use tokio::time::sleep;

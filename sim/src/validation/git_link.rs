@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use plimsoll_conventions::history::{Commits, Refs};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_scm::{ScmError, Upstream};
 use tokio::time::sleep;
 

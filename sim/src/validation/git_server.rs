@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plimsoll_domain::ledger::validation::{Commit, CommitId};
+use plimsoll_ledger_domain::validation::{Commit, CommitId};
 use plimsoll_scm::{Repository, ScmError};
 
 use super::queue::SimulatedQueue;

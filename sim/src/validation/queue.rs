@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::Method;
 use parking_lot::{Mutex, MutexGuard};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{CommitId, QueueName};
+use plimsoll_ledger_domain::validation::{CommitId, QueueName};
 use plimsoll_node::validation::QueueSettings;
 use plimsoll_scm::FakeRepository;
 use rand::rngs::StdRng;

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
+use plimsoll_ledger_domain::validation::{AttemptOutcome, CommitId};
+use plimsoll_ledger_wire::http::v1::Assignment;
 use plimsoll_scm::Repository as _;
-use plimsoll_wire::http::v1::Assignment;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -6,13 +6,13 @@
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::projection::{Body, Fact, Place, Submission, Token};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::canonical::Value;
+use plimsoll_ledger_wire::canonical::Value;
+use plimsoll_ledger_wire::peer as about_ledger;
+use plimsoll_ledger_wire::record::{self as ledger, RecordedEvent};
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
-use plimsoll_wire::peer::ledger as about_ledger;
 use plimsoll_wire::peer::management::{self, Frame};
 use plimsoll_wire::peer::v1::{self as peer, Downstream, Page, Recent};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
-use plimsoll_wire::record::ledger::{self, RecordedEvent};
 use plimsoll_wire::record::{RecordError, token, v1, v2};
 
 /// The JSON body of a post: what is accepted is stored, read back, and told in the form it was posted in.

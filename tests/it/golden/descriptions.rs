@@ -1,13 +1,13 @@
 //! The commands, events and rows of the descriptions of merges, and of objections to deployments.
 
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::directives::{self, MergeDescription, PullRequestUrl};
-use plimsoll_domain::ledger::environments::{self, EnvironmentName, Objection, Objections};
-use plimsoll_domain::ledger::validation::{CommitId, Label};
-use plimsoll_domain::ledger::{CommandBody, Decision, Row, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::ledger::{Question, decode_question, encode_question};
-use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
+use plimsoll_ledger_domain::directives::{self, MergeDescription, PullRequestUrl};
+use plimsoll_ledger_domain::environments::{self, EnvironmentName, Objection, Objections};
+use plimsoll_ledger_domain::validation::{CommitId, Label};
+use plimsoll_ledger_domain::{CommandBody, Decision, Row, State, decide};
+use plimsoll_ledger_wire::peer::{Question, decode_question, encode_question};
+use plimsoll_ledger_wire::record::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
 use super::ledger::command;
 use super::{expect_frame, expect_record};

@@ -2,16 +2,16 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::directives::{self, PullRequestUrl};
-use plimsoll_domain::ledger::environments::{Command, EnvironmentName, EnvironmentUrl, Target};
-use plimsoll_domain::ledger::packages::{self, Manifest, Subject, Texts};
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Refusal, Row, State, Version, begin_epoch, decide};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::ledger::{
+use plimsoll_ledger_domain::directives::{self, PullRequestUrl};
+use plimsoll_ledger_domain::environments::{Command, EnvironmentName, EnvironmentUrl, Target};
+use plimsoll_ledger_domain::packages::{self, Manifest, Subject, Texts};
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::{CommandBody, Decision, Expected, Refusal, Row, State, Version, begin_epoch, decide};
+use plimsoll_ledger_wire::peer::{
     Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question,
 };
-use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
+use plimsoll_ledger_wire::record::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
 use super::ledger::{PACKAGE, command, content};
 use super::{expect_frame, expect_record};

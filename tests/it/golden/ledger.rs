@@ -2,30 +2,30 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{Actor, LedgerId, NodeId, SeatId, TenantId};
-use plimsoll_domain::ledger::directives::{
+use plimsoll_domain::projection::Fingerprint;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{
     Command as Directives, DirectiveId, PullRequestUrl, Report, RepositoryId, WriteDraft,
 };
-use plimsoll_domain::ledger::packages::{
+use plimsoll_ledger_domain::packages::{
     Blob, Command as Packages, Content, CreateDraft, FileId, Manifest, MediaType, NewFile, PackageId, Reason,
     RelativePath, Retention, Sha256, Texts, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{
+use plimsoll_ledger_domain::{
     Command, CommandBody, CommandId, Decision, Event, Expected, IdempotencyKey, Refusal, Row, Sequence, State, Version,
     decide,
 };
-use plimsoll_domain::projection::Fingerprint;
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::canonical::Value;
-use plimsoll_wire::peer::blobs::{
+use plimsoll_ledger_wire::blobs::{
     BlobCopy, BlobPart, CopyProgress, OfferedBlob, WantedBlob, decode_blob_copy, decode_copy_progress,
     decode_kept_since, decode_offered_blob, decode_wanted_blob, encode_blob_copy, encode_copy_progress,
     encode_kept_since, encode_offered_blob, encode_wanted_blob,
 };
-use plimsoll_wire::peer::ledger::{
+use plimsoll_ledger_wire::canonical::Value;
+use plimsoll_ledger_wire::peer::{
     Answer, Decided, Question, Reached, decode_answer, decode_question, encode_answer, encode_question,
 };
-use plimsoll_wire::record::ledger as record;
-use plimsoll_wire::record::ledger::{
+use plimsoll_ledger_wire::record;
+use plimsoll_ledger_wire::record::{
     Ballot, Entry, FormerLedger, LogBody, LogEntry, LogPlace, RecordedEvent, Seats, StoredApplied, StoredSeat, TextPart,
 };
 

@@ -2,16 +2,16 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{
     Blob, Command as Packages, MediaType, NewFile, PackageId, Reason, RelativePath, Retention, Sha256,
 };
-use plimsoll_domain::ledger::{Decision, Event, Refusal, Row, Sequence, State, decide};
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::ledger::{
+use plimsoll_ledger_domain::{Decision, Event, Refusal, Row, Sequence, State, decide};
+use plimsoll_ledger_wire::peer::{
     Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question,
 };
-use plimsoll_wire::record::ledger as record;
-use plimsoll_wire::record::ledger::RecordedEvent;
+use plimsoll_ledger_wire::record;
+use plimsoll_ledger_wire::record::RecordedEvent;
 
 use super::ledger::{PACKAGE, command, content};
 use super::{expect_frame, expect_record};

@@ -1,17 +1,17 @@
 //! The commands, events and rows of deployments with a time and of reported verdicts, and the records of a backlog.
 
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
-use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Source, Target};
-use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::ledger::validation::{self, Action, CheckResult, Colour, CommitId, Label, QueueName};
-use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Row, Sequence, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::ledger::{
+use plimsoll_ledger_domain::announcements::{Advance, Baseline, Consumer, Cursor};
+use plimsoll_ledger_domain::environments::{Command, EnvironmentName, Source, Target};
+use plimsoll_ledger_domain::packages::Subject;
+use plimsoll_ledger_domain::validation::{self, Action, CheckResult, Colour, CommitId, Label, QueueName};
+use plimsoll_ledger_domain::{CommandBody, Decision, Expected, Row, Sequence, State, decide};
+use plimsoll_ledger_wire::peer::{
     Question, decode_backlog_bounds, decode_kept_command, decode_question, encode_backlog_bounds, encode_kept_command,
     encode_question,
 };
-use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
+use plimsoll_ledger_wire::record::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
 use super::ledger::command;
 use super::{expect_frame, expect_record};

@@ -2,17 +2,17 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{
     Action, AttemptEnd, AttemptId, AttemptOutcome, BuildId, CheckResult, Colour, Command, Commit, CommitId, Degree,
     Label, LinePosition, LineUpdate, Mark, NewResults, ProjectName, ProjectSet, ProjectTurns, Promotion, QueueName,
     RequestNumber, Run,
 };
-use plimsoll_domain::ledger::{Decision, Refusal, Row, Sequence, State, decide};
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::ledger::{
+use plimsoll_ledger_domain::{Decision, Refusal, Row, Sequence, State, decide};
+use plimsoll_ledger_wire::peer::{
     Answer, Decided, LeaseCall, Question, decode_answer, decode_question, encode_answer, encode_question,
 };
-use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
+use plimsoll_ledger_wire::record::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
 
 use super::ledger::{PACKAGE, command};
 use super::{expect_frame, expect_record};

@@ -2,7 +2,7 @@
 
 use futures_util::stream;
 use plimsoll_domain::digest::Digest;
-use plimsoll_wire::http::v1::{NewPackageFile, Package};
+use plimsoll_ledger_wire::http::v1::{NewPackageFile, Package};
 use plimsoll_wire::problem::Kind;
 use serde_json::json;
 

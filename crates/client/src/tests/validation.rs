@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_wire::http::v1::{Assignment, PostIngest, RenewLease, TakeAttempt};
+use plimsoll_ledger_wire::http::v1::{Assignment, PostIngest, RenewLease, TakeAttempt};
 use plimsoll_wire::problem::Kind;
 use serde_json::json;
 use tokio::time::Instant;

@@ -1,6 +1,6 @@
 //! The verdicts for the projects of a monorepo. An answer has a `warning` if no results have listed the project.
 
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     Colour, NearestGreen, ProjectVerdictPage, ValidationCommitPage, ValidationQueue, ValidationWhy,
 };
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     Assignment, AttemptResults, FinishAttempt, RenewLease, ResultsSummary, TakeAttempt, ValidationRequest,
 };
 

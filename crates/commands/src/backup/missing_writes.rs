@@ -10,11 +10,11 @@ use std::time::Duration;
 use anyhow::Context as _;
 use plimsoll_client::wire::backup::Manifest;
 use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
-use plimsoll_client::wire::record::ledger::RecordedEvent;
 use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_client::{Client, Digest, UnixNanos};
 use plimsoll_domain::projection::{Amendments, FactKey, IdScope};
 use plimsoll_domain::tokens::TokenSet;
+use plimsoll_ledger_wire::record::RecordedEvent;
 use tokio::time::sleep;
 
 use super::earlier::Earlier;

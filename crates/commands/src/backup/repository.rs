@@ -9,8 +9,8 @@ use bytes::Bytes;
 use plimsoll_client::Digest;
 use plimsoll_client::wire::backup::{FORMAT, Manifest, SavedFile, decode_records};
 use plimsoll_client::wire::http::v1::BackupPoint;
-use plimsoll_client::wire::record::ledger::{Entry, RecordedEvent, decode_entry};
 use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
+use plimsoll_ledger_wire::record::{Entry, RecordedEvent, decode_entry};
 
 use super::folder::is_partial;
 use super::listed::Listed;

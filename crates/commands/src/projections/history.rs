@@ -7,8 +7,8 @@ use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
 use plimsoll_client::{Client, HistoryQuery, PageQuery, UnixNanos};
 use plimsoll_domain::changelog::{Change, ChangedRef, changes};
 use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::whereabouts::PullRequestName;
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_domain::whereabouts::PullRequestName;
 
 use super::amendments::amendment_notes;
 use super::arguments::HistoryArguments;

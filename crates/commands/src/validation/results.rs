@@ -5,8 +5,8 @@ use std::path::Path;
 
 use plimsoll_client::wire::http::v1::BuildResults;
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::wire::results_file::{self, ResultsError};
 use plimsoll_client::{Cause, Error};
+use plimsoll_ledger_wire::results_file::{self, ResultsError};
 
 use crate::input::is_standard_input;
 

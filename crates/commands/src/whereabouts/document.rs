@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use plimsoll_client::Client;
-use plimsoll_domain::whereabouts::DocumentPath;
+use plimsoll_ledger_domain::whereabouts::DocumentPath;
 use plimsoll_scm::clone_at;
 
 use crate::failure::Failure;

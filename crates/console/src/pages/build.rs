@@ -1,7 +1,7 @@
 //! The log of one build, with the way back to its commit and its queue.
 
 use maud::html;
-use plimsoll_wire::http::v1::ValidationRequest;
+use plimsoll_ledger_wire::http::v1::ValidationRequest;
 
 use super::builds;
 use crate::api::Read;

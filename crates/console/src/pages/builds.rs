@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     AttemptOutcome, Colour, RequestState, ValidationAttempt, ValidationQueue, ValidationRequest, ValidationRequestPage,
 };
 

@@ -1,8 +1,8 @@
 //! The cards of environments: what runs in each, and how many changes wait for it.
 
 use maud::{Markup, html};
-use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, RepositoryName};
-use plimsoll_wire::http::v1::{ComparisonSide, Deployment, RolloutEnvironment, RolloutGap, SideKind};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, EnvironmentPrefix, RepositoryName};
+use plimsoll_ledger_wire::http::v1::{ComparisonSide, Deployment, RolloutEnvironment, RolloutGap, SideKind};
 
 use crate::context::Context;
 use crate::links::{self, Url};

@@ -1,7 +1,7 @@
 //! What has changed in a text of a directive since the last merged revision.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{DirectiveComparison, HunkLine};
+use plimsoll_ledger_wire::http::v1::{DirectiveComparison, HunkLine};
 
 use crate::words;
 

@@ -1,7 +1,7 @@
 //! The changes between two commits: as a page, and as parts of the page of an environment.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{ComparedChange, Comparison, ComparisonSide, SideKind, StepState};
+use plimsoll_ledger_wire::http::v1::{ComparedChange, Comparison, ComparisonSide, SideKind, StepState};
 
 use super::{steps, whereabouts};
 use crate::api::Read;

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{Directive, DirectiveComparison, DirectiveRevision};
+use plimsoll_ledger_wire::http::v1::{Directive, DirectiveComparison, DirectiveRevision};
 
 use super::changes;
 use super::tree::{self, Selection};

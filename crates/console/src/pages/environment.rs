@@ -1,10 +1,10 @@
 //! One environment: what runs there, what waits for it, and what each deployment brought.
 
 use maud::{Markup, html};
-use plimsoll_server::http::passive_reads::passively;
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     Comparison, Deployment, DeploymentPage, RolloutEnvironment, RolloutEnvironmentList, SideKind,
 };
+use plimsoll_server::http::passive_reads::passively;
 
 use super::{cards, comparison};
 use crate::api::Read;

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     Evidence, RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutPresence, StepKind,
     StepState, Whereabouts,
 };

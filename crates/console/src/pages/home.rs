@@ -4,10 +4,10 @@
 
 use futures_util::join;
 use maud::{Markup, Render, html};
-use plimsoll_wire::http::v1::{
-    ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, Repository, RepositoryPage, RepositoryState,
-    RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
+use plimsoll_ledger_wire::http::v1::{
+    Repository, RepositoryPage, RepositoryState, RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
 };
+use plimsoll_wire::http::v1::{ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState};
 
 use super::{artifact, artifacts, builds, cards, cluster, lately};
 use crate::api::Read;

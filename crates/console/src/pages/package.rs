@@ -1,7 +1,7 @@
 //! One package: how to get it, how long it is kept, where it came from, and its files.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{Package, PackageFilePage, PackageProvenance};
+use plimsoll_ledger_wire::http::v1::{Package, PackageFilePage, PackageProvenance};
 
 use crate::api::Read;
 use crate::context::{Context, date};

@@ -1,9 +1,11 @@
 //! The list of packages, newest first, by subject and producer.
 
 use maud::{Markup, html};
-use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
-use plimsoll_wire::http::v1::LOG_PRODUCER;
-use plimsoll_wire::http::v1::{NameList, Package, PackagePage, ValidationCommit, ValidationQueue, ValidationQueuePage};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, RepositoryName};
+use plimsoll_ledger_wire::http::v1::{
+    LOG_PRODUCER, Package, PackagePage, ValidationCommit, ValidationQueue, ValidationQueuePage,
+};
+use plimsoll_wire::http::v1::NameList;
 
 use super::builds;
 use crate::api::Read;

@@ -1,7 +1,7 @@
 //! The search in ids, titles and the names of environments, for a text that names no change.
 
 use maud::html;
-use plimsoll_wire::http::v1::{RolloutChangeList, RolloutEnvironmentList};
+use plimsoll_ledger_wire::http::v1::{RolloutChangeList, RolloutEnvironmentList};
 
 use super::{artifact, artifacts, cards};
 use crate::api::Read;

@@ -1,7 +1,8 @@
 //! Where an artifact is: a row for each of its pull requests, and what it still waits for.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{RefKind, StepKind, StepState, WhereArtifact, WhereRef};
+use plimsoll_ledger_wire::http::v1::{StepKind, StepState, WhereArtifact, WhereRef};
+use plimsoll_wire::http::v1::RefKind;
 
 use crate::context::Context;
 use crate::{links, parts, words};

@@ -1,7 +1,7 @@
 //! The steps of a change, by stage.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_wire::http::v1::{
     DirectiveRevision, EvidenceKind, Package, PullRequestState, StepKind, StepState, ValidationCommit, WhereStep,
     Whereabouts,
 };

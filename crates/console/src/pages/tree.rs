@@ -5,7 +5,7 @@
 
 use futures_util::future::join_all;
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf, DirectiveRevision, DirectiveRevisions};
+use plimsoll_ledger_wire::http::v1::{DirectiveFolder, DirectiveLeaf, DirectiveRevision, DirectiveRevisions};
 
 use crate::api::Read;
 use crate::context::Context;

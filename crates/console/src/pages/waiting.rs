@@ -1,7 +1,7 @@
 //! Says how far a change has come, and what it waits for.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{StepState, WaitKind, WaitingFor, WhereStep, Whereabouts};
+use plimsoll_ledger_wire::http::v1::{StepState, WaitKind, WaitingFor, WhereStep, Whereabouts};
 
 use super::builds;
 use super::steps::Stage;

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{MatchKind, StaleHistory, Whereabouts};
+use plimsoll_ledger_wire::http::v1::{MatchKind, StaleHistory, Whereabouts};
 
 use super::steps::{self, Stage};
 use super::{artifacts, search, spec, waiting};

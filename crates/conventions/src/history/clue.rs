@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 
 use super::object_id::ObjectId;
 

@@ -7,9 +7,9 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use plimsoll_domain::ledger::validation::{Commit, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::validation::{Commit, CommitId, Label};
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use thiserror::Error;
 
 use super::clue::{Clue, Key, RevertClaim};

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 use super::attribution::{Attribution, RevertedFile, WHOLE};
 use super::clue::{Clue, Link, RevertClaim, Target};

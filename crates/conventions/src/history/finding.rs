@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 /// The result for each revert that was examined.
 pub type Findings = BTreeMap<CommitId, Finding>;

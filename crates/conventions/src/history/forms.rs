@@ -121,12 +121,12 @@ static FORMS: &[(Form, &str, &str)] = &[
 
 #[cfg(test)]
 mod tests {
+    use plimsoll_ledger_domain::whereabouts::RepositoryName;
     use plimsoll_test_size::small_or_full;
 
     use super::super::clue::{Key, Number, RepositoryHash, Target};
     use super::super::message::{read, title_keys};
     use super::*;
-    use plimsoll_domain::whereabouts::RepositoryName;
 
     /// Messages that show how the forms work together, and what they read as.
     #[rustfmt::skip]

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BinaryHeap};
 use std::iter::successors;
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 use super::clue::{Clue, Link, RevertClaim};
 use super::commits::{Commits, Record, Slot, small};

@@ -3,7 +3,7 @@
 mod revert_body;
 mod undoing;
 
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 
 use self::revert_body::{claim_of_body, references_in, revert_words, reverted_ids, titles_in};
 use self::undoing::{Undoing, rolls_something_back};

@@ -1,6 +1,6 @@
 //! Finds numbers of pull requests and ids of commits in lower-case text.
 
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 
 use super::clue::{Number, RepositoryHash, Sign, Target};
 

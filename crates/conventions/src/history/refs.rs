@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 /// All names are short: `main`, `v1.2.0`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::successors;
 
-use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{CommitId, Label};
 
 use super::clue::{Link, Number};
 use super::commits::Commits;

@@ -8,8 +8,8 @@ mod numbers;
 mod releases;
 mod reverts;
 
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 
 use super::{ChangeStatus, Commits, Containment, History, NewCommit, Number, Presence, Refs, Sign, TagTarget, Vertex};
 

@@ -28,23 +28,23 @@ mod sending;
 mod transfer_tasks;
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
+use std::{fmt, io};
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use plimsoll_cluster::ledger::Members;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::blobs::Blobs;
-use plimsoll_storage::blobs::pieces::{is_damage, is_unreadable};
-use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::blobs::Blobs;
+use plimsoll_ledger_storage::blobs::pieces::{is_damage, is_unreadable};
+use plimsoll_ledger_wire::http::v1::SMALL_FILE_BYTES_MAX;
 use thiserror::Error;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, oneshot};
 use tokio::time::Instant;
@@ -55,11 +55,10 @@ use self::links::BlobLinks;
 use self::partial_file::Fetches;
 use self::piece_reader::PieceReader;
 use self::transfer_tasks::TransferTasks;
-use crate::context::Context;
+use crate::consensus::WeakConsensus;
 
 pub use self::bucket::Bucket;
-pub(crate) use self::links::REQUEST_WINDOW;
-pub(crate) use self::peer_requests::{copy, has, hashes, send, store};
+pub(crate) use self::peer_requests::{OwnFiles, copy, has, hashes, send, store};
 pub use self::receiving::Receiving;
 
 /// The most small blobs that are uploaded to the bucket at once. Requests limit the number of the others.
@@ -106,7 +105,9 @@ pub struct BlobStore {
 struct Replication {
     /// The replication factor.
     copies: usize,
-    context: Arc<Context>,
+    members: Members,
+    consensus: Arc<OnceLock<WeakConsensus>>,
+    own: Arc<OwnFiles>,
     links: BlobLinks,
     /// Enforces [`sending::STREAMED_MAX`].
     streamed_replicas: Semaphore,
@@ -129,11 +130,19 @@ impl fmt::Debug for BlobStore {
 
 impl BlobStore {
     /// The store of a member, which keeps `copies` replicas of each blob in its cluster.
-    pub(crate) fn replicated(context: Arc<Context>, blobs: Blobs, copies: usize) -> Self {
-        let links = BlobLinks::new(Arc::clone(&context));
+    pub(crate) fn replicated(
+        members: Members,
+        consensus: Arc<OnceLock<WeakConsensus>>,
+        own: Arc<OwnFiles>,
+        blobs: Blobs,
+        copies: usize,
+    ) -> Self {
+        let links = BlobLinks::new(members.clone());
         let replication = Replication {
             copies,
-            context,
+            members,
+            consensus,
+            own,
             links,
             streamed_replicas: Semaphore::new(sending::STREAMED_MAX),
             small_replicas: Semaphore::new(sending::SMALL_BYTES_MAX),
@@ -234,8 +243,8 @@ impl BlobStore {
             return Ok(kept_since);
         }
         let Some(cluster) = &self.cluster else { return Ok(kept_since) };
-        let mut candidates = placement::others(&cluster.context, &blob.digest).into_iter();
-        if placement::is_alone(&cluster.context) || planted::has(Bug::HeldOnce) {
+        let mut candidates = placement::others(&cluster.members, &blob.digest).into_iter();
+        if placement::is_alone(&cluster.members) || planted::has(Bug::HeldOnce) {
             return Ok(kept_since);
         }
         let store = self.clone();

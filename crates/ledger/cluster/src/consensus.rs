@@ -60,13 +60,11 @@ mod translate;
 mod voters;
 mod witness;
 
-pub use dead_voters::VoterReplacement;
 pub use error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 pub(crate) use handle::WeakConsensus;
 pub use handle::{Consensus, ConsensusOptions};
 pub use leases::{LEASE_MAX, Leases, OUTPUT_BYTES_MAX};
-pub use peers::{Alone, Asking, Peers, Unanswered};
-pub use removal::QuorumRisk;
+pub use peers::{Alone, Asking, Peers};
 pub(crate) use removal::{check_forget, check_leave};
 pub use state_machine::Progress;
 pub use status::{LedgerState, LedgerStatus};

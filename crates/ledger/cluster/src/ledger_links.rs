@@ -11,21 +11,19 @@ use std::time::Duration;
 
 use http::StatusCode;
 use parking_lot::Mutex;
+use plimsoll_cluster::ledger::{Member, Members};
+use plimsoll_cluster::members::proxy::Unanswered;
+use plimsoll_cluster::net::endpoint::Endpoint;
+use plimsoll_cluster::net::link::{Link, LinkError};
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::planted::{self, Bug};
+use plimsoll_ledger_wire::peer::{Answer, Question, decode_answer, encode_question};
 use plimsoll_storage::error::Fence;
-use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::consensus::{Asking, Peers, Timing, Unanswered};
-use crate::context::Context;
-use crate::members::link_pool::{LinkPool, Slot, Turn};
-use crate::members::roster::{Liveness, Peer};
-use crate::members::standing::Standing;
-use crate::members::versions;
-use crate::net::endpoint::Endpoint;
-use crate::net::link::{Link, LinkError};
+use crate::consensus::{Asking, Peers, Timing};
+use crate::link_pool::{LinkPool, Slot, Turn};
 
 /// The least time between two attempts to connect.
 const RETRY: Duration = Duration::from_secs(1);
@@ -54,7 +52,7 @@ pub(crate) const ECHO_BYTES: usize = 9_216;
 pub(crate) const NO_LEDGER: StatusCode = StatusCode::NOT_FOUND;
 
 pub(crate) struct LedgerLinks {
-    context: Arc<Context>,
+    members: Members,
     pool: Arc<LinkPool>,
     connecting: Mutex<JoinSet<()>>,
     /// The members whose last answer was that they run without a ledger.
@@ -85,13 +83,13 @@ enum Urgency {
 }
 
 impl LedgerLinks {
-    pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, pool: Arc::default(), connecting: Mutex::default(), without_ledger: Mutex::default() }
+    pub(crate) fn new(members: Members) -> Self {
+        Self { members, pool: Arc::default(), connecting: Mutex::default(), without_ledger: Mutex::default() }
     }
 
     fn route(&self, node: NodeId, urgency: Urgency) -> Option<Route> {
-        let address = |peer: &Peer| (!peer.entry.gone).then(|| peer.entry.member.peer.clone());
-        let address = self.context.roster.peer(node, address)??;
+        let address = |member: Member<'_>| (!member.is_gone()).then(|| member.address().to_owned());
+        let address = self.members.member(node, address)??;
         if urgency == Urgency::Routine && self.takes_shared_route(node) {
             return self.shared_route(node);
         }
@@ -118,7 +116,7 @@ impl LedgerLinks {
 
     /// Whether a routine request does without the ledger's own connection. If so, it is counted.
     fn takes_shared_route(&self, node: NodeId) -> bool {
-        let is_connected = self.context.roster.link(node).is_some();
+        let is_connected = self.members.link(node).is_some();
         self.pool.with_slot(node, |slot| {
             if slot.link.as_ref().is_some_and(Link::is_open) {
                 return false;
@@ -131,7 +129,7 @@ impl LedgerLinks {
     /// The roster's connection, or a detour if the member is up without one.
     fn shared_route(&self, node: NodeId) -> Option<Route> {
         let turn = self.pool.with_slot(node, |slot| slot.fallback);
-        match self.context.roster.link(node) {
+        match self.members.link(node) {
             Some(link) => Some(Route { link, kind: RouteKind::Roster(turn) }),
             None if self.may_be_up(node) => self.fallback(node, turn),
             None => None,
@@ -141,7 +139,7 @@ impl LedgerLinks {
     /// A route without the pool's connection.
     fn fallback(&self, node: NodeId, turn: Turn) -> Option<Route> {
         let mut routes = Vec::new();
-        for (member, link) in self.context.roster.links() {
+        for (member, link) in self.members.links() {
             if member == node {
                 routes.insert(0, Route { link, kind: RouteKind::Roster(turn) });
             } else if !planted::has(Bug::NoDetour) {
@@ -152,12 +150,12 @@ impl LedgerLinks {
     }
 
     fn connect(&self, node: NodeId, address: String) {
-        let context = Arc::clone(&self.context);
+        let members = self.members.clone();
         let pool = Arc::clone(&self.pool);
         let mut connecting = self.connecting.lock();
         while connecting.try_join_next().is_some() {}
         connecting.spawn(async move {
-            if let Err(error) = pool.connect(&context.dialer, node, &address, || context.greeting(false)).await {
+            if let Err(error) = pool.connect(&members, node, &address, false).await {
                 tracing::debug!(peer = %node, %error, "no connection for the ledger");
             }
             pool.with_slot(node, |slot| slot.is_connecting = false);
@@ -165,7 +163,7 @@ impl LedgerLinks {
     }
 
     async fn ask_on(&self, node: NodeId, question: Question, urgency: Urgency) -> Result<Answer, Unanswered> {
-        if *self.context.cut.borrow() || self.context.is_out_of_ledger() {
+        if self.members.is_cut() || self.members.is_out_of_ledger() {
             return Err(Unanswered::NotHeard);
         }
         let Route { link, kind } = self.route(node, urgency).ok_or(Unanswered::NotHeard)?;
@@ -248,11 +246,11 @@ const fn had_no_effect(error: &LinkError) -> bool {
 
 /// The third member's part of a detour. Status 503 tells the asker that the request had no effect.
 pub(crate) async fn relay_rpc(
-    context: &Context,
+    members: &Members,
     (asker, target): (NodeId, NodeId),
     frame: Vec<u8>,
 ) -> Result<Vec<u8>, StatusCode> {
-    let link = context.roster.link(target).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let link = members.link(target).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let answer = link.ask(Endpoint::LedgerFrom(asker), frame, ANSWER_TIME_MAX).await;
     answer.map_err(|error| match error {
         LinkError::Status(status) if had_no_effect(&error) => status,
@@ -262,15 +260,9 @@ pub(crate) async fn relay_rpc(
 
 impl Peers for LedgerLinks {
     fn members(&self) -> Vec<(NodeId, Region)> {
-        let here = self.context.roster.here();
         // A leaving node omits itself, so that it gives up its leadership and its vote.
-        let stays = self.context.lifecycle.is_staying();
-        let here = stays.then(|| (here.node, here.region.clone()));
-        let others = self.context.roster.view(|peers| {
-            let members = peers.values().filter(|peer| !peer.entry.gone).map(|peer| &peer.entry.member);
-            members.map(|member| (member.node, member.region.clone())).collect::<Vec<_>>()
-        });
-        here.into_iter().chain(others).collect()
+        let here = self.members.is_staying().then(|| (self.members.node(), self.members.region().clone()));
+        here.into_iter().chain(self.members.select(|member| Some((member.node(), member.region().clone())))).collect()
     }
 
     fn runs_ledger(&self, node: NodeId) -> bool {
@@ -278,19 +270,16 @@ impl Peers for LedgerLinks {
     }
 
     fn common_version(&self) -> u16 {
-        versions::common(&self.context)
+        self.members.common_version()
     }
 
     fn timing(&self) -> Timing {
-        let farthest = self.context.roster.view(|peers| {
-            let members = peers.values().filter(|peer| !peer.entry.gone);
-            members.filter_map(|peer| Some(peer.offset()?.error * 2)).max()
-        });
+        let farthest = self.members.select(|member| member.round_trip()).into_iter().max();
         Timing::within(farthest.unwrap_or_default())
     }
 
     fn may_lead(&self) -> bool {
-        !matches!(self.context.projections.fence(), Some(Fence::Clock | Fence::Uncompared))
+        !matches!(self.members.fence(), Some(Fence::Clock | Fence::Uncompared))
     }
 
     fn ask(&self, node: NodeId, question: Question) -> Asking<'_> {
@@ -302,14 +291,11 @@ impl Peers for LedgerLinks {
     }
 
     fn may_be_up(&self, node: NodeId) -> bool {
-        let may_be_up = |peer: &Peer| {
-            peer.link.is_some() || peer.liveness != Liveness::Down || peer.heard_at.elapsed() < HEARD_LATELY
-        };
-        self.context.roster.peer(node, may_be_up) == Some(true)
+        self.members.member(node, |member| !member.is_down() || member.silent_for() < HEARD_LATELY) == Some(true)
     }
 
     fn is_long_dead(&self, node: NodeId) -> bool {
-        self.context.roster.peer(node, |peer| self.context.standing(peer)) == Some(Standing::LongDead)
+        self.members.member(node, |member| !member.is_gone() && !member.is_living()) == Some(true)
     }
 
     fn echo(&self, node: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {

@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use plimsoll_cluster::ledger::Members;
+use plimsoll_cluster::net::link::{Link, LinkError};
 use plimsoll_domain::id::NodeId;
 use tokio::sync::Notify;
 use tokio::time::Instant;
-
-use crate::net::link::{Call, Greeting, Link, LinkError};
-use crate::net::security::Dialer;
 
 /// At most one connection to each member.
 #[derive(Default)]
@@ -68,15 +67,12 @@ impl LinkPool {
     /// Connects to a member, and puts the connection into its slot.
     pub(crate) async fn connect(
         &self,
-        dialer: &Dialer,
+        members: &Members,
         node: NodeId,
         address: &str,
-        greeting: impl FnOnce() -> Greeting,
+        is_pinged: bool,
     ) -> Result<Link, LinkError> {
-        let (link, hello) = Link::connect(dialer, Call::to(address), greeting).await?;
-        if hello.member.node != node {
-            return Err(LinkError::AnotherNode);
-        }
+        let link = members.connect(node, address, is_pinged).await?;
         self.with_slot(node, |slot| (slot.link, slot.unanswered_since) = (Some(link.clone()), None));
         Ok(link)
     }

@@ -2,13 +2,14 @@
 
 mod rules;
 
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::id::check_plain;
+use plimsoll_domain::text_newtype;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::environments::EnvironmentName;
 use super::numbers::Sequence;
 use super::packages::Subject;
-use crate::digester::Digester;
-use crate::id::check_plain;
-use crate::newtype::text_newtype;
-use crate::timestamp::UnixNanos;
 
 text_newtype! {
     /// A reader of deployments, such as `comments:acme/web` or `webhook:chat`: 1 to 512 bytes, no control characters.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::timestamp::UnixNanos;
+use plimsoll_domain::timestamp::UnixNanos;
 
 /// The largest jump that is accepted at once. It is shorter than any lifetime in the ledger.
 pub const SET_BY_MAX: Duration = Duration::from_secs(24 * 3_600);

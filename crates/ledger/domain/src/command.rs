@@ -3,11 +3,12 @@
 use std::fmt;
 use std::sync::Arc;
 
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::id::{Actor, TenantId, check_printable_ascii};
+use plimsoll_domain::text_newtype;
+
 use super::text::TEXT_WITHIN_BYTES_MAX;
 use super::{announcements, directives, environments, packages, validation};
-use crate::digester::Digester;
-use crate::id::{Actor, TenantId, check_printable_ascii};
-use crate::newtype::text_newtype;
 
 text_newtype! {
     /// A client's name for one command, for the time of its retries: 1 to 128 bytes of printable ASCII.

@@ -1,12 +1,13 @@
 //! Decides commands, on the state of the leader.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::command::{Command, CommandBody, CommandId};
 use super::event::{Event, EventBody, Origin};
 use super::numbers::Sequence;
 use super::rows::{self, Rows};
 use super::ruling::{Refusal, Ruling, Times};
 use super::{directives, environments, packages, validation};
-use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {

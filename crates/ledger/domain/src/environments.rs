@@ -24,7 +24,7 @@ pub use objections::{Objection, Objections};
 pub use timeline::{Deletion, Effect, Timeline};
 pub use timing::{ReportId, Source, Timing, TooFarAhead, counts_from};
 
-use crate::timestamp::UnixNanos;
+use plimsoll_domain::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {

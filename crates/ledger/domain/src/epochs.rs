@@ -6,12 +6,13 @@
 //! The floor is the Unix time in milliseconds. No number grows that fast, so it is above those of every history that was lost, also if
 //! one backup is restored twice.
 
+use plimsoll_domain::id::{Actor, LedgerId};
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::command::CommandId;
 use super::event::{Event, EventBody, Origin};
 use super::numbers::{Epoch, Version};
 use super::rows::{self, Row, RowChange, Rows};
-use crate::id::{Actor, LedgerId};
-use crate::timestamp::UnixNanos;
 
 /// The event that has to precede any other of a tenant in `ledger`, which continues an earlier one. `None` if it has happened.
 pub fn begin_epoch<State: Rows>(
@@ -51,14 +52,14 @@ pub(super) fn lift_package_versions<State: Rows>(state: &State, changes: &mut [R
 mod tests {
     use std::collections::BTreeSet;
 
+    use plimsoll_domain::id::TenantId;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::id::TenantId;
-    use crate::ledger::directives::{self, Content, DirectiveId, PullRequestUrl};
-    use crate::ledger::environments::{self, EnvironmentName, Target};
-    use crate::ledger::packages::Subject;
-    use crate::ledger::{Command, CommandBody, Decision, Expected, State, decide};
+    use crate::directives::{self, Content, DirectiveId, PullRequestUrl};
+    use crate::environments::{self, EnvironmentName, Target};
+    use crate::packages::Subject;
+    use crate::{Command, CommandBody, Decision, Expected, State, decide};
 
     /// Writes a directive with a new revision, and reports a deployment. Returns the numbers that a client gets.
     fn write(state: &mut State, step: u64, now: UnixNanos) -> [(&'static str, u64); 3] {

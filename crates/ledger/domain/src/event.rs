@@ -1,11 +1,12 @@
 //! Events: the immutable changes of the ledger.
 
+use plimsoll_domain::id::{Actor, LedgerId};
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::command::CommandId;
 use super::numbers::Sequence;
 use super::text::Text;
 use super::{announcements, directives, environments, packages, validation};
-use crate::id::{Actor, LedgerId};
-use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {

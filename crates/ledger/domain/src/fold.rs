@@ -3,14 +3,14 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use plimsoll_domain::digester::Digester;
+
 use super::command::CommandId;
 use super::environments::{Deployment, EnvironmentName};
-use super::epochs;
 use super::event::{Event, EventBody, Origin};
 use super::numbers::{Epoch, Sequence};
 use super::rows::{self, Key, RetryAnswer, Row, RowChange, Rows, StreamHead};
-use super::{directives, environments, packages, validation};
-use crate::digester::Digester;
+use super::{directives, environments, epochs, packages, validation};
 
 /// Counts up when there is another type of event, or when events lead to another state than before. Nodes of one version compare their
 /// states.

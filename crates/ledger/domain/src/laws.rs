@@ -4,6 +4,8 @@ mod pull_requests;
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::id::{Actor, TenantId};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
@@ -12,8 +14,6 @@ use super::directives::{
     WriteDraft,
 };
 use super::*;
-use crate::id::{Actor, TenantId};
-use crate::timestamp::UnixNanos;
 
 const DAY: u64 = 24 * 3_600 * 1_000_000_000;
 

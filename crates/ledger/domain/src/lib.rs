@@ -1,4 +1,4 @@
-//! The ledger: the data that needs one total order on all nodes.
+//! Internal crate: the rules of the ledger, which holds the data that needs one total order on all nodes. Like those of the store, they are pure functions.
 //!
 //! A client's request is a [`Command`]. The leader calls [`decide()`] on its state, which yields an [`Event`] or a refusal. Every node
 //! folds the same events in the same order, and so reaches the same [`State`]. Only [`decide()`] checks rules. An event includes its time
@@ -12,6 +12,7 @@
 //! - [`environments`]: which package or commit runs where.
 //! - [`packages`]: sets of files that are closed, and then named by one digest.
 //! - [`validation`]: branches whose commits are built, and their verdicts.
+//! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 
 pub mod announcements;
 mod clock;
@@ -29,6 +30,7 @@ mod ruling;
 mod state;
 mod text;
 pub mod validation;
+pub mod whereabouts;
 
 pub use clock::{BELIEVED_AFTER, LedgerClock, SET_BY_MAX};
 pub use command::{Command, CommandBody, CommandId, IdempotencyKey};

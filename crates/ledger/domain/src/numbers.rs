@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use crate::digester::Digester;
-use crate::id::LedgerId;
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::id::LedgerId;
 
 macro_rules! count_newtype {
     ($(#[$doc:meta])* $name:ident) => {
-        crate::newtype::number_newtype!($(#[$doc])* #[derive(Default)] $name);
+        plimsoll_domain::number_newtype!($(#[$doc])* #[derive(Default)] $name);
 
         impl $name {
             #[must_use]
@@ -15,7 +15,7 @@ macro_rules! count_newtype {
                 Self(self.0 + 1)
             }
 
-            /// The one after it, and after the floor of an epoch: see [`Epochs`](crate::ledger::Epochs).
+            /// The one after it, and after the floor of an epoch: see [`Epochs`](crate::Epochs).
             #[must_use]
             pub fn next_above(self, floor: u64) -> Self {
                 Self(self.0.max(floor) + 1)

@@ -38,7 +38,7 @@ pub use package::{DeletedPackage, EXPIRY_DELAY_MAX, Finalized, Manifest, PACKAGE
 pub use relative_path::{ComparedPath, PathRule, RelativePath};
 pub use upload::{Upload, UploadCommand, UploadEvent};
 
-use crate::digest::Digest;
+use plimsoll_domain::digest::Digest;
 
 pub(super) use fold::fold;
 pub(super) use judge::judge;

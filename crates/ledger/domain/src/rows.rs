@@ -3,6 +3,9 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::announcements::{Baseline, Consumer, Cursor};
 use super::command::CommandId;
 use super::directives::{
@@ -16,8 +19,6 @@ use super::packages::{
     Blob, ComparedPath, DeletedPackage, Facet, File, Package, PackageId, RelativePath, Sha256, Upload, UploadId,
 };
 use super::validation::{CommitId, Label, QueueKey, QueueName, QueueRow};
-use crate::digest::Digest;
-use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Key {

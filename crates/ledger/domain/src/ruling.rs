@@ -1,12 +1,12 @@
 //! The result of judging a command by the rules of its product, and all reasons for a refusal.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
 use super::event::EventBody;
 use super::numbers::{Expected, Sequence, Version};
 use super::{directives, packages, validation};
-use crate::digest::Digest;
-use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Refusal {

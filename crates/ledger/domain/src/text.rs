@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::digest::Digest;
+use plimsoll_domain::digest::Digest;
 
 /// The longest text that is inline in an event. A longer one is logged in parts before the event, which has only its digest. This bounds
 /// the size of log entries.

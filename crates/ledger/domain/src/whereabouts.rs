@@ -15,6 +15,7 @@ pub use commit_ref::CommitRef;
 pub use document_path::DocumentPath;
 pub use environment_prefix::EnvironmentPrefix;
 pub use markdown::markdown_text;
-pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName, is_issue_url, pasted_url};
+pub use plimsoll_domain::repository_name::RepositoryName;
+pub use pull_request_name::{PullRequestId, PullRequestName, is_issue_url, pasted_url};
 pub use tag_ref::TagRef;
 pub use version_text::{ImageRef, commit_digits_in, tags_for};

@@ -20,15 +20,16 @@ use plimsoll_server::tasks::supervisor::Supervisor;
 use self::announcer::Announcers;
 use crate::environments::state::AllEnvironments;
 use crate::forges::state::Forges;
+use crate::ledger::node_ledger::consensus_of;
 use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 
-pub(crate) fn start(
+pub fn start(
     supervisor: &mut Supervisor,
     forges: &Arc<Forges>,
     environments: &Arc<AllEnvironments>,
     webhooks: &[Arc<Webhook>],
 ) {
-    let (Some(ledger), Some(dialer)) = (&forges.app.ledger, &forges.dialer) else { return };
+    let (Some(ledger), Some(dialer)) = (consensus_of(&forges.app), &forges.dialer) else { return };
     let announcers = Announcers {
         forges: Arc::clone(forges),
         environments: Arc::clone(environments),

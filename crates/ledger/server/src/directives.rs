@@ -1,5 +1,5 @@
 //! Directives: texts that say what work is for, with a revision for each pull request. The rules are in
-//! `plimsoll_domain::ledger::directives`.
+//! `plimsoll_ledger_domain::directives`.
 
-pub(crate) mod comparison_cache;
-pub(crate) mod routes;
+pub mod comparison_cache;
+pub mod routes;

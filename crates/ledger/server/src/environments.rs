@@ -1,4 +1,4 @@
-//! Environments: which package or commit runs where. The rules are in `plimsoll_domain::ledger::environments`.
+//! Environments: which package or commit runs where. The rules are in `plimsoll_ledger_domain::environments`.
 //!
 //! - `routes` reads and deletes them, and `deploying` takes reports. `reported_commit` and `reported_image` find the commit of one.
 //! - `view` is what all readers use: the ledger, with the reports that wait in this node's backlog.
@@ -9,8 +9,8 @@ mod displacement;
 pub(crate) mod order;
 mod reported_commit;
 mod reported_image;
-pub(crate) mod routes;
-pub(crate) mod settings;
-pub(crate) mod state;
+pub mod routes;
+pub mod settings;
+pub mod state;
 pub(crate) mod version_url;
 pub(crate) mod view;

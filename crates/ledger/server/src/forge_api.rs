@@ -6,13 +6,13 @@
 //! - `response_class` says what a response means, `poll_error` explains a failure, and `link_header` finds the next page.
 //! - `forge` has the kinds of forges, `options` the connection of a repository, and `metrics` the counters of requests to GitHub.
 
-pub(crate) mod account;
-pub(crate) mod address;
+pub mod account;
+pub mod address;
 pub(crate) mod client;
-pub(crate) mod forge;
+pub mod forge;
 pub(crate) mod link_header;
 pub(crate) mod metrics;
-pub(crate) mod options;
+pub mod options;
 pub(crate) mod poll_error;
 mod rate_limit;
 mod response_class;

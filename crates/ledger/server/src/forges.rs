@@ -16,21 +16,21 @@ mod checks;
 pub(crate) mod comments;
 mod commit_status;
 mod deployments;
-pub(crate) mod gitea;
+pub mod gitea;
 pub mod github;
-pub(crate) mod gitlab;
+pub mod gitlab;
 mod listing;
 mod merges;
 mod objections;
-pub(crate) mod options;
+pub mod options;
 mod pace;
 pub(crate) mod poller;
 mod polling;
 mod recorder;
 mod report;
-pub(crate) mod settings;
+pub mod settings;
 mod standing;
-pub(crate) mod state;
+pub mod state;
 #[cfg(test)]
 mod tests;
 mod topic;
@@ -41,12 +41,13 @@ use std::sync::Arc;
 use plimsoll_server::tasks::supervisor::Supervisor;
 
 use self::state::{FORGES, Forges};
+use crate::ledger::node_ledger::consensus_of;
 
 /// Starts a poller for each token, if there are a ledger and a way to other servers.
-pub(crate) fn start(forges: &Forges, supervisor: &mut Supervisor) {
+pub fn start(forges: &Forges, supervisor: &mut Supervisor) {
     webhook::register(forges);
     let Forges { app, github, repositories, reports, dialer, .. } = forges;
-    let (Some(ledger), Some(dialer)) = (&app.ledger, dialer) else { return };
+    let (Some(ledger), Some(dialer)) = (consensus_of(app), dialer) else { return };
     let clock = app.clock.as_wall_clock();
     let pollers = poller::pollers(ledger, &clock, repositories, github, &reports.sources, |tenant, account| {
         forges.client(tenant, account, dialer)

@@ -7,10 +7,10 @@ use plimsoll_server::settings::BrokenRule;
 
 /// The access to a repository. Queues with equal options share a mirror.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct GitOptions {
+pub struct GitOptions {
     /// A URL without a password, or a path.
-    pub(crate) location: String,
-    pub(crate) token_file: Option<PathBuf>,
+    pub location: String,
+    pub token_file: Option<PathBuf>,
 }
 
 impl GitOptions {

@@ -4,12 +4,12 @@
 pub(crate) mod backlog;
 mod backlog_store;
 pub(crate) mod fields;
-pub(crate) mod metrics;
+pub mod metrics;
 pub(crate) mod sources;
-pub(crate) mod state;
+pub mod state;
 
-use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::ledger::{Command, Decision, decide};
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::{Command, Decision, decide};
 
 /// Whether a command may change anything, as far as the local replica knows. So a poll that sees known facts costs no consensus.
 pub(crate) fn is_news(ledger: &Consensus, command: &Command) -> bool {

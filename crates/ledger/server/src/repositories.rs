@@ -7,20 +7,20 @@
 //!   `examining` fetches the diffs of reverts.
 //! - `routes` is the HTTP API, `tags` serves the routes of validation, and `metrics` has the metrics.
 
-pub(crate) mod all;
+pub mod all;
 mod examining;
-pub(crate) mod fetching;
+pub mod fetching;
 pub(crate) mod followed;
-mod forge_table;
+pub mod forge_table;
 pub(crate) mod graph;
 mod joining;
-pub(crate) mod metrics;
-pub(crate) mod options;
-pub(crate) mod real_setup;
-pub(crate) mod routes;
+pub mod metrics;
+pub mod options;
+pub mod real_setup;
+pub mod routes;
 mod schedule;
-pub(crate) mod settings;
-mod setup;
+pub mod settings;
+pub mod setup;
 mod tags;
 #[cfg(test)]
 mod tests;

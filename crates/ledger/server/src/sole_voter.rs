@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask};
 use plimsoll_domain::id::{NodeId, Region};
+use plimsoll_ledger_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask};
+use plimsoll_ledger_storage::{LedgerDisk, LedgerWriter};
 use plimsoll_storage::engine::memory::Memory;
-use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
 use tokio::task::JoinSet;
 
 pub(crate) const NODE: NodeId = NodeId::new(1);

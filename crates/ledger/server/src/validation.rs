@@ -1,9 +1,9 @@
-//! Post-merge validation: the drivers around the rules of `plimsoll_domain::ledger::validation`.
+//! Post-merge validation: the drivers around the rules of `plimsoll_ledger_domain::validation`.
 //!
 //! Any node answers reads, ingests heads, and serves workers. The leader of the ledger does the work that is due by itself. That work is
 //! derived from the ledger, so the next leader continues it.
 //!
-//! - `setup`: the queues of a node, with their repositories and runners. `crate::setup` makes them from the configured `options`, and a
+//! - `setup`: the queues of a node, with their repositories and runners. `real_setup` makes them from the configured `options`, and a
 //!   simulation brings its own. `state` starts their tasks.
 //! - `queues` has a `QueueHandle` for each, and wakes those whose state has changed.
 //! - `ingest` follows the branch. `worker_protocol` takes, renews and finishes attempts. `logs` keeps their output. `views` makes JSON.
@@ -15,22 +15,23 @@
 
 pub(crate) mod error;
 pub(crate) mod ingest;
-pub(crate) mod leader;
+pub mod leader;
 pub(crate) mod logs;
 mod metrics;
-pub(crate) mod options;
+pub mod options;
 mod project_list;
 pub(crate) mod queue_handle;
-pub(crate) mod queue_in_path;
+pub mod queue_in_path;
 pub(crate) mod queues;
+pub mod real_setup;
 mod results;
-pub(crate) mod routes;
+pub mod routes;
 mod runner;
-pub(crate) mod runners;
-pub(crate) mod settings;
+pub mod runners;
+pub mod settings;
 mod setup;
-pub(crate) mod state;
-pub(crate) mod stovepipe;
+pub mod state;
+pub mod stovepipe;
 pub(crate) mod verdicts;
 pub(crate) mod views;
 pub(crate) mod worker_protocol;

@@ -12,7 +12,7 @@
 //! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `plimsoll_server::projections::artifact_index` and
 //!   `package_index`.
 //!
-//! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_conventions::history`.
+//! The conventions that join these are in `plimsoll_ledger_domain::whereabouts` and `plimsoll_conventions::history`.
 
 mod answer_builder;
 mod artifact_rows;
@@ -20,30 +20,30 @@ mod asked_change;
 mod branch_steps;
 pub(crate) mod comparison;
 mod comparison_route;
-pub(crate) mod comparisons_in_progress;
+pub mod comparisons_in_progress;
 mod deployment_steps;
 pub(crate) mod explanation;
 mod located_change;
-pub(crate) mod lookup;
-pub(crate) mod merge_times;
-pub(crate) mod metrics;
+pub mod lookup;
+pub mod merge_times;
+pub mod metrics;
 mod not_found;
 mod origin_steps;
 pub(crate) mod reported_merges;
 mod rollout;
-pub(crate) mod routes;
+pub mod routes;
 mod row_summary;
 mod search;
 pub(crate) mod sides;
 mod source;
 mod stack;
-pub(crate) mod state;
+pub mod state;
 #[cfg(test)]
 mod tests;
 mod verdict;
 
+use plimsoll_ledger_wire::http::v1::Whereabouts;
 use plimsoll_server::http::error::ApiError;
-use plimsoll_wire::http::v1::Whereabouts;
 
 use self::answer_builder::AnswerBuilder;
 use self::asked_change::AskedChange;

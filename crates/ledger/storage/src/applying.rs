@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Applied, Draft, Event, RowChange};
 use plimsoll_domain::projection::Fingerprint;
-use plimsoll_wire::record::ledger::{
+use plimsoll_ledger_domain::{Applied, Draft, Event, RowChange};
+use plimsoll_ledger_wire::record::{
     Entry, EventError, LogBody, LogEntry, RecordedEvent, StoredApplied, TextPart, decode_entry, encode_applied,
     encode_event, encode_row, row_hash,
 };
+use plimsoll_storage::engine::{Batch, Table};
 
-use super::{LedgerError, LedgerWriter, TenantState, layout};
-use crate::engine::{Batch, Table};
+use super::{LedgerError, LedgerWriter, TenantState, layout, unfoldable};
 
 /// The outcome of the events of one entry, in their order.
 pub type Outcome = Vec<Applied>;
@@ -61,7 +61,7 @@ impl LedgerWriter {
                 // All are read before any is folded: an entry is applied as a whole.
                 Some(Entry::Events(events)) => match read(events) {
                     Err(EventError::UnknownType(_)) => break,
-                    events => drafts.fold(events?, &mut batch)?,
+                    events => drafts.fold(events.map_err(unfoldable)?, &mut batch)?,
                 },
             };
             if let LogBody::Seats(seats) = &entry.body {
@@ -112,7 +112,7 @@ impl LedgerWriter {
     /// [`LedgerError::is_newer`] tells whether this node has to be upgraded.
     pub fn check_known(entry: &LogEntry) -> Result<(), LedgerError> {
         let Some(Entry::Events(events)) = decoded(entry)? else { return Ok(()) };
-        events.iter().try_for_each(|(_, event)| event.event().map(drop)).map_err(Into::into)
+        events.iter().try_for_each(|(_, event)| event.event().map(drop)).map_err(unfoldable)
     }
 
     fn states<'a>(&self, entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<TenantId, TenantState> {

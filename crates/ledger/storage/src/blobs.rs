@@ -18,16 +18,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::{Blob, Sha256};
 use plimsoll_domain::planted::{self, Bug};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::{Blob, Sha256};
+use plimsoll_storage::engine::if_found;
+use plimsoll_storage::options::FreeBytes;
 use ring::digest::{Context, SHA256};
 
 use self::disk::{BlobDisk, SystemDisk};
 use self::pieces::{PieceHasher, PieceHashes};
-use crate::engine::if_found;
-use crate::ledger::Ledger;
-use crate::options::FreeBytes;
+use crate::Ledger;
 
 /// Where bytes are that come in. No tenant's folder is called so.
 const INCOMING: &str = "incoming";

@@ -3,11 +3,11 @@
 use std::ops::Bound;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Row;
-use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
+use plimsoll_ledger_domain::Row;
+use plimsoll_ledger_domain::directives::{Directive, DirectiveId};
+use plimsoll_storage::engine::{Direction, KeyRange};
 
 use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange};
 
 /// The most retired directives that one page skips.
 const RETIRED_MAX: usize = 1_000;

@@ -1,14 +1,14 @@
 //! Lists directives, their revisions, and open pull requests.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{
+use plimsoll_ledger_domain::directives::{
     Directive, DirectiveId, PullRequest, PullRequestState, PullRequestUrl, Repository, RepositoryId, Revision,
 };
-use plimsoll_domain::ledger::{Key, RevisionNumber, Row, Sequence, epochs, rows};
-use plimsoll_wire::record::ledger::decode_row;
+use plimsoll_ledger_domain::{Key, RevisionNumber, Row, Sequence, epochs, rows};
+use plimsoll_ledger_wire::record::decode_row;
+use plimsoll_storage::engine::{Direction, KeyRange, Table};
 
 use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange, Table};
 
 /// Some directives, the one written last first.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,13 +11,13 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_storage::engine::block_on;
+use plimsoll_storage::options::FreeBytes;
+use plimsoll_storage::stopwatch::{BUSY_MAX, Stopwatch};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::sleep;
 
 use super::{Ledger, LedgerError, LedgerWriter};
-use crate::engine::block_on;
-use crate::options::FreeBytes;
-use crate::stopwatch::{BUSY_MAX, Stopwatch};
 
 /// Room that is left: an engine needs some for its own files. Other data of a node is refused before, at `reserve_mib`.
 const RESERVE_BYTES: u64 = 16 << 20;

@@ -3,11 +3,11 @@
 use std::iter;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Place, TieBreak};
-use plimsoll_domain::ledger::{Key, Row, Sequence, rows};
+use plimsoll_ledger_domain::environments::{Deployment, Environment, EnvironmentName, Place, TieBreak};
+use plimsoll_ledger_domain::{Key, Row, Sequence, rows};
+use plimsoll_storage::engine::{Direction, KeyRange};
 
 use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange};
 
 impl Ledger {
     /// An environment, unless it was deleted.

@@ -12,11 +12,11 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{SeatId, TenantId};
-use plimsoll_domain::ledger::directives::DirectiveId;
-use plimsoll_domain::ledger::environments::{EnvironmentName, ReportId};
-use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
-use plimsoll_domain::ledger::validation::{QueueKey, QueueName};
-use plimsoll_domain::ledger::{CommandId, Key, Sequence};
+use plimsoll_ledger_domain::directives::DirectiveId;
+use plimsoll_ledger_domain::environments::{EnvironmentName, ReportId};
+use plimsoll_ledger_domain::packages::{Facet, PackageId, UploadId};
+use plimsoll_ledger_domain::validation::{QueueKey, QueueName};
+use plimsoll_ledger_domain::{CommandId, Key, Sequence};
 
 pub(super) const FORMAT: &[u8] = b"format";
 /// The ledger and the seat of this copy.
@@ -35,9 +35,6 @@ pub(super) const AHEAD: &[u8] = b"ahead";
 pub(super) const FORMER: &[u8] = b"former";
 /// Present while the copy is being cleared.
 pub(super) const CLEARING: &[u8] = b"clearing";
-
-/// How many commits the engine has had. The data directory writes it, to notice lost data.
-pub(crate) const COMMITS: &[u8] = b"commits";
 
 /// Begins the keys of [`witnessed`].
 pub(super) const WITNESSED: &[u8] = b"witnessed";

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{MergeCommit, MergeDescription, PullRequestUrl};
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Row, rows};
+use plimsoll_ledger_domain::directives::{MergeCommit, MergeDescription, PullRequestUrl};
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::{Row, rows};
+use plimsoll_storage::engine::{Direction, KeyRange};
 
 use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange};
 
 /// A team has one forge or two. This bounds the cost of mistyped hosts.
 const FORGES_MAX: usize = 64;

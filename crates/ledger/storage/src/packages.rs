@@ -4,15 +4,15 @@ use std::iter;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{
     Blob, DeletedPackage, Event, Facet, File, FileId, Package, PackageId, RelativePath, Sha256, UploadEvent,
 };
-use plimsoll_domain::ledger::{EventBody, Key, Row, Sequence, Stored, rows};
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::ledger::{EventError, RecordedEvent, decode_row};
+use plimsoll_ledger_domain::{EventBody, Key, Row, Sequence, Stored, rows};
+use plimsoll_ledger_wire::record::{EventError, RecordedEvent, decode_row};
+use plimsoll_storage::engine::{Direction, KeyRange, Table};
 
-use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange, Table};
+use super::{Ledger, LedgerError, layout, unfoldable};
 
 /// How many entries of lists one page looks at, at most. A page may have fewer packages than wanted, and others after it.
 const LOOKS_MAX: usize = 10_000;
@@ -104,7 +104,7 @@ impl Ledger {
             let page = self.events(tenant, after, EVENTS_AT_ONCE, may_drop)?;
             for event in page.events.iter().filter(|event| event.sequence <= up_to) {
                 let by = event.sequence;
-                let EventBody::Packages(event) = event.event()?.body else { continue };
+                let EventBody::Packages(event) = event.event().map_err(unfoldable)?.body else { continue };
                 if let Event::FilesDropped { bytes, .. } | Event::Upload(UploadEvent::PartsDropped { bytes, .. }) =
                     event
                 {
@@ -131,7 +131,7 @@ impl Ledger {
                 _ => None,
             }),
             Err(EventError::UnknownType(_)) => Ok(None),
-            Err(error) => Err(error.into()),
+            Err(error) => Err(unfoldable(error)),
         }
     }
 
@@ -273,14 +273,14 @@ mod tests {
     use std::sync::Arc;
 
     use plimsoll_domain::id::Actor;
-    use plimsoll_domain::ledger::packages::{self, CreateDraft, Manifest, MediaType, NewFile, Producer, Texts};
-    use plimsoll_domain::ledger::{Command, CommandBody, CommandId};
-    use plimsoll_wire::record::ledger::Entry;
+    use plimsoll_ledger_domain::packages::{self, CreateDraft, Manifest, MediaType, NewFile, Producer, Texts};
+    use plimsoll_ledger_domain::{Command, CommandBody, CommandId};
+    use plimsoll_ledger_wire::record::Entry;
+    use plimsoll_storage::engine::memory::Memory;
 
     use super::super::tests::{decided, entry, tenant};
     use super::super::{LedgerError, LedgerWriter};
     use super::*;
-    use crate::engine::memory::Memory;
 
     /// A ledger that has carried out these commands.
     fn ledger_after(commands: impl IntoIterator<Item = packages::Command>) -> Result<Ledger, LedgerError> {
@@ -349,7 +349,7 @@ mod tests {
         let finalize = packages::Command::Finalize {
             package: id,
             provenance: Texts::default(),
-            version: plimsoll_domain::ledger::Version::new(5),
+            version: plimsoll_ledger_domain::Version::new(5),
             manifest,
         };
         let files = ["b", "a/z", "a.txt", "é"].map(file);

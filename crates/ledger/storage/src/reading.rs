@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{SeatId, TenantId};
-use plimsoll_domain::ledger::{Row, Rows as _, Sequence, StreamHead, Text, rows};
-use plimsoll_wire::record::ledger::{
+use plimsoll_ledger_domain::{Row, Rows as _, Sequence, StreamHead, Text, rows};
+use plimsoll_ledger_wire::record::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, StoredApplied, StoredSeat, TextPart, decode_applied,
     decode_ballot, decode_event, decode_former, decode_log_entry, decode_log_place, decode_row, decode_seat,
 };
+use plimsoll_storage::engine::{Direction, Engine, KeyRange, Table};
 use plimsoll_wire::record::{RecordError, v1};
 
 use super::row_changes::RowChanges;
 use super::{FORMAT, LedgerError, TenantState, layout};
-use crate::engine::{Direction, Engine, KeyRange, Table};
 
 /// The handle that reads a node's copy of the ledger. Cheap to clone.
 #[derive(Clone)]
@@ -55,7 +55,7 @@ impl Ledger {
         if let Some(value) = engine.get(Table::LedgerMeta, layout::FORMAT)? {
             let found = v1::decode_number(&value)?;
             if found > FORMAT {
-                return Err(LedgerError::Newer { found });
+                return Err(LedgerError::Newer { found, readable: FORMAT });
             }
         }
         Ok(Self { engine, changes: Arc::default() })

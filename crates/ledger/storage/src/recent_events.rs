@@ -1,12 +1,12 @@
 //! Reads events from the end, and finds one by its time.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::ledger::{RecordedEvent, decode_event};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_wire::record::{RecordedEvent, decode_event};
+use plimsoll_storage::engine::{Direction, KeyRange, Table};
 
 use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange, Table};
 
 /// The events of one batch have the same time, and a batch has no more than this.
 const SAME_TIME_MAX: usize = 512;

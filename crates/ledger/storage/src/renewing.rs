@@ -1,13 +1,13 @@
 //! Gives a copy another part in the consensus: where a backup was put back, where the majority is lost, or for another ledger.
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
-use plimsoll_wire::record::ledger::{
+use plimsoll_ledger_wire::record::{
     Ballot, FormerLedger, LogBody, LogPlace, Seats, StoredApplied, StoredSeat, encode_applied, encode_ballot,
     encode_former, encode_log_place, encode_seat,
 };
+use plimsoll_storage::engine::{Batch, Direction, KeyRange, Table};
 
 use super::{LedgerError, LedgerWriter, layout};
-use crate::engine::{Batch, Direction, KeyRange, Table};
 
 /// How many former ledgers are remembered: one is added at each start that says that a backup was put back.
 const FORMER_MAX: usize = 100;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::engine::{Batch, KeyRange, Table};
+use plimsoll_storage::engine::{Batch, KeyRange, Table};
 
 /// The number of counters that all rows share.
 const COUNTS: usize = 4_096;

@@ -1,13 +1,13 @@
 //! The state of one tenant, as commands are decided on it.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::{Deployment, EnvironmentName};
-use plimsoll_domain::ledger::{Key, Origin, Row, Rows, Sequence};
-use plimsoll_wire::record::ledger::{decode_event, decode_row};
+use plimsoll_ledger_domain::environments::{Deployment, EnvironmentName};
+use plimsoll_ledger_domain::{Key, Origin, Row, Rows, Sequence};
+use plimsoll_ledger_wire::record::{decode_event, decode_row};
+use plimsoll_storage::engine::Table;
 
 use super::reading::Ledger;
 use super::{LedgerError, layout};
-use crate::engine::Table;
 
 #[derive(Debug, Clone)]
 pub struct TenantState {

@@ -2,22 +2,22 @@ use std::sync::Arc;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{Actor, LedgerId, NodeId, SeatId, TenantId};
-use plimsoll_domain::ledger::directives::{self, Content, DirectiveId, PullRequestState, PullRequestUrl};
-use plimsoll_domain::ledger::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{self, Content, DirectiveId, PullRequestState, PullRequestUrl};
+use plimsoll_ledger_domain::{
     Applied, Command, CommandBody, CommandId, Decision, Draft, Expected, RevisionNumber, Sequence, Text, decide,
 };
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::ledger::{
+use plimsoll_ledger_wire::record::{
     Ballot, Entry, FormerLedger, LogBody, LogEntry, LogPlace, RecordedEvent, Seats, StoredApplied, StoredSeat,
     TextPart, encode_entry, encode_log_place,
 };
+use plimsoll_storage::engine::fjall::Fjall;
+use plimsoll_storage::engine::memory::Memory;
+use plimsoll_storage::engine::redb::Redb;
+use plimsoll_storage::engine::{Batch, Engine, EngineOptions, Plane, Table};
 use tempfile::TempDir;
 
 use super::*;
-use crate::engine::fjall::Fjall;
-use crate::engine::memory::Memory;
-use crate::engine::redb::Redb;
-use crate::engine::{Batch, Engine, EngineOptions, Plane, Table};
 
 const OPTIONS: EngineOptions = EngineOptions { cache_bytes: 1 << 20 };
 

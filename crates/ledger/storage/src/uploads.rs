@@ -1,13 +1,13 @@
 //! Reads uploads.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::{Blob, Upload, UploadId};
-use plimsoll_domain::ledger::{Row, rows};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::record::ledger::decode_row;
+use plimsoll_ledger_domain::packages::{Blob, Upload, UploadId};
+use plimsoll_ledger_domain::{Row, rows};
+use plimsoll_ledger_wire::record::decode_row;
+use plimsoll_storage::engine::{Direction, KeyRange, Table};
 
 use super::{Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange, Table};
 
 impl Ledger {
     /// An upload, which may have ended.

@@ -1,16 +1,16 @@
-//! The range reads of validation queues. Single rows are read through [`QueueState`](plimsoll_domain::ledger::validation::QueueState).
+//! The range reads of validation queues. Single rows are read through [`QueueState`](plimsoll_ledger_domain::validation::QueueState).
 
 use std::ops::Bound;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Row;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::Row;
+use plimsoll_ledger_domain::validation::{
     Colour, CommitId, LinePosition, LineVerdict, ProjectName, ProjectNumber, QueueKey, QueueName, QueueRow, Request,
     RequestNumber,
 };
+use plimsoll_storage::engine::{Direction, KeyRange};
 
 use super::{AsOf, Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange};
 
 impl Ledger {
     /// Changes with each event of a queue, and is `None` while one is applied. Reads between two equal values are consistent.

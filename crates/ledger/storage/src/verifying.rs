@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Sequence, State, StreamHead, Text};
 use plimsoll_domain::projection::Fingerprint;
-use plimsoll_wire::record::ledger::{EventError, StoredApplied, encode_row, row_hash};
+use plimsoll_ledger_domain::{Sequence, State, StreamHead, Text};
+use plimsoll_ledger_wire::record::{EventError, StoredApplied, encode_row, row_hash};
 
-use super::{Ledger, LedgerError, LedgerWriter, layout};
+use super::{Ledger, LedgerError, LedgerWriter, layout, unfoldable};
 
 /// How many events are read at once, and about how many bytes of them.
 const PAGE: (usize, usize) = (1_000, 1 << 20);
@@ -69,13 +69,13 @@ impl Ledger {
         while after < up_to {
             let page = self.events(tenant, after, PAGE, |_| true)?;
             if page.events.is_empty() {
-                return Err(EventError::Damaged(after.next()).into());
+                return Err(unfoldable(EventError::Damaged(after.next())));
             }
             for event in page.events.iter().filter(|event| event.sequence <= up_to) {
                 if event.sequence != after.next() {
-                    return Err(EventError::Damaged(after.next()).into());
+                    return Err(unfoldable(EventError::Damaged(after.next())));
                 }
-                let read = event.event()?;
+                let read = event.event().map_err(unfoldable)?;
                 if let Some(Text::Apart { digest, .. }) = read.text()
                     && texts.insert(*digest)
                     && !self.has_text(tenant, digest)?

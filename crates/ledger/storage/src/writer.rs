@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
-use plimsoll_wire::record::ledger::{
+use plimsoll_ledger_wire::record::{
     Ballot, LogBody, LogEntry, LogPlace, Seats, StoredApplied, StoredSeat, encode_ballot, encode_log_entry,
     encode_log_place, encode_seat,
 };
+use plimsoll_storage::engine::{Batch, Direction, Engine, KeyRange, Table};
 use plimsoll_wire::record::v1;
 
 use super::{FORMAT, Ledger, LedgerError, layout};
-use crate::engine::{Batch, Direction, Engine, KeyRange, Table};
 
 /// How many rows one batch takes away, at most: the log may have grown long.
 const REMOVED_AT_ONCE: usize = 10_000;

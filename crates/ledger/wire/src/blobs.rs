@@ -12,11 +12,10 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_wire::compact;
+use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, decode, encode};
 use serde::{Deserialize, Serialize};
-
-use super::{FRAME_BYTES_MAX, FrameError, decode, encode};
-use crate::compact;
 
 /// From this version of the protocol on nodes speak of blobs.
 const SCHEMA: u8 = 6;

@@ -9,7 +9,7 @@
 
 use std::iter;
 
-use plimsoll_domain::ledger::packages::{File, Package, Texts};
+use plimsoll_ledger_domain::packages::{File, Package, Texts};
 
 use crate::canonical::Value;
 
@@ -99,11 +99,11 @@ mod tests {
     use std::convert::Infallible;
 
     use plimsoll_domain::digest::Digest;
-    use plimsoll_domain::ledger::packages::{
+    use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_ledger_domain::packages::{
         Blob, MediaType, PackageId, PackageName, Producer, RelativePath, RetentionClass, Sha256, Subject,
     };
-    use plimsoll_domain::ledger::{Sequence, Version};
-    use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_ledger_domain::{Sequence, Version};
 
     use super::*;
 

@@ -18,11 +18,10 @@ use std::borrow::Cow;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::{CommandId, IdempotencyKey, Origin};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{CommandId, IdempotencyKey, Origin};
+use plimsoll_wire::compact;
 use serde::{Deserialize, Serialize};
-
-use crate::compact;
 
 pub use entry::{Entry, TextPart, decode_entry, encode_entry};
 pub use event::{RecordedEvent, decode_event, encode_event};

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, Read};
 
-use plimsoll_domain::ledger::validation::{CommitId, Degree, LISTED_PROJECTS_MAX, ProjectName, ResultsFile};
 use plimsoll_domain::text::{NotText, decode};
+use plimsoll_ledger_domain::validation::{CommitId, Degree, LISTED_PROJECTS_MAX, ProjectName, ResultsFile};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};

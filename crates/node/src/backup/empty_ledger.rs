@@ -5,6 +5,7 @@
 //!
 //! The note exists only while the ledger is closed. So no crash can leave it beside a ledger that has events.
 
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::app::App;
 use plimsoll_storage::projection::Projections;
 
@@ -25,7 +26,7 @@ pub(crate) async fn remove_note(projections: &Projections) {
 
 /// Call this after the ledger has stopped.
 pub(crate) async fn note_if_empty(app: &App) {
-    let Some(consensus) = &app.ledger else { return };
+    let Some(consensus) = consensus_of(app) else { return };
     let has_no_events = consensus.ledger().applied().is_ok_and(|applied| applied.events == 0);
     // After a crash, the log may have events that are not applied again yet.
     if has_no_events

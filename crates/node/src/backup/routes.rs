@@ -11,12 +11,20 @@ use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{StatusCode, header};
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{LedgerId, TenantId};
-use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::TokenId;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_server::ledger::errors::{not_found, submit_error};
+use plimsoll_ledger_server::ledger::node_ledger::NodeLedger;
+use plimsoll_ledger_server::ledger::requests::ledger_of;
+use plimsoll_ledger_server::packages::errors::blob_error;
+use plimsoll_ledger_server::packages::read_to_end;
+use plimsoll_ledger_server::packages::state::Packages;
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::record::{Entry, encode_entry};
 use plimsoll_server::http::access::Caller;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::{ApiError, invalid};
@@ -25,24 +33,17 @@ use plimsoll_server::http::mounted::Mounted;
 use plimsoll_server::http::response::json;
 use plimsoll_server::tasks::health::LEDGER;
 use plimsoll_server::{parameters, problems};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_storage::projection::Position;
 use plimsoll_wire::backup::{PIECE_BYTES, encode_records};
 use plimsoll_wire::http::v1::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 use plimsoll_wire::peer::management::Tokens;
 use plimsoll_wire::problem::Kind;
-use plimsoll_wire::record::ledger::{Entry, encode_entry};
 use plimsoll_wire::record::token::encode_token_entry;
 use tokio::time::timeout;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::{empty_ledger, last_backup};
-use crate::ledger::errors::{not_found, submit_error};
-use crate::ledger::requests::ledger_of;
-use crate::packages::errors::blob_error;
-use crate::packages::read_to_end;
-use crate::packages::state::Packages;
 
 /// The approximate size of a page of facts or events, and the most events or files in one.
 const PAGE_BYTES: usize = 1 << 20;
@@ -193,7 +194,7 @@ fn without_ledger(app: &App) -> Result<LedgerPoint, ApiError> {
             }
         }
     }
-    if app.has_closed_ledger && !was_empty {
+    if NodeLedger::of(app).is_some_and(|ledger| ledger.is_closed) && !was_empty {
         return Err(refusal(
             "start it without that setting. If the ledger is empty, it is enough to start and stop it once in that way",
         ));

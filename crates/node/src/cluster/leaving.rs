@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::QuorumRisk;
+use plimsoll_cluster::ledger::QuorumRisk;
 use plimsoll_cluster::members::leaving::LeaveError;
+use plimsoll_ledger_server::ledger::node_ledger::{NodeLedger, consensus_of};
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
@@ -22,12 +23,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Hands over the backlog, the files, the facts and the vote of this node, and leaves.
 pub(crate) async fn leave(app: &App, cluster: &Cluster, overview: &Overview) -> Result<(), ApiError> {
-    if app.has_closed_ledger {
+    if NodeLedger::of(app).is_some_and(|ledger| ledger.is_closed) {
         let detail = "its ledger and its files are closed, and cannot be handed over: start it without `--only projections`. \
                       This node has not left";
         return Err(ApiError::new(Kind::UnderReplicated, detail));
     }
-    if app.has_lost_ledger {
+    if NodeLedger::of(app).is_some_and(|ledger| ledger.is_lost) {
         return Err(problem(LeaveError::QuorumAtRisk(QuorumRisk::Closed)));
     }
     let _empty = overview.reports.backlog.hold_empty().await.map_err(|reports| {
@@ -71,7 +72,7 @@ pub(crate) async fn leave_before_stop(app: &App, cluster: &Cluster, overview: &O
 
 /// Waits until other members have the files of packages that are here. Copying continues after the request has ended, as it may take hours.
 async fn hand_files_over(app: &App, overview: &Overview) -> Result<(), ApiError> {
-    let (Some(blobs), Some(ledger)) = (overview.blobs.clone(), app.ledger.clone()) else { return Ok(()) };
+    let (Some(blobs), Some(ledger)) = (overview.blobs.clone(), consensus_of(app).cloned()) else { return Ok(()) };
     let handing = tokio::spawn(async move { blobs.hand_over(ledger.ledger()).await });
     let detail = match timeout(LEAVING_TIME_MAX, handing).await {
         Ok(Ok(left)) => match left? {

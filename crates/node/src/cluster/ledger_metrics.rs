@@ -1,6 +1,6 @@
 //! Metrics of the ledger.
 
-use plimsoll_cluster::consensus::{Consensus, LedgerState};
+use plimsoll_ledger_cluster::consensus::{Consensus, LedgerState};
 use plimsoll_server::metrics::text_format::{counter, gauge, or_nan};
 
 /// `None` is a ledger that could not be opened.

@@ -1,16 +1,16 @@
 //! A node's part in the ledger, and the writer of its copy: a thread, or a task, where time is simulated.
 
-use std::io;
 use std::sync::Arc;
-use std::thread;
+use std::{io, thread};
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTask, VoterReplacement};
+use plimsoll_cluster::cluster::{Cluster, VoterReplacement};
 use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
+use plimsoll_ledger_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTask};
+use plimsoll_ledger_cluster::ledger_member::LedgerMember;
+use plimsoll_ledger_storage::{LedgerDisk, LedgerError, LedgerWriter};
 use plimsoll_server::tasks::health::LEDGER;
 use plimsoll_server::tasks::supervisor::Supervisor;
-use plimsoll_storage::ledger::{LedgerDisk, LedgerError, LedgerWriter};
 use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -40,7 +40,7 @@ enum StartError {
 /// The nodes that share the ledger.
 pub(crate) enum Peers<'a> {
     /// The members of its cluster.
-    Members(&'a Cluster),
+    Members(&'a Cluster, &'a LedgerMember),
     /// No other node.
     Alone {
         node: NodeId,
@@ -66,8 +66,8 @@ pub(crate) async fn start(
     seed: u64,
 ) -> Option<(Consensus, LedgerTasks)> {
     let Some(storage) = platform.ledger.take() else {
-        if let Peers::Members(cluster) = peers {
-            cluster.run_without_ledger();
+        if let Peers::Members(_, member) = peers {
+            member.run_without_ledger();
         }
         return None;
     };
@@ -116,7 +116,7 @@ async fn try_to_start(
         }
     }
     let consensus = match peers {
-        Peers::Members(cluster) => cluster.start_ledger(disk, seed).await?,
+        Peers::Members(cluster, member) => member.start(cluster.for_ledger(), disk, seed).await?,
         Peers::Alone { node, region, lacks_peer_port, clock } => {
             let peers = Arc::new(Alone { node, region });
             let options = ConsensusOptions {

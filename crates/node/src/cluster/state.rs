@@ -3,11 +3,11 @@
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use plimsoll_cluster::blobs::BlobStore;
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_server::reports::state::Reports;
 use plimsoll_server::projections::artifact_index::ArtifactIndex;
 
 use super::own_program::OwnProgram;
-use crate::reports::state::Reports;
 
 #[cfg_attr(test, derive(Default))]
 pub(crate) struct OverviewSettings {

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
+use plimsoll_ledger_server::{environments, repositories, validation};
 use plimsoll_server::http::access::{BearerToken, Scopes, TokenRule};
 use plimsoll_server::http::{issuers, secret_forms};
 use plimsoll_server::settings::BrokenRule;
+use plimsoll_server::settings::table::TOKENS;
 use toml::{Table, Value};
 
 use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
 use crate::config::Setting;
-use crate::settings::TOKENS;
-use crate::{environments, repositories, validation};
 
 /// The parts of a file that can be read only when the API tokens are known.
 #[derive(Default)]
@@ -56,10 +56,12 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
             return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key: secret_forms::redact(&key) });
         };
         match tables(setting, &value) {
-            Some(tables) => set_tokens(config, tables).map_err(|rule| setting.broken(&rule, &origin))?,
+            Some(tables) => {
+                set_tokens(config, tables).map_err(|rule| ConfigError::of_rule(setting.key, origin.clone(), &rule))?
+            }
             None => {
-                let text = text_of(&value).map_err(|rule| setting.broken(&rule, &origin))?;
-                setting.apply(config, &text, &origin)?;
+                let text = text_of(&value).map_err(|rule| ConfigError::of_rule(setting.key, origin.clone(), &rule))?;
+                config.apply(setting, &text, &origin)?;
             }
         }
     }

@@ -4,23 +4,22 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use plimsoll_cluster::cluster::Bootstrap;
-use plimsoll_cluster::consensus::VoterReplacement;
+use plimsoll_cluster::cluster::{Bootstrap, VoterReplacement};
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
+use plimsoll_ledger_server::environments::settings::ConfiguredEnvironments;
+use plimsoll_ledger_server::forges::github::GithubOptions;
+use plimsoll_ledger_server::forges::options::WebhookSecrets;
+use plimsoll_ledger_server::packages::PackageOptions;
+use plimsoll_ledger_server::repositories::settings::Locations;
+use plimsoll_ledger_server::{environments, repositories, validation};
 use plimsoll_server::http::prefix_access::slip_in;
+use plimsoll_server::settings::table::{BOOTSTRAP, REPOSITORY, SEED, variable_of};
 
 use super::settings::SETTINGS;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
 use crate::compared_settings::ComparedSettings;
-use crate::environments::settings::ConfiguredEnvironments;
-use crate::forges::github::GithubOptions;
-use crate::forges::options::WebhookSecrets;
-use crate::packages::PackageOptions;
-use crate::repositories::settings::Locations;
-use crate::settings::{BOOTSTRAP, REPOSITORY, SEED, variable_of};
 use crate::typo::is_typo_of;
-use crate::{environments, repositories, validation};
 
 /// What people write for `true` and `false`. Each of them is also a valid name of a tenant.
 const WORDS_FOR_YES_AND_NO: [&str; 8] = ["yes", "no", "on", "off", "1", "0", "none", "null"];
@@ -63,12 +62,12 @@ impl Config {
         };
         for (name, value) in sources.variables.iter().filter(|(_, value)| !value.is_empty()) {
             if let Some(setting) = SETTINGS.iter().find(|setting| setting.variable() == *name) {
-                setting.apply(&mut config, value, &Origin::Variable)?;
+                config.apply(setting, value, &Origin::Variable)?;
             }
         }
         for (key, value) in &sources.flags {
             if let Some(setting) = SETTINGS.iter().find(|setting| setting.key == *key) {
-                setting.apply(&mut config, value, &Origin::Flag)?;
+                config.apply(setting, value, &Origin::Flag)?;
             }
         }
         config.check()?;
@@ -194,7 +193,7 @@ impl Config {
             compared: ComparedSettings::default(),
         };
         for setting in SETTINGS.iter().filter(|setting| !setting.default.is_empty()) {
-            setting.apply(&mut config, setting.default, &Origin::Flag).expect("a test applies every default");
+            config.apply(setting, setting.default, &Origin::Flag).expect("a test applies every default");
         }
         config
     }

@@ -7,13 +7,14 @@ mod limits;
 mod process;
 mod storage;
 
+use plimsoll_ledger_server::forges::github::{self, GithubOptions};
+use plimsoll_ledger_server::forges::options::WebhookSecrets;
+use plimsoll_ledger_server::packages::PackageOptions;
+use plimsoll_ledger_server::repositories::settings::Locations;
+use plimsoll_ledger_server::{forges, packages, repositories};
+use plimsoll_server::settings::table::Has;
+
 use super::{Config, Setting};
-use crate::forges::github::{self, GithubOptions};
-use crate::forges::options::WebhookSecrets;
-use crate::packages::PackageOptions;
-use crate::repositories::settings::Locations;
-use crate::settings::Has;
-use crate::{forges, packages, repositories};
 
 /// Settings about one subject.
 #[derive(Debug, Clone, Copy)]

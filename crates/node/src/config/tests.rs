@@ -1,5 +1,11 @@
 //! Tests of the settings.
 
+mod environments;
+mod forges;
+mod mirrors;
+mod repositories;
+mod validation;
+
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
@@ -74,7 +80,7 @@ fn every_default_is_valid_for_its_setting() {
     for setting in SETTINGS {
         assert!(setting.meaning.ends_with('.'), "{}", setting.key);
         if !setting.default.is_empty() {
-            assert_eq!(setting.apply(&mut config, setting.default, &Origin::Flag), Ok(()));
+            assert_eq!(config.apply(setting, setting.default, &Origin::Flag), Ok(()));
         }
     }
 }

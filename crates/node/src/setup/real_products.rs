@@ -4,20 +4,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use plimsoll_cluster::net::Tcp;
+use plimsoll_ledger_server::forge_api::account::Token;
+use plimsoll_ledger_server::repositories::real_setup::{Mirrors, repositories};
+use plimsoll_ledger_server::validation::options::{QueueOptions, RunnerOptions};
+use plimsoll_ledger_server::validation::real_setup::SharedResources;
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_server::http::secret::Secret;
 
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
-use crate::forge_api::account::{Sessions, Token};
 use crate::node_options::NodeOptions;
-use crate::platform::system_time;
-use crate::repositories::real_setup::{Mirrors, repositories};
-use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
-use crate::validation::options::{QueueOptions, RunnerOptions};
-use crate::validation::runners::github_actions::GithubActions;
-use crate::validation::{FakeRunner, QueueSettings, QueueSetup, Runner};
 
 impl NodeOptions {
     /// The options of the configuration, with its queues, repositories and webhooks. No server is contacted yet, so a node starts while
@@ -30,7 +27,7 @@ impl NodeOptions {
             return Ok(options);
         }
         let products = &mut options.products;
-        let mut shared = Shared {
+        let mut shared = SharedResources {
             mirrors: Mirrors::new(&config.data_dir),
             sessions: products.forge_sessions.clone(),
             dialer: Dialer::new(Arc::new(Tcp)),
@@ -47,40 +44,6 @@ impl NodeOptions {
         products.webhooks = config.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect();
         products.mirror_room = shared.mirrors.room.clone();
         Ok(options)
-    }
-}
-
-/// The resources that queues, repositories and webhooks share.
-struct Shared {
-    mirrors: Mirrors,
-    sessions: Sessions,
-    dialer: Dialer,
-}
-
-impl Shared {
-    fn queue(&mut self, QueueOptions { settings, git, runner }: &QueueOptions) -> QueueSetup {
-        let runner: Option<Arc<dyn Runner>> = match runner {
-            RunnerOptions::Worker | RunnerOptions::External => None,
-            RunnerOptions::Fake => Some(Arc::new(FakeRunner::new(Arc::new(system_time)))),
-            RunnerOptions::GithubActions(options) => Some(Arc::new(GithubActions::new(
-                options.clone(),
-                self.sessions.clone(),
-                self.dialer.clone(),
-                Arc::new(system_time),
-            ))),
-        };
-        QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner)
-    }
-
-    /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.
-    fn idle_queue(&mut self, QueueOptions { settings, git, .. }: &QueueOptions) -> QueueSetup {
-        let settings = QueueSettings { promote: None, poll: None, ..settings.clone() };
-        let source = self.mirrors.open(&settings.tenant, git);
-        QueueSetup::new(settings, source, None)
-    }
-
-    fn webhook(&self, options: &WebhookOptions) -> Arc<Webhook> {
-        Arc::new(Webhook::new(options.clone(), self.dialer.clone()))
     }
 }
 

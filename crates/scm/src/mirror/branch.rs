@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use plimsoll_domain::ledger::validation::{Commit, CommitId};
+use plimsoll_ledger_domain::validation::{Commit, CommitId};
 use tokio::time::{sleep, timeout};
 
 use super::Git;

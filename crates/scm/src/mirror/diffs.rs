@@ -6,7 +6,7 @@ use std::fs;
 
 use async_trait::async_trait;
 use plimsoll_conventions::history::{Blob, Edit, FileChange, Lines};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use tokio::task::spawn_blocking;
 
 use super::Git;

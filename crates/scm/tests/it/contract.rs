@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_scm::{Checkout, FakeRepository, Git, Repository, ScmError};
 
 use crate::source::{GREEN, MAIN, Source};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{LINE_COMMITS_MAX, MERGED_COMMITS_MAX};
+use plimsoll_ledger_domain::validation::{LINE_COMMITS_MAX, MERGED_COMMITS_MAX};
 use plimsoll_scm::{Git, Repository as _, ScmError};
 use tokio::time::{sleep, timeout};
 

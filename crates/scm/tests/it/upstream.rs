@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use plimsoll_conventions::history::{Commits, History, Refs, TagTarget};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_scm::{FakeRepository, Git, Host, LocalClone, Repository as _, Upstream, clone_at};
 use tokio::time::timeout;
 

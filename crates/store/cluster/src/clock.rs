@@ -150,12 +150,12 @@ impl NodeClock {
         self.0.checked.lock().followed()
     }
 
-    pub(crate) fn uptime(&self) -> Duration {
+    pub fn uptime(&self) -> Duration {
         self.0.started.elapsed()
     }
 
     /// The machine's two clocks, which measure ages.
-    pub(crate) fn now(&self) -> Moment {
+    pub fn now(&self) -> Moment {
         let (instant, wall) = read_both(&self.0.wall_clock);
         let steady = SteadyNanos(self.0.started_at.after(instant.saturating_duration_since(self.0.started)).get());
         Moment { steady, wall_ahead: Skew::between(wall, steady) }

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,26 +10,22 @@ use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{FactKey, RefKey};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::TokenEntry;
-use plimsoll_storage::blobs::Blobs;
 use plimsoll_storage::error::{ReadError, WriteError};
-use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_storage::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::v1::{Member, decode_kept};
 use tokio::sync::mpsc;
 
-use crate::blobs::BlobStore;
 use crate::clock::NodeClock;
-use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
-use crate::context::{Context, Origin};
+use crate::context::Context;
+use crate::ledger::{Ledger, Members};
 use crate::managed_tokens::{TokenStore, replication};
+use crate::members::clock_fence;
 use crate::members::init::{self, Formed, InitError};
 use crate::members::leaving::{self, LeaveError};
-use crate::members::ledger_links::LedgerLinks;
 use crate::members::own_settings::OwnSettings;
-use crate::members::proxy::{self, ProxiedRequest};
+use crate::members::proxy::{self, ProxiedRequest, Unanswered};
 use crate::members::roster_sync::ROSTER_NOTE;
-use crate::members::{clock_fence, versions};
 use crate::net::cluster_key::ClusterKeys;
 use crate::net::security::{Network, Security};
 use crate::net::tls::TlsError;
@@ -41,7 +36,7 @@ use crate::projection::tokens_elsewhere::{self, TokenThere};
 use crate::start;
 
 pub use crate::error::ClusterError;
-pub use crate::options::{Bootstrap, ClusterOptions};
+pub use crate::options::{Bootstrap, ClusterOptions, VoterReplacement};
 pub use crate::start::{ClusterTasks, Panicked};
 
 /// A running member of a cluster. Cheap to clone.
@@ -61,53 +56,20 @@ impl Cluster {
     pub fn start(
         options: ClusterOptions,
         projections: Projections,
+        ledger: Arc<dyn Ledger>,
         network: Network,
         clock: NodeClock,
         seed: u64,
     ) -> BoxFuture<'static, Result<(Self, ClusterTasks), ClusterError>> {
         Box::pin(async move {
-            let (context, tasks) = start::start(options, projections, network, clock, seed).await?;
+            let (context, tasks) = start::start(options, projections, ledger, network, clock, seed).await?;
             Ok((Self { context }, tasks))
         })
     }
 
-    /// Starts Raft on this node. `seed` must differ from start to start.
-    pub fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> BoxFuture<'_, Result<Consensus, consensus::StartError>> {
-        Box::pin(async move {
-            let context = &self.context;
-            // A node that has run alone before has a ledger of its own, which would compete with that of the cluster.
-            if context.origin == Origin::Newcomer
-                && disk.ledger().seat()?.is_some()
-                && disk.write_durably(LedgerWriter::clear_if_unused).await?
-            {
-                tracing::info!("discarded this node's empty ledger to join that of its cluster");
-            }
-            let options = ConsensusOptions {
-                node: context.node(),
-                disk,
-                peers: Arc::new(LedgerLinks::new(Arc::clone(context))),
-                clock: context.clock.clone(),
-                forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
-                voter_replacement: context.options.voter_replacement,
-                seed,
-            };
-            let consensus = Consensus::start(options).await?;
-            // A node starts its ledger only once.
-            let _ = context.ledger.set(consensus.downgrade());
-            Ok(consensus)
-        })
-    }
-
-    /// Tells the members that ask that this node starts no ledger, so that they do not wait for it to join.
-    pub fn run_without_ledger(&self) {
-        self.context.runs_without_ledger.store(true, Ordering::Relaxed);
-    }
-
-    /// Starts to serve this node's files to its peers, and to keep `copies` replicas of each.
-    pub fn keep_blobs(&self, blobs: Blobs, copies: usize) -> BlobStore {
-        // A node does this only once.
-        let _ = self.context.blobs.set(blobs.clone());
-        BlobStore::replicated(Arc::clone(&self.context), blobs, copies)
+    /// What the ledger needs of the cluster.
+    pub fn for_ledger(&self) -> Members {
+        Members::of(&self.context)
     }
 
     /// Whether the stored roster has other members, regardless of the node's settings.
@@ -122,7 +84,7 @@ impl Cluster {
 
     /// Whether a member speaks only versions of the protocol before this one.
     pub fn has_member_before(&self, protocol: u16) -> bool {
-        versions::common(&self.context) < protocol
+        self.context.common_version() < protocol
     }
 
     /// Starts or ends a test partition between this node and all its peers.

@@ -8,18 +8,17 @@ pub(crate) mod proxy;
 pub(crate) mod refusals;
 pub(crate) mod seeds;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, Region};
-use plimsoll_storage::blobs::Blobs;
 use plimsoll_storage::error::Fence;
 use plimsoll_storage::projection::{ClosedTime, Projections};
-use plimsoll_wire::peer::FrameError;
 use plimsoll_wire::peer::v1::{Hello, Member, RosterEntry};
+use plimsoll_wire::peer::{FrameError, OLDEST};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -30,10 +29,9 @@ use self::lifecycle::Lifecycle;
 use self::proxy::Proxy;
 use self::refusals::Refusals;
 use self::seeds::Seeds;
-use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
-use crate::consensus::WeakConsensus;
 use crate::counters::Counters;
+use crate::ledger::Ledger;
 use crate::managed_tokens::TokenStore;
 use crate::members::cluster_id::ClusterIdentity;
 use crate::members::failure_detector::input::Input;
@@ -41,7 +39,7 @@ use crate::members::own_settings::OwnSettings;
 use crate::members::rivals::Rivals;
 use crate::members::roster::{Peer, Roster};
 use crate::net::endpoint::Endpoint;
-use crate::net::link::{Greeting, Link, LinkError};
+use crate::net::link::{Call, Greeting, Link, LinkError};
 use crate::net::security::Dialer;
 use crate::options::ClusterOptions;
 
@@ -77,16 +75,7 @@ pub(crate) struct Context {
     pub(crate) probes: Probes,
     pub(crate) proxy: Proxy,
     pub(crate) projections: Projections,
-    /// Set when the node starts its ledger.
-    pub(crate) ledger: OnceLock<WeakConsensus>,
-    /// Set instead if it starts none.
-    pub(crate) runs_without_ledger: AtomicBool,
-    /// Set when the node starts to store files of packages.
-    pub(crate) blobs: OnceLock<Blobs>,
-    /// How many of the files that this node owns it lacked at its latest look. Only `replica_repair` changes it.
-    pub(crate) missing_files: AtomicU64,
-    /// For the small replicas that members send.
-    pub(crate) small_files: DiskTurns,
+    pub(crate) ledger: Arc<dyn Ledger>,
 }
 
 /// Each event of a feed needs the short form of a closed time, which takes long to compute after thousands of departures.
@@ -143,6 +132,17 @@ impl Context {
         self.lifecycle.has_left() || self.projections.fence() == Some(Fence::Identity)
     }
 
+    /// The newest version that all members speak, this node and those that are down included.
+    ///
+    /// A stored roster may list a member from before [`OLDEST`]. It is refused until it is upgraded, so it counts as that version.
+    pub(crate) fn common_version(&self) -> u16 {
+        let common = self.roster.view(|peers| {
+            let members = peers.values().filter(|peer| !peer.entry.gone);
+            members.map(|peer| peer.entry.member.versions.newest).fold(self.options.versions.newest, u16::min)
+        });
+        common.max(OLDEST)
+    }
+
     pub(crate) fn node(&self) -> NodeId {
         self.roster.here().node
     }
@@ -194,6 +194,13 @@ impl Context {
             is_pinged: false,
             has_outvoted: self.refusals.has_outvoted_all() && !self.lifecycle.has_left(),
         }
+    }
+
+    /// Opens a connection to a member, for traffic that must not share one with the feeds.
+    pub(crate) async fn connect(&self, node: NodeId, address: &str, is_pinged: bool) -> Result<Link, LinkError> {
+        let greeting = || Greeting { is_pinged, ..self.greeting(false) };
+        let (link, hello) = Link::connect(&self.dialer, Call::to(address), greeting).await?;
+        if hello.member.node == node { Ok(link) } else { Err(LinkError::AnotherNode) }
     }
 
     /// Waits for the end of a test partition.

@@ -37,7 +37,7 @@ pub struct Counters {
 pub struct Count(AtomicU64);
 
 impl Count {
-    pub(crate) fn add(&self, number: usize) {
+    pub fn add(&self, number: usize) {
         self.0.fetch_add(number as u64, Ordering::Relaxed);
     }
 

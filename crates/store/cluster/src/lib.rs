@@ -5,19 +5,17 @@
 //! - [`members`]: admission, the roster, and failure detection.
 //! - [`projection`]: replication of the projection plane.
 //! - [`managed_tokens`]: managed API tokens, and their replication.
-//! - [`blobs`]: replication of the files of packages.
-//! - [`consensus`]: Raft, for the ledger.
+//! - [`ledger`]: what the cluster asks of the ledger, and offers to it.
 //! - [`status`]: the data for `plimsoll status`, probes and metrics.
 //! - [`clock`] and [`ticker`]: the node's time, and when its periodic checks run.
 //! - `server`: the peer port.
 
-pub mod blobs;
 pub mod clock;
 pub mod cluster;
-pub mod consensus;
 mod context;
 mod counters;
 mod error;
+pub mod ledger;
 pub mod managed_tokens;
 pub mod members;
 pub mod net;

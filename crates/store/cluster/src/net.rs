@@ -4,8 +4,9 @@
 
 pub(crate) mod certificate_reload;
 pub mod cluster_key;
-pub(crate) mod endpoint;
-pub(crate) mod link;
+pub mod endpoint;
+pub mod link;
+pub mod request;
 pub(crate) mod security;
 pub mod tls;
 pub(crate) mod told;

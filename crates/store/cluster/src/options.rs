@@ -5,7 +5,8 @@ use std::time::Duration;
 use plimsoll_domain::id::{ClusterName, Region};
 use plimsoll_wire::peer::v1::{RosterEntry, Versions};
 
-use crate::consensus::VoterReplacement;
+/// The grace period, unless the node has a time for the replacement of voters.
+const GRACE_USUAL: Duration = Duration::from_secs(60);
 
 /// How a node finds its cluster, and talks to it.
 #[derive(Debug, Clone)]
@@ -54,4 +55,28 @@ pub enum Bootstrap {
     Allowed,
     /// It waits until it has the data of a member that is ready, or until `plimsoll cluster init` starts the cluster.
     Never,
+}
+
+/// Whether the leader gives the vote of a dead voter to another member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VoterReplacement {
+    /// Once the voter has not answered for this long.
+    After(Duration),
+    Never,
+}
+
+impl Default for VoterReplacement {
+    fn default() -> Self {
+        Self::After(GRACE_USUAL)
+    }
+}
+
+impl VoterReplacement {
+    /// The time after which a member counts as dead for long, whether or not its vote moves.
+    pub const fn grace(self) -> Duration {
+        match self {
+            Self::After(grace) => grace,
+            Self::Never => GRACE_USUAL,
+        }
+    }
 }

@@ -2,9 +2,7 @@
 
 mod facts;
 mod handshake;
-mod ledger;
 mod members;
-mod request;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,14 +19,13 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use self::handshake::Caller;
-use self::request::{GREETING_TIME_MAX, Refused, bytes_of, empty_response, frame_of};
-use crate::blobs;
 use crate::context::{Context, is_set};
+use crate::ledger::Members;
 use crate::members::duplicate_nodes::superseded;
-use crate::members::ledger_links::ECHO_BYTES;
 use crate::members::{clock_readings, cluster_id, proxy};
 use crate::net::endpoint::Endpoint;
-use crate::net::link::{Body, whole};
+use crate::net::link::{Body, REQUEST_WINDOW, whole};
+use crate::net::request::{GREETING_TIME_MAX, Refused, empty_response};
 use crate::net::transport::{Listener, Stream};
 use crate::projection::{feed_out, horizon};
 
@@ -98,8 +95,8 @@ pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>,
         })
     };
     let serving = http2::Builder::new(TokioExecutor::new())
-        .initial_stream_window_size(blobs::REQUEST_WINDOW)
-        .initial_connection_window_size(blobs::REQUEST_WINDOW)
+        .initial_stream_window_size(REQUEST_WINDOW)
+        .initial_connection_window_size(REQUEST_WINDOW)
         .max_concurrent_streams(REQUESTS_MAX)
         .max_header_list_size(8 << 10)
         // The header would read the system's clock, which makes simulations nondeterministic.
@@ -191,15 +188,14 @@ async fn route(
         Endpoint::Compaction => facts::compact(context, peer, body).await,
         Endpoint::Horizon => Ok(whole(horizon::answer(context.projections.horizon()))),
 
-        Endpoint::Ledger => ledger::answer_rpc(context, peer, body).await,
-        Endpoint::LedgerTo(target) => ledger::relay_rpc(context, (peer, target), body).await,
-        Endpoint::LedgerFrom(asker) => ledger::answer_relayed_rpc(context, asker, body).await,
-        Endpoint::Echo => bytes_of(body).await.map(|_| whole(vec![0; ECHO_BYTES])),
-
-        Endpoint::Blob => Ok(blobs::send(context, &frame_of(body).await?).await??),
-        Endpoint::Hashes => Ok(blobs::hashes(context, &frame_of(body).await?).await??),
-        Endpoint::Has => Ok(blobs::has(context, &frame_of(body).await?).await??),
-        Endpoint::Copy => Ok(blobs::copy(context, body).await??),
-        Endpoint::Keep => Ok(blobs::store(context, body).await??),
+        Endpoint::Ledger
+        | Endpoint::LedgerTo(_)
+        | Endpoint::LedgerFrom(_)
+        | Endpoint::Echo
+        | Endpoint::Blob
+        | Endpoint::Hashes
+        | Endpoint::Has
+        | Endpoint::Copy
+        | Endpoint::Keep => context.ledger.answer(&Members::of(context), peer, endpoint, body).await,
     }
 }

@@ -1,8 +1,7 @@
 //! Builds the context from the stored state, and starts and stops the tasks of the cluster.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use plimsoll_storage::error::Fence;
@@ -13,7 +12,6 @@ use thiserror::Error;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::blobs::blocking::DiskTurns;
 use crate::clock::NodeClock;
 use crate::context::clock_check::ClockCheck;
 use crate::context::contact::Probes;
@@ -25,6 +23,7 @@ use crate::context::seeds::Seeds;
 use crate::context::{Acks, Context, Origin};
 use crate::counters::Counters;
 use crate::error::ClusterError;
+use crate::ledger::Ledger;
 use crate::managed_tokens::TokenStore;
 use crate::members::cluster_id::{self, ClusterIdentity};
 use crate::members::failure_detector::input::Input;
@@ -44,6 +43,7 @@ use crate::server;
 pub(crate) async fn start(
     options: ClusterOptions,
     projections: Projections,
+    ledger: Arc<dyn Ledger>,
     network: Network,
     clock: NodeClock,
     seed: u64,
@@ -99,11 +99,7 @@ pub(crate) async fn start(
         probes: Probes::default(),
         proxy: Proxy::default(),
         projections,
-        ledger: OnceLock::new(),
-        runs_without_ledger: AtomicBool::new(false),
-        blobs: OnceLock::new(),
-        missing_files: AtomicU64::new(0),
-        small_files: DiskTurns::default(),
+        ledger,
     });
     resume(&context, kept.joined, kept.has_left)?;
     context.projections.finish_agreed_purge().await?;

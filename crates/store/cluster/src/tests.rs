@@ -22,9 +22,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use self::no_ledger::NoLedger;
 use crate::clock::NodeClock;
-use crate::cluster::{Bootstrap, Cluster, ClusterOptions};
-use crate::consensus::VoterReplacement;
+use crate::cluster::{Bootstrap, Cluster, ClusterOptions, VoterReplacement};
 use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
 use crate::projection::acknowledging::Ack;
@@ -214,7 +214,7 @@ impl Net {
             connector: Arc::new(self.clone()),
             security: Security::Plain,
         };
-        let started = Cluster::start(options, projections.clone(), network, clock, spec.seed);
+        let started = Cluster::start(options, projections.clone(), Arc::new(NoLedger), network, clock, spec.seed);
         let (cluster, tasks) = started.await.unwrap();
         Member { cluster, projections, address, ahead_ms, tasks, writer }
     }
@@ -343,6 +343,7 @@ mod copies;
 mod departures;
 mod identities;
 mod meeting;
+mod no_ledger;
 mod order;
 mod quiet;
 mod regions;

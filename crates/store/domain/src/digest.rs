@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::newtype::hash_newtype;
+use crate::hash_newtype;
 
 hash_newtype! {
     /// A BLAKE3 hash. Its text is `blake3:` and 64 hex digits.

@@ -8,22 +8,22 @@ const FIELDS_BYTES_USUAL: usize = 512;
 /// Hashes fields so that no two sequences of fields share an encoding: each is preceded by its length.
 ///
 /// The fields are buffered and hashed at once, which is faster than feeding a hasher field by field.
-pub(crate) struct Digester(Vec<u8>);
+pub struct Digester(Vec<u8>);
 
 impl Digester {
     /// A digester for one purpose; purposes do not share digests.
-    pub(crate) fn new(purpose: &str) -> Self {
+    pub fn new(purpose: &str) -> Self {
         let mut digester = Self(Vec::with_capacity(FIELDS_BYTES_USUAL));
         digester.text(purpose);
         digester
     }
 
-    pub(crate) fn text(&mut self, text: &str) {
+    pub fn text(&mut self, text: &str) {
         self.number(text.len() as u64);
         self.0.extend_from_slice(text.as_bytes());
     }
 
-    pub(crate) fn number(&mut self, number: u64) {
+    pub fn number(&mut self, number: u64) {
         self.0.extend_from_slice(&number.to_be_bytes());
     }
 
@@ -32,15 +32,15 @@ impl Digester {
         self.number(stamp.node.number());
     }
 
-    pub(crate) fn wide_number(&mut self, number: u128) {
+    pub fn wide_number(&mut self, number: u128) {
         self.0.extend_from_slice(&number.to_be_bytes());
     }
 
-    pub(crate) fn finish_128(&self) -> u128 {
+    pub fn finish_128(&self) -> u128 {
         u128::from_be_bytes(self.first_bytes())
     }
 
-    pub(crate) fn finish_64(&self) -> u64 {
+    pub fn finish_64(&self) -> u64 {
         u64::from_be_bytes(self.first_bytes())
     }
 

@@ -4,7 +4,7 @@
 
 use thiserror::Error;
 
-use crate::newtype::{hex_id, text_newtype};
+use crate::{hex_id, text_newtype};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum TextRule {
@@ -44,7 +44,7 @@ fn check_length(text: &str, max: usize) -> Result<(), TextRule> {
 }
 
 /// Checks a text of 1 to `max` bytes without control characters.
-pub(crate) fn check_plain(text: &str, max: usize) -> Result<(), TextRule> {
+pub fn check_plain(text: &str, max: usize) -> Result<(), TextRule> {
     check_length(text, max)?;
     check_no_control(text)
 }
@@ -64,7 +64,7 @@ pub(crate) fn check_no_control(text: &str) -> Result<(), TextRule> {
     }
 }
 
-pub(crate) fn check_printable_ascii(text: &str, max: usize) -> Result<(), TextRule> {
+pub fn check_printable_ascii(text: &str, max: usize) -> Result<(), TextRule> {
     check_length(text, max)?;
     if is_printable_ascii(text) {
         return Ok(());
@@ -75,7 +75,7 @@ pub(crate) fn check_printable_ascii(text: &str, max: usize) -> Result<(), TextRu
     }
 }
 
-pub(crate) fn check_name(text: &str, max: usize) -> Result<(), TextRule> {
+pub fn check_name(text: &str, max: usize) -> Result<(), TextRule> {
     check_length(text, max)?;
     let allowed = |character: char| matches!(character, 'a'..='z' | '0'..='9' | '-' | '_' | '.');
     match text.char_indices().find(|(_, character)| !allowed(*character)) {
@@ -182,7 +182,7 @@ hex_id! {
 pub struct NotHex;
 
 /// Reads exactly 16 lower-case hex digits, so that each number has one text.
-pub(crate) fn parse_hex(digits: &[u8]) -> Result<u64, NotHex> {
+pub fn parse_hex(digits: &[u8]) -> Result<u64, NotHex> {
     if digits.len() != 16 {
         return Err(NotHex);
     }

@@ -9,8 +9,6 @@
 //! - [`clock_history`]: which times are past for sure, though the wall clock may jump.
 //! - [`projection`]: transitions, the facts they become, and the projection folded from them.
 //! - [`changelog`]: what happened to an artifact, as people read it. [`command_ids`]: which command has posted a transition.
-//! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
-//! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 //! - [`tokens`]: the API tokens that a cluster manages.
 //! - [`back_off`]: the pause before a retry.
 //! - [`text`], [`duration`] and [`shell`]: how all crates decode text, read durations and quote words for a shell.
@@ -25,18 +23,17 @@ pub mod clock_history;
 pub mod command_ids;
 pub mod coverage;
 pub mod digest;
-mod digester;
+pub mod digester;
 pub mod duration;
 pub mod id;
-pub mod ledger;
 mod newtype;
 pub mod planted;
 pub mod prefixes;
 pub mod projection;
+pub mod repository_name;
 pub mod shell;
 pub mod skew;
 pub mod split_mix;
 pub mod text;
 pub mod timestamp;
 pub mod tokens;
-pub mod whereabouts;

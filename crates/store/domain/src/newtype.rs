@@ -1,6 +1,7 @@
 //! Macros for types that wrap one text, one number or one hash.
 
 /// Adds `as_str`, `Display` and `Debug` to a wrapper of a string.
+#[macro_export]
 macro_rules! text_accessors {
     ($name:ident) => {
         impl $name {
@@ -24,6 +25,7 @@ macro_rules! text_accessors {
 }
 
 /// Defines a text of at most `$max` bytes that `$check` validates.
+#[macro_export]
 macro_rules! text_newtype {
     ($(#[$doc:meta])* $name:ident, $max:literal, $check:path) => {
         $(#[$doc])*
@@ -47,11 +49,12 @@ macro_rules! text_newtype {
             }
         }
 
-        $crate::newtype::text_accessors!($name);
+        $crate::text_accessors!($name);
     };
 }
 
 /// Defines a wrapper of a `u64`. The caller implements `Display`, which is also its `Debug`.
+#[macro_export]
 macro_rules! number_newtype {
     ($(#[$attribute:meta])* $name:ident) => {
         $(#[$attribute])*
@@ -77,9 +80,10 @@ macro_rules! number_newtype {
 }
 
 /// Defines an id whose text is 16 hex digits. Parsing any other text fails with `$error`.
+#[macro_export]
 macro_rules! hex_id {
     ($(#[$doc:meta])* $name:ident, $error:ident) => {
-        $crate::newtype::number_newtype!($(#[$doc])* $name);
+        $crate::number_newtype!($(#[$doc])* $name);
 
         impl ::std::fmt::Display for $name {
             fn fmt(&self, formatter: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
@@ -98,6 +102,7 @@ macro_rules! hex_id {
 }
 
 /// Defines a 256-bit hash whose text is `$prefix` and 64 hex digits. Parsing any other text fails with `$error`.
+#[macro_export]
 macro_rules! hash_newtype {
     ($(#[$doc:meta])* $name:ident, $prefix:literal, $error:ident) => {
         $(#[$doc])*
@@ -141,5 +146,3 @@ macro_rules! hash_newtype {
         }
     };
 }
-
-pub(crate) use {hash_newtype, hex_id, number_newtype, text_accessors, text_newtype};

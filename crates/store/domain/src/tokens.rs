@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use crate::digest::Digest;
+use crate::hex_id;
 use crate::id::{Actor, NotHex, TenantId};
-use crate::newtype::hex_id;
 use crate::prefixes::PrefixLimits;
 use crate::timestamp::UnixNanos;
 

@@ -19,7 +19,6 @@ use tokio::sync::{mpsc, watch};
 
 use crate::http::access::{Access, BearerToken};
 use crate::http::app::{App, Inner, RequestState};
-use crate::http::behind_mark::BehindMark;
 use crate::http::rate_limits::RateLimits;
 use crate::metrics::Metrics;
 
@@ -57,9 +56,6 @@ impl App {
             rate_limits: RateLimits::new(None),
             health: Arc::default(),
             runs_only_projections: false,
-            has_lost_ledger: false,
-            has_closed_ledger: false,
-            behind_mark: BehindMark::default(),
             metrics: Metrics::new([]),
             draining: AtomicBool::default(),
             log_lines_lost: Arc::new(|| 0),

@@ -9,13 +9,13 @@
 //! - [`extract`], [`page`], [`passive_reads`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks. [`metrics`]: those of the kernel.
-//! - [`remote_server`]: requests that the node itself sends. `proxy`: those that it proxies to another member.
+//! - [`remote_server`]: requests that the node itself sends.
+//! - [`ledger`]: what the server asks of the ledger.
 //! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
 
 pub mod access;
 pub mod api_token;
 pub mod app;
-pub mod behind_mark;
 pub(crate) mod body_memory;
 mod caller;
 pub mod concurrency_limits;
@@ -30,6 +30,7 @@ pub mod freshness;
 pub mod https;
 pub mod idle_connections;
 pub mod issuers;
+pub mod ledger;
 mod loopback;
 pub mod managed_token;
 pub mod metrics;
@@ -39,7 +40,6 @@ pub mod page;
 pub mod passive_reads;
 pub mod prefix_access;
 pub mod probes;
-pub(crate) mod proxy;
 pub mod rate_limits;
 pub(crate) mod read_ahead;
 pub mod remote_server;

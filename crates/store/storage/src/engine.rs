@@ -349,13 +349,13 @@ fn panic_message(payload: &(dyn Any + Send)) -> String {
 }
 
 /// Runs a writer's loop on this thread. The runtime has no other task, so the loop may block on the disk.
-pub(crate) fn block_on(writing: impl Future<Output = ()>) {
+pub fn block_on(writing: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     runtime.expect("a runtime without threads and I/O needs nothing of the system").block_on(writing);
 }
 
 /// Turns "not found" into `None`.
-pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some),

@@ -4,11 +4,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// A disk that has been at one write for longer hangs.
-pub(crate) const BUSY_MAX: Duration = Duration::from_secs(8);
+pub const BUSY_MAX: Duration = Duration::from_secs(8);
 
 /// Times one operation at a time; any thread can read it.
 #[derive(Debug)]
-pub(crate) struct Stopwatch {
+pub struct Stopwatch {
     made: Instant,
     /// Nanoseconds after that when it began, at least one; 0 while nothing goes on.
     begun: AtomicU64,
@@ -22,10 +22,10 @@ impl Default for Stopwatch {
 
 /// A guard that keeps the stopwatch running until it is dropped.
 #[must_use]
-pub(crate) struct Running<'a>(&'a Stopwatch);
+pub struct Running<'a>(&'a Stopwatch);
 
 impl Stopwatch {
-    pub(crate) fn begin(&self) -> Running<'_> {
+    pub fn begin(&self) -> Running<'_> {
         self.restart();
         Running(self)
     }
@@ -36,7 +36,7 @@ impl Stopwatch {
     }
 
     /// Since when it goes on; nothing while it does not.
-    pub(crate) fn elapsed(&self) -> Duration {
+    pub fn elapsed(&self) -> Duration {
         match self.begun.load(Ordering::Relaxed) {
             0 => Duration::ZERO,
             begun => Duration::from_nanos(self.nanos().saturating_sub(begun)),

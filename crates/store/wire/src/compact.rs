@@ -3,12 +3,10 @@
 //! `domain` knows nothing of serde, so that no change there can change a byte. With this attribute, a type of this crate has such a value
 //! as a field and still derives its format. Bincode writes no names: the order of fields and variants is the format.
 //!
-//! The payloads of events, which clients read too, have digests and times as texts instead: see `record::ledger::form`.
+//! The payloads of events, which clients read too, have digests and times as texts instead: see `record::form` in the ledger's crate.
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{Actor, ArtifactId, ClusterId, LedgerId, NodeId, SeatId, TenantId};
-use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_domain::ledger::{IdempotencyKey, Sequence, Version};
 use plimsoll_domain::projection::{FactHash, FactKey, Fingerprint, Horizon};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::tokens::{TokenId, TokenSummary};
@@ -17,16 +15,20 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::peer::Blob;
 
-pub(crate) fn serialize<Value: Compact, S: Serializer>(value: &Value, serializer: S) -> Result<S::Ok, S::Error> {
+pub fn serialize<Owner, Value: Compact<Owner>, S: Serializer>(value: &Value, serializer: S) -> Result<S::Ok, S::Error> {
     value.pack().serialize(serializer)
 }
 
-pub(crate) fn deserialize<'de, Value: Compact, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+pub fn deserialize<'de, Owner, Value: Compact<Owner>, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Value, D::Error> {
     Value::unpack(Value::Packed::deserialize(deserializer)?)
 }
 
 /// A value that is written as another type, which serde knows.
-pub(crate) trait Compact: Sized {
+///
+/// `Owner` is a type of the crate that defines the format. Without it, Rust would not let another crate do that for the types of a third.
+pub trait Compact<Owner>: Sized {
     type Packed: Serialize + DeserializeOwned;
 
     fn pack(&self) -> Self::Packed;
@@ -35,10 +37,14 @@ pub(crate) trait Compact: Sized {
     fn unpack<E: Error>(packed: Self::Packed) -> Result<Self, E>;
 }
 
+/// The owner of the formats in this file.
+pub struct Store;
+
 /// Each row names a type, the type that it is written as, and the functions there and back.
-macro_rules! scalars {
-    ($($value:ty as $packed:ty: $pack:expr, $unpack:expr;)+) => { $(
-        impl Compact for $value {
+#[macro_export]
+macro_rules! compact_scalars {
+    ($owner:ty; $($value:ty as $packed:ty: $pack:expr, $unpack:expr;)+) => { $(
+        impl $crate::compact::Compact<$owner> for $value {
             type Packed = $packed;
 
             fn pack(&self) -> $packed {
@@ -46,7 +52,7 @@ macro_rules! scalars {
                 pack(self)
             }
 
-            fn unpack<E: Error>(packed: $packed) -> Result<Self, E> {
+            fn unpack<E: ::serde::de::Error>(packed: $packed) -> Result<Self, E> {
                 let unpack: fn($packed) -> Result<Self, E> = $unpack;
                 unpack(packed)
             }
@@ -54,15 +60,14 @@ macro_rules! scalars {
     )+ };
 }
 
-scalars! {
+compact_scalars! {
+    Store;
     ClusterId as u64: |id| id.number(), |number| Ok(Self::new(number));
     TokenId as u64: |id| id.number(), |number| Ok(Self::new(number));
     TokenSummary as [u64; 32]: |summary| summary.0, |buckets| Ok(Self(buckets));
     LedgerId as u64: |id| id.number(), |number| Ok(Self::new(number));
     NodeId as u64: |id| id.number(), |number| Ok(Self::new(number));
     SeatId as u64: |id| id.number(), |number| Ok(Self::new(number));
-    Sequence as u64: |event| event.number(), |number| Ok(Self::new(number));
-    Version as u64: |version| version.number(), |number| Ok(Self::new(number));
     UnixNanos as u64: |time| time.get(), |nanos| Ok(Self::new(nanos));
     Digest as [u8; 32]: |digest| *digest.bytes(), |bytes| Ok(Self::new(bytes));
     FactKey as [u8; FactKey::BYTES]: |key| key.bytes(), |bytes| Ok(Self::new(bytes));
@@ -72,15 +77,14 @@ scalars! {
     TenantId as String: ToString::to_string, |text| Self::parse(text).map_err(broken("tenant"));
     ArtifactId as String: ToString::to_string, |text| Self::parse(text).map_err(broken("artifact"));
     Actor as String: ToString::to_string, |text| Self::parse(text).map_err(broken("actor"));
-    IdempotencyKey as String: ToString::to_string, |text| Self::parse(text).map_err(broken("id"));
-    Mark as String: ToString::to_string, |text| text.parse().map_err(broken("mark"));
 }
 
-fn broken<Rule: std::fmt::Display, E: Error>(field: &'static str) -> impl Fn(Rule) -> E {
+/// The error for a field that breaks the rule of its type.
+pub fn broken<Rule: std::fmt::Display, E: Error>(field: &'static str) -> impl Fn(Rule) -> E {
     move |rule| E::custom(format_args!("{field} {rule}"))
 }
 
-impl Compact for Horizon {
+impl Compact<Store> for Horizon {
     type Packed = (u64, (u128, u64));
 
     fn pack(&self) -> Self::Packed {
@@ -92,7 +96,7 @@ impl Compact for Horizon {
     }
 }
 
-impl<Value: Compact> Compact for Option<Value> {
+impl<Owner, Value: Compact<Owner>> Compact<Owner> for Option<Value> {
     type Packed = Option<Value::Packed>;
 
     fn pack(&self) -> Self::Packed {
@@ -104,7 +108,7 @@ impl<Value: Compact> Compact for Option<Value> {
     }
 }
 
-impl<Value: Compact> Compact for Vec<Value> {
+impl<Owner, Value: Compact<Owner>> Compact<Owner> for Vec<Value> {
     type Packed = Vec<Value::Packed>;
 
     fn pack(&self) -> Self::Packed {
@@ -116,7 +120,7 @@ impl<Value: Compact> Compact for Vec<Value> {
     }
 }
 
-impl<First: Compact, Second: Compact> Compact for (First, Second) {
+impl<A, B, First: Compact<A>, Second: Compact<B>> Compact<(A, B)> for (First, Second) {
     type Packed = (First::Packed, Second::Packed);
 
     fn pack(&self) -> Self::Packed {

@@ -6,22 +6,16 @@
 //! of the ids and names in it.
 //!
 //! - [`backup`]: what a backup consists of.
-//! - [`canonical`]: values that have one form in bytes.
-//! - [`manifest`]: what is in a package, as canonical bytes.
 //! - [`http`]: JSON of the HTTP API.
 //! - [`peer`]: frames between nodes.
 //! - [`problem`]: problem documents (RFC 9457), the one form of every error of the HTTP API.
 //! - [`record`]: values a store keeps on its disk.
-//! - [`results_file`]: what a build reports about the projects of a monorepo.
 
 pub mod backup;
-pub mod canonical;
-mod compact;
+pub mod compact;
 #[deny(missing_docs)]
 pub mod http;
-pub mod manifest;
 pub mod peer;
 #[deny(missing_docs)]
 pub mod problem;
 pub mod record;
-pub mod results_file;

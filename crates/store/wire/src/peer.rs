@@ -10,9 +10,7 @@
 //! | 23 | 0.1.9 | |
 //! | 24 | 0.2.0 | members accept positions that are bound to what their reader can see |
 
-pub mod blobs;
 pub mod compaction;
-pub mod ledger;
 pub mod management;
 pub mod membership;
 pub mod v1;
@@ -66,7 +64,7 @@ pub enum FrameError {
 }
 
 impl FrameError {
-    pub(crate) fn text<Rule: ToString>(field: &'static str) -> impl Fn(Rule) -> Self {
+    pub fn text<Rule: ToString>(field: &'static str) -> impl Fn(Rule) -> Self {
         move |rule| Self::Field { field, rule: rule.to_string() }
     }
 }
@@ -76,7 +74,7 @@ fn configuration() -> Configuration<bincode::config::LittleEndian, bincode::conf
 }
 
 /// Writes a frame with its length. `schema` is the version of the protocol.
-pub(crate) fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
+pub fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
     let mut frame = vec![0; LENGTH_BYTES];
     frame.extend([FORMAT_BINCODE_2, schema]);
     bincode::serde::encode_into_std_write(body, &mut frame, configuration())
@@ -87,7 +85,7 @@ pub(crate) fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
 }
 
 /// Reads the body of a frame, given without its length.
-pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, frame: &[u8]) -> Result<Body, FrameError> {
+pub fn decode<Body: DeserializeOwned>(schema: u8, frame: &[u8]) -> Result<Body, FrameError> {
     let [format, actual, body @ ..] = frame else { return Err(FrameError::CutShort) };
     if (*format, *actual) != (FORMAT_BINCODE_2, schema) {
         return Err(FrameError::Unknown { format: *format, schema: *actual });
@@ -119,7 +117,7 @@ pub(crate) fn decode_whole<Body: DeserializeOwned>(bytes: &[u8]) -> Result<Body,
 
 /// Bytes within a body, written and read at once and not one by one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Blob(pub(crate) Vec<u8>);
+pub struct Blob(pub Vec<u8>);
 
 impl Serialize for Blob {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

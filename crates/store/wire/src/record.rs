@@ -6,7 +6,6 @@
 //!
 //! Decoding validates: a record that breaks a rule of `domain` is a [`RecordError`], not a value.
 
-pub mod ledger;
 mod stamp;
 pub mod token;
 pub mod v1;
@@ -88,7 +87,7 @@ fn configuration() -> Configuration<bincode::config::LittleEndian, bincode::conf
     bincode::config::standard().with_limit::<BODY_BYTES_MAX>()
 }
 
-pub(crate) fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
+pub fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
     let mut value = Vec::with_capacity(RECORD_BYTES_USUAL);
     value.extend([FORMAT_BINCODE_2, schema]);
     bincode::serde::encode_into_std_write(body, &mut value, configuration())
@@ -138,7 +137,7 @@ fn decode_tail<'a, Tail: Deserialize<'a>>(rest: &'a [u8]) -> Result<Tail, Record
     Ok(tail)
 }
 
-pub(crate) fn decode<'a, Body: Deserialize<'a>>(schema: u8, value: &'a [u8]) -> Result<Body, RecordError> {
+pub fn decode<'a, Body: Deserialize<'a>>(schema: u8, value: &'a [u8]) -> Result<Body, RecordError> {
     let (record, rest) = decode_start(schema, value)?;
     if !rest.is_empty() {
         return Err(RecordError::Trailing(rest.len()));

@@ -1,6 +1,6 @@
 //! The verdicts of projects are those that the real results of the builds add up to.
 
-use plimsoll_wire::http::v1::ValidationRequest;
+use plimsoll_ledger_wire::http::v1::ValidationRequest;
 
 use crate::history::projects::RealResults;
 use crate::history::validation::{QueueCopy, QueueHistory, RealBuild};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use plimsoll_wire::http::v1::ValidationRequest;
+use plimsoll_ledger_wire::http::v1::ValidationRequest;
 use serde_json::from_value;
 use tokio::time::sleep;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use http::Method;
-use plimsoll_wire::http::v1::{StaleHistory, StepKind, Whereabouts};
+use plimsoll_ledger_wire::http::v1::{StaleHistory, StepKind, Whereabouts};
 use tokio::time::{sleep, timeout};
 
 use super::{Judge, PATIENCE, PAUSE};

@@ -31,7 +31,7 @@ fn crates() -> BTreeMap<String, BTreeMap<Module, String>> {
 
 #[test]
 fn the_modules_of_the_node_have_no_circle() {
-    for name in ["crates/node", "crates/store/server"] {
+    for name in ["crates/node", "crates/store/server", "crates/ledger/server"] {
         let found = circles(&module_imports(&crates()[name]));
         assert!(found.is_empty(), "these modules of {name} use each other: {found:?}");
     }
@@ -47,8 +47,8 @@ fn the_kernel_does_not_use_the_routes_of_the_projection_store() {
 
 #[test]
 fn the_modules_that_products_share_use_no_product() {
-    let imports = module_imports(&crates()["crates/node"]);
-    for module in ["ledger", "platform", "settings"] {
+    for (name, module) in [("crates/ledger/server", "ledger"), ("crates/node", "platform")] {
+        let imports = module_imports(&crates()[name]);
         assert!(imports[module].iter().all(|used| used == module), "{module} uses {:?}", imports[module]);
     }
 }

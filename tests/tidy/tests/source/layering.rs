@@ -6,65 +6,37 @@ use std::fs;
 use plimsoll_tidy::{cargo, root, tracked};
 use serde_json::Value;
 
-/// For each crate, the crates of the workspace it may depend on.
-const MAP: &[(&str, &[&str])] = &[
-    ("plimsoll-domain", &[]),
-    ("plimsoll-conventions", &["plimsoll-domain"]),
-    ("plimsoll-wire", &["plimsoll-domain"]),
-    ("plimsoll-dial", &[]),
-    ("plimsoll-scm", &["plimsoll-conventions", "plimsoll-domain"]),
-    ("plimsoll-storage", &["plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-cluster", &["plimsoll-dial", "plimsoll-domain", "plimsoll-storage", "plimsoll-wire"]),
-    ("plimsoll-server", &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-storage", "plimsoll-wire"]),
+/// For each crate, the crates of the workspace it may depend on. The names are without `plimsoll-`.
+const MAP: &[(&str, &str)] = &[
+    ("domain", ""),
+    ("wire", "domain"),
+    ("storage", "domain wire"),
+    ("cluster", "dial domain wire storage"),
+    ("server", "dial domain wire storage cluster"),
+    ("ledger-domain", "domain"),
+    ("ledger-wire", "domain wire ledger-domain"),
+    ("ledger-storage", "domain wire storage ledger-domain ledger-wire"),
+    ("ledger-cluster", "domain wire storage cluster ledger-domain ledger-wire ledger-storage"),
     (
-        "plimsoll-console",
-        &["plimsoll-cluster", "plimsoll-domain", "plimsoll-server", "plimsoll-storage", "plimsoll-wire"],
+        "ledger-server",
+        "conventions dial scm domain wire storage cluster server ledger-domain ledger-wire ledger-storage ledger-cluster",
     ),
+    ("dial", ""),
+    ("conventions", "domain ledger-domain"),
+    ("scm", "conventions domain ledger-domain"),
+    ("console", "domain wire storage cluster server ledger-domain ledger-wire ledger-cluster"),
     (
-        "plimsoll-node",
-        &[
-            "plimsoll-cluster",
-            "plimsoll-conventions",
-            "plimsoll-dial",
-            "plimsoll-domain",
-            "plimsoll-console",
-            "plimsoll-server",
-            "plimsoll-scm",
-            "plimsoll-storage",
-            "plimsoll-wire",
-        ],
+        "node",
+        "console domain wire storage cluster server ledger-domain ledger-wire ledger-storage ledger-cluster ledger-server",
     ),
-    ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
-    (
-        "plimsoll-commands",
-        &[
-            "plimsoll-client",
-            "plimsoll-conventions",
-            "plimsoll-dial",
-            "plimsoll-domain",
-            "plimsoll-node",
-            "plimsoll-scm",
-        ],
-    ),
-    ("plimsoll-cli", &["plimsoll-commands"]),
-    (
-        "plimsoll-sim",
-        &[
-            "plimsoll-client",
-            "plimsoll-conventions",
-            "plimsoll-domain",
-            "plimsoll-node",
-            "plimsoll-scm",
-            "plimsoll-wire",
-        ],
-    ),
-    (
-        "plimsoll-tests",
-        &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-storage", "plimsoll-tidy", "plimsoll-wire"],
-    ),
-    ("plimsoll-test-clock", &[]),
-    ("plimsoll-test-size", &[]),
-    ("plimsoll-tidy", &[]),
+    ("client", "dial domain wire ledger-domain ledger-wire"),
+    ("commands", "client conventions dial scm node domain ledger-domain ledger-wire"),
+    ("cli", "commands"),
+    ("sim", "client conventions scm node domain wire ledger-domain ledger-wire"),
+    ("tests", "client node tidy domain wire storage ledger-domain ledger-wire"),
+    ("test-clock", ""),
+    ("test-size", ""),
+    ("tidy", ""),
 ];
 
 /// What may be named below one place only: a word, and the path its uses must begin with.
@@ -81,12 +53,14 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
         "axum::",
         &[
             "crates/store/server",
+            "crates/ledger/server",
             "crates/console",
             "crates/node",
             "crates/commands/src/bench",
             "crates/commands/src/dev/run/issuer.rs",
         ],
     ),
+    ("openraft::", &["crates/ledger/cluster/src/consensus"]),
     ("foca::", &["crates/store/cluster/src/members/failure_detector"]),
     (
         "rustls::",
@@ -116,12 +90,29 @@ fn crates_have_only_the_dependencies_in_the_architecture_map() {
             .collect();
         edges.insert(package["name"].as_str().unwrap().to_owned(), seen);
     }
+    let full = |name: &str| format!("plimsoll-{name}");
     let map: BTreeMap<String, BTreeSet<String>> =
-        MAP.iter().map(|(name, sees)| ((*name).into(), sees.iter().map(|&seen| seen.into()).collect())).collect();
+        MAP.iter().map(|(name, sees)| (full(name), sees.split_whitespace().map(full).collect())).collect();
     assert_eq!(edges.keys().collect::<Vec<_>>(), map.keys().collect::<Vec<_>>());
     for (name, sees) in &edges {
         let strange: Vec<_> = sees.difference(&map[name]).collect();
         assert!(strange.is_empty(), "{name} sees {strange:?}, which the map does not list");
+    }
+}
+
+/// This includes indirect dependencies and those of tests, so the store can be built and tested without the ledger.
+#[test]
+fn the_store_depends_on_nothing_of_the_ledger() {
+    for folder in fs::read_dir(root().join("crates/store")).unwrap() {
+        let manifest = folder.unwrap().path().join("Cargo.toml");
+        let arguments = ["tree", "--locked", "--prefix", "none", "--format", "{p}"];
+        let output = cargo().args(arguments).arg("--manifest-path").arg(&manifest).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let tree = String::from_utf8_lossy(&output.stdout);
+        assert!(tree.contains("plimsoll-domain "), "the tree lists the crates of the workspace");
+        for name in ["plimsoll-ledger", "openraft", "tonic", "object_store"] {
+            assert!(!tree.lines().any(|line| line.starts_with(name)), "{} depends on {name}", manifest.display());
+        }
     }
 }
 
@@ -142,11 +133,12 @@ fn no_dev_dependency_adds_a_feature_to_a_library() {
 #[test]
 fn the_crates_with_rules_have_only_pure_dependencies() {
     for (folder, pure) in [
+        ("store/domain", "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization"),
+        ("ledger/domain", "plimsoll-domain thiserror time unicode-normalization uuid"),
         (
-            "store/domain",
-            "blake3 encoding_rs humantime serde_json shlex smol_str thiserror time unicode-normalization uuid",
+            "conventions",
+            "blake3 percent-encoding plimsoll-domain plimsoll-ledger-domain quick-xml saphyr-parser serde_json thiserror toml",
         ),
-        ("conventions", "blake3 percent-encoding plimsoll-domain quick-xml saphyr-parser serde_json thiserror toml"),
     ] {
         let manifest = fs::read_to_string(root().join("crates").join(folder).join("Cargo.toml")).unwrap();
         let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();

@@ -2,8 +2,8 @@
 
 use plimsoll_client::UnixNanos;
 use plimsoll_client::wire::http::v1::{ProducedRef, Projection, RefName};
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::whereabouts::{PullRequestName, pasted_url};
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_domain::whereabouts::{PullRequestName, pasted_url};
 
 #[derive(Debug, Clone)]
 pub(super) struct PullRequest {

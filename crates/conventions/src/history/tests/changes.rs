@@ -1,7 +1,7 @@
 //! Which commits contain a change, in histories as people make them.
 
-use plimsoll_domain::ledger::validation::{Commit, Label};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{Commit, Label};
 
 use super::super::Doubt;
 use super::Presence::{Absent, Present, Reverted};

@@ -1,6 +1,6 @@
 //! What two commits differ in.
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 use super::{Repository, id, number, vertex};
 use crate::history::{Changes, Number, ReportedMerge, ReportedMerges};

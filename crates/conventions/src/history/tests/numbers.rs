@@ -1,6 +1,6 @@
 //! Which commit a number means: in forks, after a report, and where maintainers push pull requests by hand.
 
-use plimsoll_domain::ledger::validation::Label;
+use plimsoll_ledger_domain::validation::Label;
 
 use super::super::{Doubt, ReportedMerge};
 use super::Presence::{Absent, Present, Reverted};

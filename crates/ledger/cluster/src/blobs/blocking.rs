@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_storage::blobs::Blobs;
+use plimsoll_ledger_storage::blobs::Blobs;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::spawn_blocking;

@@ -14,11 +14,11 @@ use object_store::path::Path;
 use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload, WriteMultipart};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{LedgerId, TenantId};
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::record::ledger::FormerLedger;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::record::FormerLedger;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 

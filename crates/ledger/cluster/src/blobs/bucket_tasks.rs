@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use parking_lot::MutexGuard;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_storage::blobs::Blobs;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::blobs::Blobs;
 use tokio::time::{Instant, sleep};
 
 use super::blocking::{on_disk, without_deadline};

@@ -4,11 +4,13 @@
 
 use std::sync::Arc;
 
+use plimsoll_cluster::net::endpoint::Endpoint;
+use plimsoll_cluster::net::link::LinkError;
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_storage::blobs::Blobs;
-use plimsoll_storage::blobs::pieces::PieceHashes;
-use plimsoll_wire::peer::blobs::{WantedBlob, encode_wanted_blob};
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::blobs::Blobs;
+use plimsoll_ledger_storage::blobs::pieces::PieceHashes;
+use plimsoll_ledger_wire::blobs::{WantedBlob, encode_wanted_blob};
 use tokio::time::{Instant, timeout};
 
 use super::blocking::on_disk;
@@ -16,8 +18,6 @@ use super::partial_file::Fetch;
 use super::piece_reader::PieceReader;
 use super::receiving::{PIECE_TIME_MAX, Receiving, receive_frames};
 use super::{BlobError, BlobStore, placement};
-use crate::net::endpoint::Endpoint;
-use crate::net::link::LinkError;
 
 impl BlobStore {
     /// Makes sure that there is a local replica, and opens it. The fetch continues if the caller is cancelled, and serves the next request.
@@ -68,7 +68,7 @@ impl BlobStore {
                 Err(error) => bucket_failed = Some(error),
             }
         }
-        let others = self.cluster.as_ref().map(|cluster| placement::others(&cluster.context, &blob.digest));
+        let others = self.cluster.as_ref().map(|cluster| placement::others(&cluster.members, &blob.digest));
         for node in others.unwrap_or_default() {
             match self.fetch_from(node, tenant, blob, receive).await {
                 Ok(()) => return self.open(tenant, blob).await?.ok_or(BlobError::Unreachable),
@@ -115,7 +115,7 @@ impl BlobStore {
             return Some(hashes);
         }
         let cluster = self.cluster.as_ref()?;
-        for node in placement::others(&cluster.context, &blob.digest) {
+        for node in placement::others(&cluster.members, &blob.digest) {
             match self.hashes_at(node, tenant, blob).await {
                 Ok(hashes) => return Some(hashes),
                 Err(error) => {

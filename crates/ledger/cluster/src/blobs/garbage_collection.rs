@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use plimsoll_domain::clock_history::{ClockHistory, REMEMBERED_FOR};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 use tokio::time::{Instant, sleep};
 
 use super::BlobStore;

@@ -5,18 +5,18 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
+use plimsoll_cluster::net::endpoint::Endpoint;
+use plimsoll_cluster::net::link::LinkError;
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::peer::blobs::{OfferedBlob, encode_offered_blob};
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::blobs::{OfferedBlob, encode_offered_blob};
 
 use super::blocking::blocking;
 use super::sending::{STREAMED_MAX, copy_of};
 use super::{BlobStore, placement};
 use crate::consensus::Consensus;
-use crate::net::endpoint::Endpoint;
-use crate::net::link::LinkError;
 
 /// The timeout for asking a member whether it has a blob.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
@@ -46,7 +46,7 @@ impl BlobStore {
         {
             return true;
         }
-        let others = self.cluster.as_ref().map(|cluster| placement::others(&cluster.context, &blob.digest));
+        let others = self.cluster.as_ref().map(|cluster| placement::others(&cluster.members, &blob.digest));
         for node in others.unwrap_or_default() {
             if matches!(self.replica_at(node, tenant, blob).await, Replica::Kept | Replica::Going) {
                 return true;
@@ -70,7 +70,7 @@ impl BlobStore {
 
     /// Sends the local blobs to the members that will own them after this node leaves. Returns the number that reached none.
     pub async fn hand_over(&self, ledger: &Ledger) -> Result<u64, LedgerError> {
-        let Some(cluster) = self.cluster.as_ref().filter(|cluster| !cluster.context.is_out_of_ledger()) else {
+        let Some(cluster) = self.cluster.as_ref().filter(|cluster| !cluster.members.is_out_of_ledger()) else {
             return Ok(0);
         };
         // A repeated request waits for the handoff in progress.
@@ -95,16 +95,16 @@ impl BlobStore {
         if let Some(bucket) = &self.bucket {
             return bucket.has(tenant, blob).await.unwrap_or(false);
         }
-        let mut members = placement::others(&cluster.context, &blob.digest);
+        let mut members = placement::others(&cluster.members, &blob.digest);
         // Each attempt to reach one of them would use up seconds. It fetches its files itself if it comes back.
-        members.retain(|node| !placement::is_down(&cluster.context, *node));
+        members.retain(|node| !placement::is_down(&cluster.members, *node));
         let mut members = members.into_iter();
         let mut kept = 0;
         while kept < cluster.copies && members.len() > 0 {
             let sending = members.by_ref().take(cluster.copies - kept).map(|node| self.hand_to(node, tenant, blob));
             kept += join_all(sending).await.into_iter().filter(|replica| *replica == Replica::Kept).count();
         }
-        kept > 0 || placement::is_alone(&cluster.context)
+        kept > 0 || placement::is_alone(&cluster.members)
     }
 
     async fn hand_to(&self, node: NodeId, tenant: &TenantId, blob: &Blob) -> Replica {
@@ -137,7 +137,7 @@ impl BlobStore {
 
     async fn try_evict(&self, tenant: &TenantId, blob: &Blob, now: UnixNanos) -> bool {
         let (Some(cluster), Ok(true)) = (&self.cluster, self.is_here(tenant, blob).await) else { return false };
-        let owners = placement::others(&cluster.context, &blob.digest).into_iter().take(cluster.copies);
+        let owners = placement::others(&cluster.members, &blob.digest).into_iter().take(cluster.copies);
         let kept = join_all(owners.map(|node| self.replica_at(node, tenant, blob))).await;
         if kept.len() < cluster.copies || kept.iter().any(|replica| *replica != Replica::Kept) {
             return false;

@@ -6,17 +6,17 @@ use std::io;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use plimsoll_cluster::net::link::{FrameReader, LinkError};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_storage::blobs::Blobs;
-use plimsoll_wire::peer::blobs::{BlobCopy, BlobPart, CopyProgress, encode_copy_progress};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_storage::blobs::Blobs;
+use plimsoll_ledger_wire::blobs::{BlobCopy, BlobPart, CopyProgress, encode_copy_progress};
 use thiserror::Error;
 use tokio::sync::mpsc::Sender;
 use tokio::time::timeout;
 
 use super::piece_reader::open;
 use super::receiving::{PIECE_TIME_MAX, Receiving, confirm, next_piece};
-use crate::net::link::{FrameReader, LinkError};
 
 #[derive(Debug, Error)]
 enum CopyError {

@@ -6,15 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use plimsoll_cluster::ledger::Members;
+use plimsoll_cluster::net::link::{Link, LinkError};
 use plimsoll_domain::id::NodeId;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
-use super::send_window::{self, SendWindow};
-use crate::context::Context;
-use crate::members::link_pool::LinkPool;
-use crate::members::roster::Peer;
-use crate::net::link::{Greeting, Link, LinkError};
+use super::send_window::SendWindow;
+use crate::link_pool::LinkPool;
 
 /// After a failed attempt, transfers use the shared connection for this long.
 const RETRY: Duration = Duration::from_secs(10);
@@ -22,14 +21,8 @@ const RETRY: Duration = Duration::from_secs(10);
 /// After this long without a file, a window starts again from its smallest size: the link may have changed.
 const WINDOW_IDLE_MAX: Duration = Duration::from_secs(10);
 
-/// The flow-control window of a stream and of a connection, for the requests of a member.
-///
-/// Only files make long requests. A [`SendWindow`] limits them, so HTTP/2 need not. It renews a window only when half of it is used.
-#[expect(clippy::cast_possible_truncation, reason = "the window is far below 4 GiB")]
-pub(crate) const REQUEST_WINDOW: u32 = 2 * send_window::BYTES_MAX as u32;
-
 pub(super) struct BlobLinks {
-    context: Arc<Context>,
+    members: Members,
     pool: LinkPool,
     /// Held while a connection to a member is made, so that transfers that begin together share it.
     connecting: Mutex<BTreeMap<NodeId, Arc<AsyncMutex<()>>>>,
@@ -55,14 +48,13 @@ impl BlobLink {
 }
 
 impl BlobLinks {
-    pub(super) fn new(context: Arc<Context>) -> Self {
-        Self { context, pool: LinkPool::default(), connecting: Mutex::default(), windows: Mutex::default() }
+    pub(super) fn new(members: Members) -> Self {
+        Self { members, pool: LinkPool::default(), connecting: Mutex::default(), windows: Mutex::default() }
     }
 
     /// The window that all replicas for a member share.
     pub(super) fn window(&self, node: NodeId) -> Arc<SendWindow> {
-        let offset = self.context.roster.peer(node, Peer::offset).flatten();
-        let round_trip = offset.map_or(Duration::ZERO, |offset| offset.error * 2);
+        let round_trip = self.members.member(node, |member| member.round_trip()).flatten().unwrap_or_default();
         let mut windows = self.windows.lock();
         windows.retain(|_, window| Arc::strong_count(window) > 1 || window.idle_for() < WINDOW_IDLE_MAX);
         Arc::clone(windows.entry(node).or_insert_with(|| Arc::new(SendWindow::new(round_trip))))
@@ -70,12 +62,12 @@ impl BlobLinks {
 
     /// Returns a connection to a member, and connects first if necessary.
     pub(super) async fn link(&self, node: NodeId) -> Result<BlobLink, LinkError> {
-        if *self.context.cut.borrow() {
+        if self.members.is_cut() {
             return Err(LinkError::Ended);
         }
         let connecting = Arc::clone(self.connecting.lock().entry(node).or_default());
         let _turn = connecting.lock().await;
-        let known = self.context.roster.peer(node, |peer| (peer.entry.member.peer.clone(), peer.link.clone()));
+        let known = self.members.member(node, |member| (member.address().to_owned(), member.link().cloned()));
         let (address, shared) = known.ok_or(LinkError::Ended)?;
         let shared = shared.filter(Link::is_connected).map(|link| BlobLink { link, is_dedicated: false });
         match self.pool.with_slot(node, |slot| (slot.link.clone(), slot.may_connect())) {
@@ -83,8 +75,7 @@ impl BlobLinks {
             (None, false) => return shared.ok_or(LinkError::Ended),
             _ => {}
         }
-        let greeting = || Greeting { is_pinged: true, ..self.context.greeting(false) };
-        match self.pool.connect(&self.context.dialer, node, &address, greeting).await {
+        match self.pool.connect(&self.members, node, &address, true).await {
             Ok(link) => Ok(BlobLink { link, is_dedicated: true }),
             Err(error) => {
                 self.pool.with_slot(node, |slot| (slot.link, slot.retry_at) = (None, Some(Instant::now() + RETRY)));

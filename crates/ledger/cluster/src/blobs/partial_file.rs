@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_storage::blobs::pieces::PieceHashes;
+use plimsoll_ledger_storage::blobs::pieces::PieceHashes;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, timeout};
 

@@ -1,25 +1,27 @@
 //! Handles the blob requests of other nodes.
 
 use std::io;
+use std::sync::OnceLock;
+use std::sync::atomic::AtomicU64;
 
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
 use hyper::body::Incoming;
+use plimsoll_cluster::ledger::Members;
+use plimsoll_cluster::net::link::{Body, FrameReader, LinkError, streamed, whole};
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_storage::blobs::Blobs;
-use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
-use plimsoll_wire::peer::FrameError;
-use plimsoll_wire::peer::blobs::{
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_storage::blobs::Blobs;
+use plimsoll_ledger_wire::blobs::{
     OfferedBlob, WantedBlob, decode_blob_copy, decode_offered_blob, decode_wanted_blob, encode_kept_since, piece_head,
 };
+use plimsoll_ledger_wire::http::v1::SMALL_FILE_BYTES_MAX;
+use plimsoll_wire::peer::FrameError;
 
 use super::blocking::{DiskTurns, blocking, on_disk};
 use super::incoming_copy::IncomingCopy;
 use super::piece_reader::{framed, open};
 use super::receiving::{Receiving, confirm, next_piece, receive_frames};
-use crate::context::Context;
-use crate::net::link::{Body, FrameReader, LinkError, streamed, whole};
 
 /// The bytes of hashes in one frame.
 const HASHES_AT_ONCE: usize = 64 << 10;
@@ -27,17 +29,28 @@ const HASHES_AT_ONCE: usize = 64 << 10;
 /// The response to a well-formed request.
 type Reply = Result<Body, StatusCode>;
 
+/// This node's files, as its peers see them.
+#[derive(Default)]
+pub(crate) struct OwnFiles {
+    /// Set when the node starts to store files of packages.
+    pub(crate) blobs: OnceLock<Blobs>,
+    /// How many of the files that this node owns it lacked at its latest look. Only `replica_repair` changes it.
+    pub(crate) missing: AtomicU64,
+    /// For the small replicas that members send.
+    small_files: DiskTurns,
+}
+
 /// Streams the local replica to a peer.
-pub(crate) async fn send(context: &Context, question: &[u8]) -> Result<Reply, FrameError> {
+pub(crate) async fn send(members: &Members, files: &OwnFiles, question: &[u8]) -> Result<Reply, FrameError> {
     let WantedBlob { tenant, digest } = decode_wanted_blob(question)?;
-    let Some(blobs) = context.blobs.get().cloned() else { return Ok(Err(StatusCode::NOT_FOUND)) };
+    let Some(blobs) = files.blobs.get().cloned() else { return Ok(Err(StatusCode::NOT_FOUND)) };
     match on_disk(&blobs, &tenant, &digest, Blobs::held).await {
         Ok(Some(_)) => {}
         Ok(None) => return Ok(Err(StatusCode::NOT_FOUND)),
         Err(error) => return Ok(disk_failed(digest, &error, "cannot read a file of a package")),
     }
     let (sender, body) = streamed();
-    let mut cut = context.cut.subscribe();
+    let mut cut = members.watch_cut();
     tokio::spawn(async move {
         let sending = async {
             // If the piece hashes have to be rebuilt first, that continues after the peer has given up, and helps the next request.
@@ -59,9 +72,9 @@ pub(crate) async fn send(context: &Context, question: &[u8]) -> Result<Reply, Fr
 }
 
 /// Sends the piece hashes of a blob, which stay on disk after its eviction to the bucket. The peer verifies them.
-pub(crate) async fn hashes(context: &Context, question: &[u8]) -> Result<Reply, FrameError> {
+pub(crate) async fn hashes(files: &OwnFiles, question: &[u8]) -> Result<Reply, FrameError> {
     let WantedBlob { tenant, digest } = decode_wanted_blob(question)?;
-    let Some(blobs) = context.blobs.get().cloned() else { return Ok(Err(StatusCode::NOT_FOUND)) };
+    let Some(blobs) = files.blobs.get().cloned() else { return Ok(Err(StatusCode::NOT_FOUND)) };
     let hashes = match on_disk(&blobs, &tenant, &digest, Blobs::kept_hashes).await {
         Ok(Some(hashes)) => hashes,
         Ok(None) => return Ok(Err(StatusCode::NOT_FOUND)),
@@ -72,8 +85,8 @@ pub(crate) async fn hashes(context: &Context, question: &[u8]) -> Result<Reply, 
 }
 
 /// Stores a replica that a peer streams, and answers with its progress.
-pub(crate) async fn copy(context: &Context, body: Incoming) -> Result<Reply, FrameError> {
-    let Some(blobs) = context.blobs.get().cloned() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
+pub(crate) async fn copy(files: &OwnFiles, body: Incoming) -> Result<Reply, FrameError> {
+    let Some(blobs) = files.blobs.get().cloned() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
     let mut pieces = FrameReader::new(body);
     let copy = decode_blob_copy(&first_frame(&mut pieces).await?)?;
     let (progress, body) = streamed();
@@ -83,12 +96,12 @@ pub(crate) async fn copy(context: &Context, body: Incoming) -> Result<Reply, Fra
 }
 
 /// Stores a replica that a peer sends, and answers once it is durable.
-pub(crate) async fn store(context: &Context, body: Incoming) -> Result<Reply, FrameError> {
-    let Some(blobs) = context.blobs.get() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
+pub(crate) async fn store(files: &OwnFiles, body: Incoming) -> Result<Reply, FrameError> {
+    let Some(blobs) = files.blobs.get() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
     let mut pieces = FrameReader::new(body);
     let offered = decode_offered_blob(&first_frame(&mut pieces).await?)?;
     let stored = if offered.size <= SMALL_FILE_BYTES_MAX {
-        store_small(blobs, &context.small_files, &offered, pieces).await
+        store_small(blobs, &files.small_files, &offered, pieces).await
     } else {
         store_large(blobs, &offered, pieces).await
     };
@@ -147,12 +160,12 @@ async fn store_large(blobs: &Blobs, offered: &OfferedBlob, mut pieces: FrameRead
 }
 
 /// Answers whether a replica is here, and if so pins it against eviction for a while.
-pub(crate) async fn has(context: &Context, question: &[u8]) -> Result<Reply, FrameError> {
+pub(crate) async fn has(members: &Members, files: &OwnFiles, question: &[u8]) -> Result<Reply, FrameError> {
     let OfferedBlob { tenant, digest, size } = decode_offered_blob(question)?;
-    let Some(blobs) = context.blobs.get().cloned() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
+    let Some(blobs) = files.blobs.get().cloned() else { return Ok(Err(StatusCode::SERVICE_UNAVAILABLE)) };
     let is_here = blocking(move || blobs.promise(&tenant, &digest, size)).await;
     // Checked last, so that a handover which begins later finds the replica.
-    let keeps_files = context.lifecycle.keeps_files();
+    let keeps_files = members.keeps_files();
     Ok(match is_here {
         Ok(true) if keeps_files => Ok(whole(Vec::new())),
         Ok(true) => Err(StatusCode::GONE),

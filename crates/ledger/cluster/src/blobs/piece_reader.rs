@@ -1,6 +1,6 @@
 //! Reads a local file piece by piece, and verifies each piece first: corrupted data never leaves this node.
 //!
-//! A piece is checked with its hash, and the hashes with the digest of the file: see [`plimsoll_storage::blobs::pieces`]. Where the hashes are
+//! A piece is checked with its hash, and the hashes with the digest of the file: see [`plimsoll_ledger_storage::blobs::pieces`]. Where the hashes are
 //! missing, the file is read whole first.
 
 use std::fs::File;
@@ -13,9 +13,9 @@ use bytes::Bytes;
 use futures_util::{Stream, stream};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_storage::blobs::pieces::{PIECE_BYTES, PieceHasher, PieceHashes, is_damage, is_unreadable};
-use plimsoll_storage::blobs::{Blobs, HeldFile};
-use plimsoll_wire::peer::blobs::piece_head;
+use plimsoll_ledger_storage::blobs::pieces::{PIECE_BYTES, PieceHasher, PieceHashes, is_damage, is_unreadable};
+use plimsoll_ledger_storage::blobs::{Blobs, HeldFile};
+use plimsoll_ledger_wire::blobs::piece_head;
 use tokio::time::sleep;
 
 use super::blocking::{blocking, on_disk};

@@ -5,53 +5,47 @@
 
 use std::collections::BTreeSet;
 
+use plimsoll_cluster::ledger::{Member, Members};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_wire::peer::management::Files;
 
-use crate::context::Context;
-use crate::members::roster::{Liveness, Peer};
-
 /// The living members that keep blobs, including this node. A member that is long dead is no copy, so the next one takes its place.
-pub(super) fn keepers(context: &Context) -> Vec<(NodeId, Region)> {
-    let here = context.roster.here();
-    let mut keepers = vec![(here.node, here.region.clone())];
-    context.roster.view(|peers| {
-        let members = peers.values().filter(|peer| context.is_living(peer) && keeps_blobs(peer));
-        keepers.extend(members.map(|peer| (peer.entry.member.node, peer.entry.member.region.clone())));
-    });
-    keepers
+pub(super) fn keepers(members: &Members) -> Vec<(NodeId, Region)> {
+    let others = members
+        .select(|member| (member.is_living() && keeps_blobs(member)).then(|| (member.node(), member.region().clone())));
+    [(members.node(), members.region().clone())].into_iter().chain(others).collect()
 }
 
 /// Counts the members that would keep blobs if all were alive, including this node.
-pub(super) fn count_with_dead(context: &Context) -> usize {
-    context.roster.count_members(keeps_blobs) as usize
+pub(super) fn count_with_dead(members: &Members) -> usize {
+    1 + members.select(|member| keeps_blobs(member).then_some(())).len()
 }
 
 /// Whether no other member could ever take a copy. If there is one, its death does not make a single copy enough.
-pub(super) fn is_alone(context: &Context) -> bool {
-    context.roster.count_members(|_| true) == 1
+pub(super) fn is_alone(members: &Members) -> bool {
+    members.select(|_| Some(())).is_empty()
 }
 
-fn keeps_blobs(peer: &Peer) -> bool {
-    peer.files != Files::NotKept
+fn keeps_blobs(member: Member<'_>) -> bool {
+    member.files() != Files::NotKept
 }
 
 /// The [`keepers`] in their order for a blob, owners first.
-pub(super) fn all(context: &Context, digest: &Digest) -> Vec<NodeId> {
-    ranked(keepers(context), digest)
+pub(super) fn all(members: &Members, digest: &Digest) -> Vec<NodeId> {
+    ranked(keepers(members), digest)
 }
 
 /// The same order without this node, and with members that are down last.
-pub(super) fn others(context: &Context, digest: &Digest) -> Vec<NodeId> {
-    let mut others = all(context, digest);
-    others.retain(|node| *node != context.node());
-    others.sort_by_key(|node| is_down(context, *node));
+pub(super) fn others(members: &Members, digest: &Digest) -> Vec<NodeId> {
+    let mut others = all(members, digest);
+    others.retain(|node| *node != members.node());
+    others.sort_by_key(|node| is_down(members, *node));
     others
 }
 
-pub(super) fn is_down(context: &Context, node: NodeId) -> bool {
-    context.roster.peer(node, |peer| peer.link.is_none() && peer.liveness == Liveness::Down).unwrap_or(true)
+pub(super) fn is_down(members: &Members, node: NodeId) -> bool {
+    members.member(node, |member| member.is_down()).unwrap_or(true)
 }
 
 /// Members in their order for a digest: the first of each region before all others.

@@ -4,7 +4,7 @@ use std::io;
 
 use bytes::Bytes;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::Blob;
+use plimsoll_ledger_domain::packages::Blob;
 
 use super::piece_reader::{PieceReader, quarantine};
 use super::{BlobError, BlobStore};

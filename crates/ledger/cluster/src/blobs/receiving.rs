@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use plimsoll_cluster::net::link::{FrameReader, LinkError};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_storage::blobs::pieces::PieceHashes;
-use plimsoll_storage::blobs::{Blobs, IncomingBlob};
-use plimsoll_wire::peer::blobs::OfferedBlob;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::blobs::pieces::PieceHashes;
+use plimsoll_ledger_storage::blobs::{Blobs, IncomingBlob};
+use plimsoll_ledger_wire::blobs::OfferedBlob;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -19,7 +20,6 @@ use tokio::time::timeout;
 
 use super::blocking::{in_time, is_one_thread, on_disk};
 use super::partial_file::Fetch;
-use crate::net::link::{FrameReader, LinkError};
 
 /// A peer's time limit for each piece, and for the final sync.
 pub(super) const PIECE_TIME_MAX: Duration = Duration::from_secs(30);

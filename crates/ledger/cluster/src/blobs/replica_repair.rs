@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::{NodeId, Region, TenantId};
-use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_wire::peer::management::Files;
 use tokio::time::Instant;
 
@@ -43,11 +43,11 @@ impl BlobStore {
         let mut completed_at: Option<Instant> = None;
         let mut back_off = BackOff::new(TICK, PASS_INTERVAL);
         loop {
-            cluster.context.clock.ticker().tick(TICK).await;
-            let Some(consensus) = cluster.context.ledger.get().and_then(|ledger| ledger.upgrade()) else { continue };
+            cluster.members.clock().ticker().tick(TICK).await;
+            let Some(consensus) = cluster.consensus.get().and_then(|ledger| ledger.upgrade()) else { continue };
             let events = consensus.ledger().applied().map_or(0, |applied| applied.events);
             let inputs =
-                RepairInputs { events, damaged: self.damaged(), keepers: placement::keepers(&cluster.context) };
+                RepairInputs { events, damaged: self.damaged(), keepers: placement::keepers(&cluster.members) };
             // A new node does not know of any file until it has the ledger.
             let is_urgent = inputs.keepers != tried.keepers || (tried.events == 0 && events > 0);
             let pause = if completed_at.is_some() { PASS_INTERVAL } else { back_off.next_pause() };
@@ -79,19 +79,15 @@ impl BlobStore {
     /// At least this many files have fewer copies on living members than they should, as of the latest pass of each member.
     pub fn files_short_of_copies(&self) -> u64 {
         let Some(cluster) = self.cluster.as_ref().filter(|_| self.bucket.is_none()) else { return 0 };
-        let context = &cluster.context;
-        let wanted = cluster.copies.min(placement::count_with_dead(context));
-        if placement::keepers(context).len() < wanted {
+        let wanted = cluster.copies.min(placement::count_with_dead(&cluster.members));
+        if placement::keepers(&cluster.members).len() < wanted {
             return cluster.files.load(Ordering::Relaxed);
         }
-        context.roster.view(|peers| {
-            let living = peers.values().filter(|peer| context.is_living(peer));
-            let missing = living.filter_map(|peer| match peer.files {
-                Files::Missing(count) => Some(count),
-                Files::NotKept => None,
-            });
-            missing.fold(context.missing_files.load(Ordering::Relaxed), u64::max)
-        })
+        let missing = cluster.members.select(|member| match member.files() {
+            Files::Missing(count) if member.is_living() => Some(count),
+            Files::Missing(_) | Files::NotKept => None,
+        });
+        missing.into_iter().fold(cluster.own.missing.load(Ordering::Relaxed), u64::max)
     }
 
     /// Counts the blobs that this node lacks, and then fetches them. Returns whether it then has all that it owns.
@@ -107,7 +103,7 @@ impl BlobStore {
             }
         }
         cluster.files.store(all, Ordering::Relaxed);
-        cluster.context.missing_files.store(missing, Ordering::Relaxed);
+        cluster.own.missing.store(missing, Ordering::Relaxed);
         if missing == 0 {
             return Ok(true);
         }
@@ -120,11 +116,11 @@ impl BlobStore {
                         Ok(_) => fetched += 1,
                         Err(_) => failed += 1,
                     }
-                    cluster.context.missing_files.store(missing.saturating_sub(fetched), Ordering::Relaxed);
+                    cluster.own.missing.store(missing.saturating_sub(fetched), Ordering::Relaxed);
                 }
             }
         }
-        cluster.context.missing_files.store(failed, Ordering::Relaxed);
+        cluster.own.missing.store(failed, Ordering::Relaxed);
         if fetched > 0 {
             tracing::info!(files = fetched, "fetched missing copies of files from other members");
         }
@@ -143,9 +139,9 @@ impl BlobStore {
 
     pub(super) fn is_owner(&self, blob: &Blob) -> bool {
         let Some(cluster) = &self.cluster else { return false };
-        placement::all(&cluster.context, &blob.digest)
+        placement::all(&cluster.members, &blob.digest)
             .iter()
             .take(cluster.copies)
-            .any(|node| *node == cluster.context.node())
+            .any(|node| *node == cluster.members.node())
     }
 }

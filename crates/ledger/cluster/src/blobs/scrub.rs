@@ -7,11 +7,11 @@ use std::time::Duration;
 use plimsoll_domain::clock_history::{ClockHistory, REMEMBERED_FOR};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::blobs::Blobs;
-use plimsoll_storage::blobs::holding::Due;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_storage::blobs::Blobs;
+use plimsoll_ledger_storage::blobs::holding::Due;
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -66,7 +66,7 @@ impl BlobStore {
     }
 
     async fn scrub_due(&self, consensus: &Consensus, surely_old: UnixNanos) -> Result<(), ScrubError> {
-        if self.cluster.as_ref().is_some_and(|cluster| cluster.context.projections.fence().is_some()) {
+        if self.cluster.as_ref().is_some_and(|cluster| cluster.members.fence().is_some()) {
             // The clock of a fenced node may be wrong, and make every blob look old.
             return Ok(());
         }

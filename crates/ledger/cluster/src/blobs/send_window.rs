@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use plimsoll_cluster::net::link::REQUEST_WINDOW;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 const BYTES_MIN: usize = 768 << 10;
 
 /// Bounds the memory of the receiver. At a distance of 200 ms it allows 670 Mbit/s.
-pub(super) const BYTES_MAX: usize = 16 << 20;
+pub(super) const BYTES_MAX: usize = REQUEST_WINDOW as usize / 2;
 
 /// An answer is late if it has waited for more than a round trip, and more than this. Disks and busy threads cause shorter delays.
 const DELAY_TOLERATED_MIN: Duration = Duration::from_millis(50);
@@ -87,7 +88,7 @@ mod tests {
     use std::cell::Cell;
 
     use futures_util::future::join_all;
-    use plimsoll_storage::blobs::pieces::PIECE_BYTES;
+    use plimsoll_ledger_storage::blobs::pieces::PIECE_BYTES;
     use tokio::time::sleep_until;
 
     use super::*;

@@ -11,14 +11,16 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::StatusCode;
 use parking_lot::Mutex;
+use plimsoll_cluster::net::endpoint::Endpoint;
+use plimsoll_cluster::net::link::{FrameReader, Link, LinkError, streamed};
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::Blob;
-use plimsoll_wire::http::v1::SMALL_FILE_BYTES_MAX;
-use plimsoll_wire::peer::blobs::{
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::Blob;
+use plimsoll_ledger_wire::blobs::{
     BlobCopy, BlobPart, CopyProgress, OfferedBlob, PARTS_MAX, decode_copy_progress, decode_kept_since,
     encode_blob_copy, encode_offered_blob,
 };
+use plimsoll_ledger_wire::http::v1::SMALL_FILE_BYTES_MAX;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::timeout;
 
@@ -26,8 +28,6 @@ use super::piece_reader::{self, framed};
 use super::receiving::PIECE_TIME_MAX;
 use super::send_window::{InFlight, SendWindow};
 use super::{BlobStore, Replication};
-use crate::net::endpoint::Endpoint;
-use crate::net::link::{FrameReader, Link, LinkError, streamed};
 
 /// The most streamed replicas in flight from this node. Each holds an open file here, and a thread at its receiver.
 pub(super) const STREAMED_MAX: usize = 32;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use openraft::ChangeMembers;
 use plimsoll_domain::id::{NodeId, SeatId};
-use plimsoll_wire::peer::ledger::Answer;
+use plimsoll_ledger_wire::peer::Answer;
 use tokio::time::timeout;
 
 use super::seat::Seat;

@@ -88,7 +88,7 @@ mod tests {
     use openraft::entry::RaftEntry as _;
     use openraft::raft::AppendError;
     use plimsoll_domain::id::SeatId;
-    use plimsoll_wire::record::ledger::{Ballot, LogPlace};
+    use plimsoll_ledger_wire::record::{Ballot, LogPlace};
     use tokio::time::{Instant, sleep};
 
     use super::super::translate::{Entry, LogId, log_id, vote};

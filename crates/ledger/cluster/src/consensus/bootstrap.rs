@@ -11,26 +11,23 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::ledger::LedgerWriter;
-use plimsoll_wire::peer::ledger::{Answer, Question};
-use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
+use plimsoll_ledger_storage::LedgerWriter;
+use plimsoll_ledger_wire::peer::{Answer, Question};
+use plimsoll_ledger_wire::record::{StoredApplied, StoredSeat};
 use tokio::time::{sleep, timeout};
 
-use super::admitting;
 use super::error::{FormError, StartError};
 use super::log_store::LogStore;
 use super::peer_status::{self, PeerStatus, log_rank};
 use super::raft_network::Network;
-use super::rollback;
 use super::runtime::PanicWatch;
 use super::seat::{Seat, VOTERS, raft_config};
 use super::shared::Shared;
-use super::split_brain;
 use super::state_machine::StateMachine;
 use super::status::LedgerState;
 use super::timing::RPC_TIMEOUT;
 use super::translate::Raft;
-use super::witness;
+use super::{admitting, rollback, split_brain, witness};
 
 /// How long a promise to a new ledger binds a node. It outlasts the proposer's wait for the other promises.
 const PROMISE_DURATION: Duration = RPC_TIMEOUT.saturating_mul(2);

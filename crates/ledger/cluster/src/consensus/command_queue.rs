@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use plimsoll_domain::id::NodeId;
-use plimsoll_domain::ledger::Command;
-use plimsoll_wire::peer::ledger::Decided;
+use plimsoll_ledger_domain::Command;
+use plimsoll_ledger_wire::peer::Decided;
 use tokio::sync::{Mutex, MutexGuard, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 

@@ -6,38 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use plimsoll_cluster::cluster::VoterReplacement;
 use plimsoll_domain::id::SeatId;
 use tokio::time::Instant;
 
-/// The grace period, unless the node has a time for the replacement of voters.
-const GRACE_USUAL: Duration = Duration::from_secs(60);
-
 /// The longest time between two polls of a leader that runs. A round may wait for three timeouts of RPCs, and for a commit.
 const POLL_GAP_MAX: Duration = Duration::from_secs(35);
-
-/// Whether the leader gives the vote of a dead voter to another member.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum VoterReplacement {
-    /// Once the voter has not answered for this long.
-    After(Duration),
-    Never,
-}
-
-impl Default for VoterReplacement {
-    fn default() -> Self {
-        Self::After(GRACE_USUAL)
-    }
-}
-
-impl VoterReplacement {
-    /// The time after which a member counts as dead for long, whether or not its vote moves.
-    pub const fn grace(self) -> Duration {
-        match self {
-            Self::After(grace) => grace,
-            Self::Never => GRACE_USUAL,
-        }
-    }
-}
 
 /// One poll of the voters.
 pub(super) struct Poll {

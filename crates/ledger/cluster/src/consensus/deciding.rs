@@ -11,16 +11,16 @@ use std::sync::Arc;
 use openraft::errors::{ClientWriteError, RaftError};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{LedgerId, NodeId, Region, TenantId};
-use plimsoll_domain::ledger::{
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{
     Applied, Command, CommandId, Decision, Draft, EventBody, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, begin_epoch,
     decide,
 };
-use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{LedgerError, TenantState};
-use plimsoll_wire::peer::ledger::Decided;
+use plimsoll_ledger_storage::{LedgerError, TenantState, unfoldable};
+use plimsoll_ledger_wire::peer::Decided;
+use plimsoll_ledger_wire::record::{Entry, RecordedEvent, TextPart, encode_entry};
 use plimsoll_wire::record::BODY_BYTES_MAX;
-use plimsoll_wire::record::ledger::{Entry, RecordedEvent, TextPart, encode_entry};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
@@ -141,7 +141,7 @@ impl Decider<'_> {
                     let recorded = RecordedEvent::new(&event, regions.get(&request.sender));
                     // A committed event that does not decode would stop every member, also after a restart.
                     if let Err(error) = recorded.event() {
-                        fail_unreadable(self.shared, request, &error.into());
+                        fail_unreadable(self.shared, request, &unfoldable(error));
                         continue;
                     }
                     // An event can be far larger than its command: patching or retiring a directive repeats its content.

@@ -1,8 +1,8 @@
 //! The errors of the operations of [`Consensus`](super::Consensus).
 
 use plimsoll_domain::id::{LedgerId, NodeId};
-use plimsoll_domain::ledger::Refusal;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::Refusal;
+use plimsoll_ledger_storage::LedgerError;
 use thiserror::Error;
 
 use super::status::LedgerState;

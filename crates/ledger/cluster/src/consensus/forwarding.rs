@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use plimsoll_domain::ledger::Command;
-use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
+use plimsoll_cluster::members::proxy::Unanswered;
+use plimsoll_ledger_domain::Command;
+use plimsoll_ledger_wire::peer::{Answer, Decided, Question};
 use tokio::time::timeout;
 
 use super::command_queue::{QUEUE_MAX, Request, next_batch, reject};
-use super::peers::Unanswered;
 use super::shared::Shared;
 
 pub(super) async fn run(shared: Arc<Shared>) {

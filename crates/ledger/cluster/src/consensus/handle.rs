@@ -7,21 +7,23 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use plimsoll_cluster::clock::NodeClock;
+use plimsoll_cluster::cluster::VoterReplacement;
+use plimsoll_cluster::status::Count;
 use plimsoll_domain::id::{LedgerId, NodeId};
-use plimsoll_domain::ledger::packages::{PackageId, UploadId};
-use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_domain::ledger::{Command, CommandId, LedgerClock, Sequence};
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{Ledger, LedgerDisk, LedgerError, Verification};
+use plimsoll_ledger_domain::packages::{PackageId, UploadId};
+use plimsoll_ledger_domain::validation::Mark;
+use plimsoll_ledger_domain::{Command, CommandId, LedgerClock, Sequence};
+use plimsoll_ledger_storage::{Ledger, LedgerDisk, LedgerError, Verification};
+use plimsoll_ledger_wire::peer::{Answer, LeaseCall, Question};
 use plimsoll_storage::options::WallClock;
-use plimsoll_wire::peer::ledger::{Answer, LeaseCall, Question};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::command_queue::CommandQueue;
-use super::dead_voters::VoterReplacement;
 use super::error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 use super::learners::Learners;
 use super::leases::Leases;
@@ -30,8 +32,6 @@ use super::shared::{Admissions, CurrentSeat, Divergence, Formation, Freshness, L
 use super::state_machine::Progress;
 use super::status::{LedgerState, LedgerStatus};
 use super::{bootstrap, hand_over, quorum_recovery, read_index, rejoining, rpc_handlers, submitting};
-use crate::clock::NodeClock;
-use crate::counters::Count;
 
 pub struct ConsensusOptions {
     pub node: NodeId,
@@ -122,11 +122,6 @@ impl Consensus {
     /// Executes a command. Returns the sequence number of the event that answers it, once this node has applied that event.
     pub fn submit(&self, command: Command) -> BoxFuture<'_, Result<Sequence, SubmitError>> {
         Box::pin(submitting::submit(&self.shared, command))
-    }
-
-    /// Whether all members speak this version of the protocol, and so know its commands.
-    pub fn members_speak(&self, version: u16) -> bool {
-        self.shared.peers.common_version() >= version
     }
 
     /// Waits until this replica has all writes that any node acknowledged before the call. That needs a quorum.

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use plimsoll_cluster::ticker::Ticker;
 use plimsoll_domain::id::SeatId;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
-
-use crate::ticker::Ticker;
 
 /// The interval of a learner's heartbeats.
 pub(super) const LEARNER_HEARTBEAT: Duration = Duration::from_secs(1);

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_wire::peer::ledger::LeaseCall;
+use plimsoll_ledger_domain::validation::Mark;
+use plimsoll_ledger_wire::peer::LeaseCall;
 use tokio::time::Instant;
 
 /// How much of the end of a build's output is kept.

@@ -9,8 +9,8 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, RaftLogReader};
 use plimsoll_domain::id::SeatId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
-use plimsoll_wire::record::ledger::{Ballot, LogEntry, LogPlace};
+use plimsoll_ledger_storage::{LedgerDisk, LedgerWriter};
+use plimsoll_ledger_wire::record::{Ballot, LogEntry, LogPlace};
 
 use super::log_writes::LogWrites;
 use super::translate::{Entry, LogId, Types, Vote, ballot_of, entry, log_entry_of, log_id, place_of, vote};

@@ -7,9 +7,9 @@ use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
-use plimsoll_domain::ledger::FOLD_VERSION;
-use plimsoll_wire::peer::ledger::{Answer, Question};
-use plimsoll_wire::record::ledger::{FormerLedger, LogPlace, StoredSeat};
+use plimsoll_ledger_domain::FOLD_VERSION;
+use plimsoll_ledger_wire::peer::{Answer, Question};
+use plimsoll_ledger_wire::record::{FormerLedger, LogPlace, StoredSeat};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::peers::{Asking, Peers};

@@ -2,10 +2,10 @@
 
 use std::pin::Pin;
 
+use plimsoll_cluster::members::proxy::Unanswered;
 use plimsoll_domain::id::{NodeId, Region};
+use plimsoll_ledger_wire::peer::{Answer, Question};
 use plimsoll_wire::peer::NEWEST;
-use plimsoll_wire::peer::ledger::{Answer, Question};
-use thiserror::Error;
 
 use super::timing::Timing;
 
@@ -59,17 +59,6 @@ pub trait Peers: Send + Sync + 'static {
     fn echo(&self, _: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(std::future::ready(()))
     }
-}
-
-/// Why an RPC has no answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum Unanswered {
-    /// The request was certainly not delivered.
-    #[error("the node cannot be reached")]
-    NotHeard,
-    /// The request may have been delivered.
-    #[error("the node has not answered")]
-    Unknown,
 }
 
 /// The peers of a node that runs without a cluster.

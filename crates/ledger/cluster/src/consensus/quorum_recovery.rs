@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
-use plimsoll_wire::peer::ledger::{Answer, Question};
-use plimsoll_wire::record::ledger::StoredSeat;
+use plimsoll_ledger_wire::peer::{Answer, Question};
+use plimsoll_ledger_wire::record::StoredSeat;
 
 use super::bootstrap::start_raft;
 use super::error::{RecoverError, StartError};

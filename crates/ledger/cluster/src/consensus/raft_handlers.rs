@@ -5,9 +5,9 @@ use std::sync::Arc;
 use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::peer::ledger::{Answer, Reached};
-use plimsoll_wire::record::ledger::{Ballot, LogEntry, LogPlace};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::peer::{Answer, Reached};
+use plimsoll_ledger_wire::record::{Ballot, LogEntry, LogPlace};
 
 use super::error::AnswerError;
 use super::seat::Seat;

@@ -13,17 +13,18 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
     VoteResponse,
 };
+use plimsoll_cluster::members::proxy::Unanswered;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::ledger::LedgerDisk;
-use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
-use plimsoll_wire::record::ledger::StoredSeat;
+use plimsoll_ledger_storage::LedgerDisk;
+use plimsoll_ledger_wire::peer::{Answer, Question, Reached};
+use plimsoll_ledger_wire::record::StoredSeat;
 use tokio::time::timeout;
 
 use super::append_pipeline::{self, Response};
 use super::learners::{LEARNER_HEARTBEAT, Learners};
-use super::peers::{Peers, Unanswered};
+use super::peers::Peers;
 use super::rollback::{self, Acknowledged};
 use super::timing::WRITE_TIMEOUT;
 use super::translate::{Snapshot, Types, Vote, ballot_of, log_entry_of, log_id, place_of, seats_of, vote};

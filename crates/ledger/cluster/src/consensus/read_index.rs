@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_wire::peer::ledger::{Answer, Question};
+use plimsoll_ledger_wire::peer::{Answer, Question};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::error::SubmitError;

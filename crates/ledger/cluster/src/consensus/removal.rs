@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use plimsoll_cluster::ledger::QuorumRisk;
 use plimsoll_domain::id::NodeId;
-use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::handle::Consensus;
@@ -14,30 +14,6 @@ use super::{peer_status, voters};
 
 /// How long a leaving voter waits for a successor that is just starting or joining.
 const SUCCESSOR_PATIENCE: Duration = Duration::from_secs(5);
-
-/// Why a member must stay for now. Nothing has changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum QuorumRisk {
-    #[error(
-        "the ledger has no quorum, and may need the member that would be removed to get it back. Start the voters that are down. If they are lost for \
-         good, run `plimsoll cluster ledger recover` first"
-    )]
-    NoQuorum,
-    #[error(
-        "this node votes in the ledger, and too few of the other members could take over. Start the members that are down, or forget \
-         them. A member with --only projections cannot vote"
-    )]
-    NoSuccessor,
-    #[error(
-        "the ledger is closed on this node, so it cannot hand over its vote. Restart it first, or stop it and forget it"
-    )]
-    Closed,
-    #[error(
-        "the member may vote in the ledger, and no member that has the ledger answers. Start them, without --only projections. If \
-         all are lost for good, start a new node with an empty data directory, and forget them there"
-    )]
-    NoLedgerMember,
-}
 
 /// Checks that this node can leave.
 pub(crate) async fn check_leave(ledger: &Consensus) -> Result<(), QuorumRisk> {

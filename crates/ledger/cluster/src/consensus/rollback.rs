@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::peer::ledger::Question;
-use plimsoll_wire::record::ledger::{Ballot, LogPlace, StoredSeat};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::peer::Question;
+use plimsoll_ledger_wire::record::{Ballot, LogPlace, StoredSeat};
 use tokio::time::timeout;
 
 use super::peers::Peers;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::ledger::{Command, FOLD_VERSION, Sequence};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
-use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
+use plimsoll_ledger_domain::{Command, FOLD_VERSION, Sequence};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::peer::{Answer, Decided, Question};
+use plimsoll_ledger_wire::record::{StoredApplied, StoredSeat};
 use tokio::time::Instant;
 
 use super::error::AnswerError;

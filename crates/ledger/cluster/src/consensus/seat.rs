@@ -10,7 +10,7 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Config, Instant as _, LinearizerOption, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use plimsoll_domain::id::{NodeId, SeatId};
-use plimsoll_wire::record::ledger::StoredSeat;
+use plimsoll_ledger_wire::record::StoredSeat;
 use tokio::time::{Instant, timeout_at};
 
 use super::runtime::PanicWatch;

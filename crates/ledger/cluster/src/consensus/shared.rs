@@ -8,17 +8,19 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use plimsoll_cluster::clock::NodeClock;
+use plimsoll_cluster::cluster::VoterReplacement;
+use plimsoll_cluster::status::Count;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::skew::Moment;
 use plimsoll_domain::split_mix::SplitMix64;
-use plimsoll_storage::ledger::{Ledger, LedgerDisk};
+use plimsoll_ledger_storage::{Ledger, LedgerDisk};
+use plimsoll_ledger_wire::record::StoredSeat;
 use plimsoll_storage::options::WallClock;
-use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::command_queue::CommandQueue;
-use super::dead_voters::VoterReplacement;
 use super::error::SubmitError;
 use super::learners::{LEARNER_HEARTBEAT, Learners};
 use super::leases::Leases;
@@ -28,8 +30,6 @@ use super::seat::{Seat, VOTERS};
 use super::state_machine::Progress;
 use super::status::LedgerState;
 use super::timing::{QUEUED_MAX, STALL_MAX, Timing, WRITE_TIMEOUT};
-use crate::clock::NodeClock;
-use crate::counters::Count;
 
 pub(super) struct Shared {
     pub(super) node: NodeId,

@@ -5,11 +5,11 @@
 
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_storage::ledger::{LedgerError, ReadEvent};
-use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
-use plimsoll_wire::record::ledger::{Ballot, RecordedEvent, StoredSeat, TextPart};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_storage::{ReadEvent, unfoldable};
+use plimsoll_ledger_wire::peer::{Answer, Question, Reached};
+use plimsoll_ledger_wire::record::{Ballot, RecordedEvent, StoredSeat, TextPart};
 
 use super::error::AnswerError;
 use super::seat::Seat;
@@ -133,5 +133,5 @@ impl Transfer<'_> {
 /// Decodes in a task, so that pages are decoded in parallel.
 async fn decode(events: Vec<RecordedEvent>) -> Result<Vec<ReadEvent>, AnswerError> {
     let decoding = tokio::spawn(async move { events.iter().map(ReadEvent::read).collect::<Result<Vec<_>, _>>() });
-    Ok(decoding.await.map_err(AnswerError::ended)?.map_err(LedgerError::from)?)
+    Ok(decoding.await.map_err(AnswerError::ended)?.map_err(unfoldable)?)
 }

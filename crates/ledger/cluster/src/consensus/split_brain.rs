@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::LedgerId;
-use plimsoll_wire::record::ledger::FormerLedger;
+use plimsoll_ledger_wire::record::FormerLedger;
 
 use super::peer_status::{PeerStatus, poll_sample};
 use super::seat::VOTERS;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::{EntryResponder, RaftStateMachine};
-use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
-use plimsoll_wire::record::ledger::{LogEntry, LogPlace, StoredApplied, StoredSeat};
+use plimsoll_ledger_storage::{LedgerDisk, LedgerWriter};
+use plimsoll_ledger_wire::record::{LogEntry, LogPlace, StoredApplied, StoredSeat};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

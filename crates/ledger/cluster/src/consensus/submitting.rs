@@ -5,9 +5,9 @@
 //! But an unanswered attempt may also still be on its way. If the retry leaves an event, the id makes that attempt void. If it leaves none,
 //! as when it is refused, nothing stops the attempt from succeeding later. The outcome is unknown then.
 
-use plimsoll_domain::ledger::{Command, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, rows};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_wire::peer::ledger::{Decided, known_since};
+use plimsoll_ledger_domain::{Command, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, rows};
+use plimsoll_ledger_wire::peer::{Decided, known_since};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::error::SubmitError;

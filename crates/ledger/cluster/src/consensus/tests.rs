@@ -8,20 +8,22 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
+use plimsoll_cluster::cluster::VoterReplacement;
+use plimsoll_cluster::ledger::QuorumRisk;
+use plimsoll_cluster::members::proxy::Unanswered;
 use plimsoll_domain::id::{Actor, NodeId, Region, SeatId, TenantId};
-use plimsoll_domain::ledger::directives::{self, Content, DirectiveId};
-use plimsoll_domain::ledger::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{self, Content, DirectiveId};
+use plimsoll_ledger_domain::{
     Command, CommandBody, CommandId, Expected, IdempotencyKey, Refusal, Sequence, Text, Version,
 };
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_storage::{LedgerDisk, LedgerWriter};
+use plimsoll_ledger_wire::peer::{Question, decode_answer, decode_question, encode_answer, encode_question};
 use plimsoll_storage::engine::memory::Memory;
-use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_test_size::{small_or_full, small_or_long};
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::ledger::{Question, decode_answer, decode_question, encode_answer, encode_question};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 mod dead_voters;

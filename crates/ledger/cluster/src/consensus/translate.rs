@@ -9,8 +9,8 @@ use openraft::type_config::alias::{
     CommittedLeaderIdOf, EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
 use plimsoll_domain::id::{NodeId, SeatId};
-use plimsoll_domain::ledger::Applied;
-use plimsoll_wire::record::ledger::{Ballot, LogBody, LogEntry, LogPlace, Seats};
+use plimsoll_ledger_domain::Applied;
+use plimsoll_ledger_wire::record::{Ballot, LogBody, LogEntry, LogPlace, Seats};
 
 use super::runtime::Runtime;
 use super::state_machine::StateMachine;

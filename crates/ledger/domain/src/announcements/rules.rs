@@ -1,11 +1,11 @@
 //! Reads and advances the stored cursors.
 
 use super::{Advance, Consumer, Cursor};
-use crate::ledger::environments::EnvironmentName;
-use crate::ledger::event::EventBody;
-use crate::ledger::packages::Subject;
-use crate::ledger::rows::{self, Row, RowChange, Rows};
-use crate::ledger::ruling::Ruling;
+use crate::environments::EnvironmentName;
+use crate::event::EventBody;
+use crate::packages::Subject;
+use crate::rows::{self, Row, RowChange, Rows};
+use crate::ruling::Ruling;
 
 impl Consumer {
     pub fn cursor<State: Rows>(&self, state: &State) -> Result<Option<Cursor>, State::Error> {
@@ -23,14 +23,14 @@ impl Consumer {
 
 impl Advance {
     /// A former leader cannot move a cursor back.
-    pub(in crate::ledger) fn judge<State: Rows>(&self, state: &State) -> Result<Ruling, State::Error> {
+    pub(crate) fn judge<State: Rows>(&self, state: &State) -> Result<Ruling, State::Error> {
         Ok(match self.cursor.consumer.cursor(state)? {
             Some(stored) if stored.up_to >= self.cursor.up_to => Ruling::AlreadyDone(rows::stream_head(state)?.last),
             _ => Ruling::Event(EventBody::Announcements(self.clone())),
         })
     }
 
-    pub(in crate::ledger) fn fold(&self) -> Vec<RowChange> {
+    pub(crate) fn fold(&self) -> Vec<RowChange> {
         let baseline = self.baseline.clone().map(|baseline| Row::Baseline(self.cursor.consumer.clone(), baseline));
         baseline.into_iter().chain([Row::AnnouncementCursor(self.cursor.clone())]).map(RowChange::Put).collect()
     }

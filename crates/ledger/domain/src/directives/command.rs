@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::id::TextRule;
+use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
 use super::directive::{BranchName, DirectiveId, Title};
 use super::pull_request::{MergeDescription, PullRequestState, Report};
 use super::pull_request_url::{NotAPullRequest, PullRequestUrl};
 use super::repository::RepositoryId;
-use crate::digester::Digester;
-use crate::id::TextRule;
-use crate::ledger::numbers::Expected;
-use crate::ledger::validation::CommitId;
-use crate::timestamp::UnixNanos;
+use crate::numbers::Expected;
+use crate::validation::CommitId;
 
 pub const GOAL_BYTES_MAX: usize = 1 << 20;
 
@@ -153,7 +153,7 @@ impl Command {
         }
     }
 
-    pub(in crate::ledger) fn digest(&self) -> u128 {
+    pub(crate) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll directives command 1");
         match self {
             Self::Put { id, content: Content { title, goal, pull_request, branch }, expected } => {

@@ -1,11 +1,12 @@
 //! A directive and its revisions.
 
+use plimsoll_domain::id::check_plain;
+use plimsoll_domain::text_newtype;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::pull_request_url::PullRequestUrl;
-use crate::id::check_plain;
-use crate::ledger::numbers::{RevisionNumber, Sequence, Version};
-use crate::ledger::text::Text;
-use crate::newtype::text_newtype;
-use crate::timestamp::UnixNanos;
+use crate::numbers::{RevisionNumber, Sequence, Version};
+use crate::text::Text;
 
 text_newtype! {
     /// Names a directive within its tenant: 1 to 128 bytes of UTF-8, no control characters.

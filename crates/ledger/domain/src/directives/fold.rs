@@ -5,12 +5,12 @@ use super::directive::{Directive, Revision};
 use super::pull_request::{MergeCommit, MergeDescription, PullRequest, PullRequestState, Report};
 use super::pull_request_url::PullRequestUrl;
 use super::repository::Repository;
-use crate::ledger::event;
-use crate::ledger::numbers::{RevisionNumber, Sequence};
-use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
+use crate::event;
+use crate::numbers::{RevisionNumber, Sequence};
+use crate::rows::{self, Key, Row, RowChange, Rows};
 
 /// The row changes of an event, besides those that every event makes.
-pub(in crate::ledger) fn fold<State: Rows>(
+pub(crate) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,
     body: &Event,

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::Event;
 use super::command::{Command, Content, Patch};
 use super::directive::{Directive, DirectiveId};
@@ -9,16 +12,14 @@ use super::pull_request::{
     News, PULL_REQUEST_REVISIONS_MAX, PullRequest, PullRequestState, Report, UNNAMED_PULL_REQUESTS_MAX,
 };
 use super::pull_request_url::PullRequestUrl;
-use crate::ledger::event::EventBody;
-use crate::ledger::numbers::{Expected, RevisionNumber, Sequence, Version};
-use crate::ledger::rows::{self, Rows};
-use crate::ledger::ruling::{Refusal, Ruling};
-use crate::ledger::text::Text;
-use crate::planted::{self, Bug};
-use crate::timestamp::UnixNanos;
+use crate::event::EventBody;
+use crate::numbers::{Expected, RevisionNumber, Sequence, Version};
+use crate::rows::{self, Rows};
+use crate::ruling::{Refusal, Ruling};
+use crate::text::Text;
 
 /// Judges a command. Its event would have the number `event` and the time `now`.
-pub(in crate::ledger) fn judge<State: Rows>(
+pub(crate) fn judge<State: Rows>(
     state: &State,
     command: &Command,
     event: Sequence,

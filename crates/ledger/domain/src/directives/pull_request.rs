@@ -6,14 +6,14 @@
 use std::fmt;
 use std::str::FromStr;
 
+use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
 use super::directive::DirectiveId;
 use super::pull_request_url::PullRequestUrl;
 use super::repository::RepositoryId;
-use crate::ledger::numbers::{RevisionNumber, Sequence};
-use crate::ledger::validation::{CommitId, Label};
-use crate::timestamp::UnixNanos;
+use crate::numbers::{RevisionNumber, Sequence};
+use crate::validation::{CommitId, Label};
 
 /// The most directives that are frozen for one pull request: each is in its row.
 pub const PULL_REQUEST_REVISIONS_MAX: usize = 100;

@@ -5,9 +5,8 @@
 
 use std::sync::Arc;
 
+use plimsoll_domain::text_accessors;
 use thiserror::Error;
-
-use crate::newtype::text_accessors;
 
 /// The length that all browsers and proxies accept.
 const URL_BYTES_MAX: usize = 2_048;

@@ -1,12 +1,13 @@
 //! The commands of environments.
 
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::environment::{EnvironmentName, EnvironmentUrl};
 use super::objections::Objections;
 use super::timing::{ReportId, Source, Timing};
-use crate::digester::Digester;
-use crate::ledger::numbers::Expected;
-use crate::ledger::packages::{PackageId, Subject};
-use crate::timestamp::UnixNanos;
+use crate::numbers::Expected;
+use crate::packages::{PackageId, Subject};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
@@ -58,7 +59,7 @@ impl Command {
     }
 
     /// Covers only what the sender has chosen, so a retry at another time or node has the same one.
-    pub(in crate::ledger) fn digest(&self) -> u128 {
+    pub(crate) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll environments command 1");
         let (name, expected) = self.precondition();
         digester.text(name.as_str());
@@ -76,7 +77,7 @@ impl Command {
         digester.finish_128()
     }
 
-    pub(in crate::ledger) fn event_bytes(&self) -> usize {
+    pub(crate) fn event_bytes(&self) -> usize {
         match self {
             // A subject, the name of a package, and ids: of the report, and of what runs afterwards.
             Self::Deploy { url, .. } => 2 * (1_024 + url.as_ref().map_or(0, |url| url.as_str().len())),

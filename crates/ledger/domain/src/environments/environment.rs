@@ -1,12 +1,13 @@
 //! An environment and its deployments.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, check_plain};
+use plimsoll_domain::text_newtype;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::timing::{ReportId, Source};
-use crate::digest::Digest;
-use crate::id::{Actor, check_plain};
-use crate::ledger::numbers::{Epochs, Sequence, Version};
-use crate::ledger::packages::{PackageId, PackageName, Subject};
-use crate::newtype::text_newtype;
-use crate::timestamp::UnixNanos;
+use crate::numbers::{Epochs, Sequence, Version};
+use crate::packages::{PackageId, PackageName, Subject};
 
 text_newtype! {
     /// The name of an environment, such as `eu-production`: 1 to 128 bytes, no control characters.

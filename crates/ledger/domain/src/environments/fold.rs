@@ -3,12 +3,12 @@
 use super::environment::Deployment;
 use super::timeline::{Deletion, Timeline};
 use super::{Event, Reported};
-use crate::ledger::event;
-use crate::ledger::packages::{Package, replaced};
-use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
+use crate::event;
+use crate::packages::{Package, replaced};
+use crate::rows::{self, Key, Row, RowChange, Rows};
 
 /// The row changes of an event, besides those that every event makes.
-pub(in crate::ledger) fn fold<State: Rows>(
+pub(crate) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,
     body: &Event,

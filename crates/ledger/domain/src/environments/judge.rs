@@ -7,14 +7,14 @@ use super::retained_packages::retained;
 use super::timeline::{Effect, Timeline};
 use super::timing::{ReportId, Source};
 use super::{Event, Reported};
-use crate::ledger::event::{EventBody, Origin};
-use crate::ledger::numbers::{Expected, Sequence};
-use crate::ledger::packages::Subject;
-use crate::ledger::rows::{self, Rows};
-use crate::ledger::ruling::{Refusal, Ruling};
+use crate::event::{EventBody, Origin};
+use crate::numbers::{Expected, Sequence};
+use crate::packages::Subject;
+use crate::rows::{self, Rows};
+use crate::ruling::{Refusal, Ruling};
 
 /// Judges a command, whose event would have this number and origin.
-pub(in crate::ledger) fn judge<State: Rows>(
+pub(crate) fn judge<State: Rows>(
     state: &State,
     command: &Command,
     sequence: Sequence,

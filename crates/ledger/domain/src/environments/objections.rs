@@ -2,10 +2,11 @@
 //!
 //! An objection changes no environment. Answers show it as a doubt for as long as [`Objections::in_force`] says.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::environment::EnvironmentName;
 use super::timeline::Timeline;
-use crate::ledger::validation::{CommitId, Label};
-use crate::timestamp::UnixNanos;
+use crate::validation::{CommitId, Label};
 use crate::whereabouts::CommitRef;
 
 /// The newest objection of each kind. So they do not depend on the order of arrival.

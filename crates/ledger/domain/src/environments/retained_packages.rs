@@ -1,8 +1,8 @@
 //! The packages that an environment keeps from expiring, so that it can be rolled back.
 
 use super::environment::{Deployment, Environment};
-use crate::ledger::packages::PackageId;
-use crate::ledger::rows::{self, Rows};
+use crate::packages::PackageId;
+use crate::rows::{self, Rows};
 
 /// How many packages are retained besides the package that runs.
 const EARLIER_PACKAGES: usize = 2;

@@ -4,16 +4,14 @@ mod timed;
 
 use std::collections::BTreeSet;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, TenantId};
+use plimsoll_domain::timestamp::UnixNanos;
 use proptest::prelude::*;
 
 use super::*;
-use crate::digest::Digest;
-use crate::id::{Actor, TenantId};
-use crate::ledger::packages::{self, CreateDraft, Manifest, PackageId, Retention, Subject, Texts};
-use crate::ledger::{
-    self, CommandBody, CommandId, Decision, Expected, Refusal, Sequence, State, Version, decide, rows,
-};
-use crate::timestamp::UnixNanos;
+use crate::packages::{self, CreateDraft, Manifest, PackageId, Retention, Subject, Texts};
+use crate::{CommandBody, CommandId, Decision, Expected, Refusal, Sequence, State, Version, decide, rows};
 
 /// A tenant's ledger with the packages 1 to 5, whose time is over.
 struct Ledger {
@@ -40,7 +38,7 @@ impl Ledger {
     fn submit(&mut self, body: impl Into<CommandBody>) -> Result<Sequence, Refusal> {
         self.commands += 1;
         let (tenant, actor) = (TenantId::parse("acme").unwrap(), Actor::parse("ci").unwrap());
-        let command = ledger::Command { tenant, actor, id: CommandId::Drawn(self.commands), body: body.into() };
+        let command = crate::Command { tenant, actor, id: CommandId::Drawn(self.commands), body: body.into() };
         match decide(&self.state, &command, UnixNanos::new(100)).unwrap() {
             Decision::Event(event) => {
                 self.state.fold(&event);

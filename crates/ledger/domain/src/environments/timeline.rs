@@ -5,10 +5,11 @@
 
 use std::time::Duration;
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::environment::{Deployment, EnvironmentName};
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{self, Rows};
-use crate::timestamp::UnixNanos;
+use crate::numbers::Sequence;
+use crate::rows::{self, Rows};
 
 /// With the longest URLs, this many reports still fit into one value of every engine. An older report goes into the history as it is.
 const REPORTS_MAX: usize = 50;

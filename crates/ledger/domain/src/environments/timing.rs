@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
-
-use crate::digester::Digester;
-use crate::timestamp::UnixNanos;
 
 /// How far the clock of a sender may be ahead. More than this is a mistake, such as a wrong time zone.
 const AHEAD_MAX: Duration = Duration::from_secs(5 * 60);

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::planted::{self, Bug};
+
 use super::file::Blob;
-use crate::digest::Digest;
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{self, Key, Row, RowChange, Rows, Stored, UsedBlob};
-use crate::planted::{self, Bug};
+use crate::numbers::Sequence;
+use crate::rows::{self, Key, Row, RowChange, Rows, Stored, UsedBlob};
 
 /// Whether a blob may have been deleted: it has no reference, and blobs were dropped after the GC watermark `kept_since`.
 pub(super) fn may_be_dropped<State: Rows>(

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::id::TextRule;
+use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
 use super::file::Blob;
@@ -11,10 +14,7 @@ use super::names::{
 use super::package::{Manifest, Retention};
 use super::relative_path::{PathRule, RelativePath};
 use super::upload::UploadCommand;
-use crate::digester::Digester;
-use crate::id::TextRule;
-use crate::ledger::numbers::{Sequence, Version};
-use crate::timestamp::UnixNanos;
+use crate::numbers::{Sequence, Version};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
@@ -155,8 +155,8 @@ impl Command {
         }
     }
 
-    /// See [`crate::ledger::CommandBody::digest`]. It omits the fields that the receiving node adds, because they differ in a retry.
-    pub(in crate::ledger) fn digest(&self) -> u128 {
+    /// See [`crate::CommandBody::digest`]. It omits the fields that the receiving node adds, because they differ in a retry.
+    pub(crate) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll packages command 1");
         match self {
             Self::Create { id: _, content, expires_at: _ } => {

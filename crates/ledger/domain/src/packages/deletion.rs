@@ -2,16 +2,17 @@
 //!
 //! A deleted package is hidden like an expired one, and its files are dropped in the same way, but at once. Only a tombstone stays.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::Event;
 use super::facet::Facet;
 use super::names::PackageId;
 use super::package::{DeletedPackage, Package};
 use super::retention::replaced;
-use crate::ledger::event::{self, EventBody};
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
-use crate::ledger::ruling::{Refusal, Ruling};
-use crate::timestamp::UnixNanos;
+use crate::event::{self, EventBody};
+use crate::numbers::Sequence;
+use crate::rows::{self, Key, Row, RowChange, Rows};
+use crate::ruling::{Refusal, Ruling};
 
 /// Since when the files of a deleted package may go: before any time that a clock shows.
 const AT_ONCE: UnixNanos = UnixNanos::new(0);

@@ -5,14 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::package::Package;
 use super::relative_path::RelativePath;
 use super::retention::replaced;
 use super::{Event, blob_uses};
-use crate::ledger::event::{self, EventBody};
-use crate::ledger::rows::{self, Key, RowChange, Rows};
-use crate::ledger::ruling::{Refusal, Ruling};
-use crate::timestamp::UnixNanos;
+use crate::event::{self, EventBody};
+use crate::rows::{self, Key, RowChange, Rows};
+use crate::ruling::{Refusal, Ruling};
 
 /// The most files that one event drops: it names them all.
 pub const DROPPED_AT_ONCE: usize = 128;

@@ -1,9 +1,10 @@
 //! The secondary indexes for listing packages.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::digester::Digester;
+
 use super::names::{PackageName, Producer, RetentionClass, Subject};
 use super::package::Package;
-use crate::digest::Digest;
-use crate::digester::Digester;
 
 /// A property that packages can share. A package is indexed under each of its facets, so a listing reads only matching packages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,13 +1,13 @@
 //! The files of packages, and the bytes that they name.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::hash_newtype;
+use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
 use super::names::{FileId, MediaType, PackageId};
 use super::relative_path::{ComparedPath, RelativePath};
-use crate::digest::Digest;
-use crate::ledger::numbers::Sequence;
-use crate::newtype::hash_newtype;
-use crate::timestamp::UnixNanos;
+use crate::numbers::Sequence;
 
 hash_newtype! {
     /// A SHA-256 hash. Its text is 64 hex digits.

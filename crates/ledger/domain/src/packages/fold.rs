@@ -5,11 +5,11 @@ use super::file::File;
 use super::package::{Finalized, Package};
 use super::retention::replaced;
 use super::{Event, blob_uses, deletion, dropping, retention, upload_rules};
-use crate::ledger::event;
-use crate::ledger::rows::{self, Key, PathUse, Row, RowChange, Rows};
+use crate::event;
+use crate::rows::{self, Key, PathUse, Row, RowChange, Rows};
 
 /// The row changes of an event, besides those that every event makes.
-pub(in crate::ledger) fn fold<State: Rows>(
+pub(crate) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,
     body: &Event,

@@ -7,13 +7,13 @@ use super::package::{Manifest, Package};
 use super::path_collisions::path_refusal;
 use super::relative_path::RelativePath;
 use super::{Event, blob_uses, deletion, dropping, retention, upload_rules};
-use crate::ledger::event::EventBody;
-use crate::ledger::numbers::{Sequence, Version};
-use crate::ledger::rows::{self, Rows};
-use crate::ledger::ruling::{Refusal, Ruling, Times};
+use crate::event::EventBody;
+use crate::numbers::{Sequence, Version};
+use crate::rows::{self, Rows};
+use crate::ruling::{Refusal, Ruling, Times};
 
 /// Judges a command, whose event would be this one.
-pub(in crate::ledger) fn judge<State: Rows>(
+pub(crate) fn judge<State: Rows>(
     state: &State,
     command: &Command,
     event: Sequence,

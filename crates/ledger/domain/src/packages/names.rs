@@ -5,11 +5,11 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use plimsoll_domain::id::{TextRule, check_name, check_plain};
+use plimsoll_domain::{hex_id, text_accessors, text_newtype};
 use thiserror::Error;
 
-use crate::id::{TextRule, check_name, check_plain};
-use crate::ledger::numbers::Sequence;
-use crate::newtype::{hex_id, text_accessors, text_newtype};
+use crate::numbers::Sequence;
 
 text_newtype! {
     /// The name of a package, which need not be unique: 1 to 256 bytes of UTF-8, no control characters.

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::names::{PackageId, PackageName, Producer, Reason, RetentionClass, Subject, Texts};
-use crate::digest::Digest;
-use crate::ledger::numbers::{Sequence, Version};
-use crate::timestamp::UnixNanos;
+use crate::numbers::{Sequence, Version};
 
 pub const PACKAGE_FILES_MAX: u64 = 1_000_000;
 

@@ -2,8 +2,8 @@
 
 use super::package::{PACKAGE_FILES_MAX, Package};
 use super::relative_path::RelativePath;
-use crate::ledger::rows::{self, PathUse, Rows};
-use crate::ledger::ruling::Refusal;
+use crate::rows::{self, PathUse, Rows};
+use crate::ruling::Refusal;
 
 /// Why a path cannot be that of another file of a package.
 pub(super) fn path_refusal<State: Rows>(

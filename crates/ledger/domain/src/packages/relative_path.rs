@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use plimsoll_domain::text_accessors;
 use thiserror::Error;
 use unicode_normalization::is_nfc;
-
-use crate::newtype::text_accessors;
 
 /// The path of a file in its package: UTF-8 in normal form C, 1 to 1,024 bytes, with `/` between its parts. Every such path can be created
 /// below a folder on any system, and none leads out of the folder.

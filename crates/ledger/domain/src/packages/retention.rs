@@ -3,14 +3,15 @@
 //!
 //! An expired package is hidden. Its files are dropped later (see `dropping`), and until then it can be restored.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::Event;
 use super::command::Command;
 use super::facet::Facet;
 use super::package::{Package, Retention};
-use crate::ledger::event::{self, EventBody};
-use crate::ledger::rows::{Key, Row, RowChange, Rows};
-use crate::ledger::ruling::{Refusal, Ruling};
-use crate::timestamp::UnixNanos;
+use crate::event::{self, EventBody};
+use crate::rows::{Key, Row, RowChange, Rows};
+use crate::ruling::{Refusal, Ruling};
 
 pub(super) fn judge<State: Rows>(
     state: &State,
@@ -77,7 +78,7 @@ pub(super) fn fold(package: &Package, event: &event::Event, change: &Retention) 
 }
 
 /// Replaces a package's row with its next version, and updates the index of due times.
-pub(in crate::ledger) fn replaced(before: &Package, after: Package, event: &event::Event) -> Vec<RowChange> {
+pub(crate) fn replaced(before: &Package, after: Package, event: &event::Event) -> Vec<RowChange> {
     let after = Package { version: before.version.next(), changed_by: event.sequence, ..after };
     let (was_due, is_due) = (before.due_at(), after.due_at());
     let mut changes = Vec::with_capacity(3);

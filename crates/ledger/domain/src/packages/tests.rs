@@ -1,16 +1,16 @@
 mod endings;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, TenantId};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_test_size::small_or_full;
 use proptest::prelude::*;
 
 use super::*;
-use crate::digest::Digest;
-use crate::id::{Actor, TenantId};
-use crate::ledger::rows::Rows as _;
-use crate::ledger::{
+use crate::rows::Rows as _;
+use crate::{
     Command as Any, CommandBody, CommandId, Decision, EventBody, Key, Refusal, Row, Sequence, State, Version, decide,
 };
-use crate::timestamp::UnixNanos;
 
 /// A tenant's ledger. After each command its state is checked.
 #[derive(Default)]

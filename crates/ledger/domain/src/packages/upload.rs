@@ -3,12 +3,13 @@
 //! Each part is a replicated blob, and the ledger records its offset. A part that does not start at the end of the upload is refused. So
 //! the parts have one order, regardless of which nodes receive them, and an acknowledged offset is never lost.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::digester::Digester;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::file::Blob;
 use super::names::{FileId, UploadId};
-use crate::digest::Digest;
-use crate::digester::Digester;
-use crate::ledger::numbers::Sequence;
-use crate::timestamp::UnixNanos;
+use crate::numbers::Sequence;
 
 /// An upload, as it is after an event.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::dropping::DROPPED_AT_ONCE;
 use super::upload::{Upload, UploadCommand, UploadEvent};
 use super::{Event, blob_uses};
-use crate::ledger::event::{self, EventBody};
-use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
-use crate::ledger::ruling::{Refusal, Ruling, Times};
-use crate::timestamp::UnixNanos;
+use crate::event::{self, EventBody};
+use crate::rows::{self, Key, Row, RowChange, Rows};
+use crate::ruling::{Refusal, Ruling, Times};
 
 pub(super) fn judge<State: Rows>(state: &State, command: &UploadCommand, times: Times) -> Result<Ruling, State::Error> {
     let refused = |refusal| Ok(Ruling::Refused(refusal));

@@ -1,10 +1,11 @@
 //! Attempts: one build each.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::commit::Colour;
 use super::names::{Label, Mark};
-use crate::digest::Digest;
-use crate::ledger::packages::PackageId;
-use crate::timestamp::UnixNanos;
+use crate::packages::PackageId;
 
 /// One build for a request. Only the holder of its lease may start the build, and only once.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! The results that a team's own CI has reported for a commit, and the verdict that they add up to.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::commit::Colour;
 use super::names::Label;
-use crate::timestamp::UnixNanos;
 
 /// The most checks that a queue requires. Each event of a report has the results of all.
 pub const CHECKS_MAX: usize = 64;

@@ -1,14 +1,15 @@
 //! The commands of a queue.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::digester::Digester;
+
 use super::attempt::{AttemptEnd, Run};
 use super::checks::{CHECKS_MAX, CheckResult};
 use super::commit::{Colour, Commit};
 use super::names::{CommitId, Label, LinePosition, Mark, ProjectName, QueueName, RequestNumber};
 use super::projects::{NewResults, ProjectTurns};
 use super::queue::Promotion;
-use crate::digest::Digest;
-use crate::digester::Digester;
-use crate::ledger::numbers::Sequence;
+use crate::numbers::Sequence;
 
 /// The usual size of a queue with two requests in an event.
 const EVENT_BYTES_USUAL: usize = 2 << 10;
@@ -105,7 +106,7 @@ pub struct LineUpdate {
 
 impl Command {
     /// A digest of the part that a client chooses. Only ingests, pauses and reports have idempotency keys; all others have random ids.
-    pub(in crate::ledger) fn digest(&self) -> u128 {
+    pub(crate) fn digest(&self) -> u128 {
         let (name, flag) = match &self.action {
             // Without the head: a retry gets the first answer, also if the branch has moved.
             Action::Ingest { force_full, .. } => ("ingest", *force_full),
@@ -120,7 +121,7 @@ impl Command {
         digester.finish_128()
     }
 
-    pub(in crate::ledger) fn event_bytes(&self) -> usize {
+    pub(crate) fn event_bytes(&self) -> usize {
         let further_bytes = match &self.action {
             Action::UpdateLine { update, .. } => update.commits.iter().map(Commit::event_bytes).sum(),
             Action::Report { required, .. } => required.len() * 2 * Label::BYTES_MAX,

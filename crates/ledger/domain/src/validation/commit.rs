@@ -1,7 +1,8 @@
 //! Commits, and their verdicts.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::names::{CommitId, Label, LinePosition, RequestNumber};
-use crate::timestamp::UnixNanos;
 
 /// The most merged commits that are kept for one merge. It keeps the merge of a whole foreign history within one event.
 pub const MERGED_COMMITS_MAX: usize = 1_000;

@@ -6,7 +6,7 @@ use super::names::{CommitId, Label, ProjectName, QueueName, RequestNumber};
 use super::projects::{Degree, ProjectNumber, ProjectTurns, Results};
 use super::queue::Queue;
 use super::request::Request;
-use crate::ledger::numbers::Sequence;
+use crate::numbers::Sequence;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {

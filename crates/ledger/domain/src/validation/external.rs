@@ -11,7 +11,7 @@ use super::line;
 use super::names::{CommitId, Label, Mark};
 use super::request::{Request, RequestState};
 use super::scheduling::Scheduler;
-use crate::ledger::rows::Rows;
+use crate::rows::Rows;
 
 /// Brings the verdict of a commit in line with its checks.
 pub(super) fn record<State: Rows>(

@@ -8,9 +8,9 @@ use super::line;
 use super::projects::recording;
 use super::queue_state::QueueState;
 use super::row::{QueueKey, QueueRow};
-use crate::ledger::rows::{Key, Row, RowChange, Rows};
+use crate::rows::{Key, Row, RowChange, Rows};
 
-pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Result<Vec<RowChange>, State::Error> {
+pub(crate) fn fold<State: Rows>(tenant: &State, event: &Event) -> Result<Vec<RowChange>, State::Error> {
     let state = QueueState { tenant, name: &event.name };
     let mut rows = match (&event.cause, &event.queue.line) {
         (Cause::LineUpdated(update), Some(line)) => line::changed_rows(&state, update, line.first)?,

@@ -10,10 +10,10 @@ use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
 use super::row::QueueRow;
-use crate::ledger::rows::Rows;
+use crate::rows::Rows;
 
 /// Panics unless a row agrees with the other rows of its queue.
-pub(in crate::ledger) fn check(state: &QueueState<'_, impl Rows<Error = Infallible>>, row: &QueueRow) {
+pub(crate) fn check(state: &QueueState<'_, impl Rows<Error = Infallible>>, row: &QueueRow) {
     let Ok(Some(queue)) = state.queue() else { panic!("{row:?} has no queue") };
     match row {
         QueueRow::Queue(_) => check_queue(state, &queue),

@@ -1,5 +1,9 @@
 //! Decides the commands of a queue.
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::attempt::{Attempt, AttemptEnd};
 use super::checks::Checks;
 use super::command::{Action, AttemptId, Command};
@@ -11,15 +15,12 @@ use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
 use super::scheduling::Scheduler;
 use super::{external, line};
-use crate::digest::Digest;
-use crate::ledger::event::EventBody;
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::Rows;
-use crate::ledger::ruling::{Refusal, Ruling, Times};
-use crate::planted::{self, Bug};
-use crate::timestamp::UnixNanos;
+use crate::event::EventBody;
+use crate::numbers::Sequence;
+use crate::rows::Rows;
+use crate::ruling::{Refusal, Ruling, Times};
 
-pub(in crate::ledger) fn judge<State: Rows>(
+pub(crate) fn judge<State: Rows>(
     tenant: &State,
     command: &Command,
     sequence: Sequence,

@@ -9,8 +9,8 @@ use super::names::LinePosition;
 use super::queue::{LINE_COMMITS_MAX, Line, Queue};
 use super::queue_state::QueueState;
 use super::row::{QueueKey, QueueRow};
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::Rows;
+use crate::numbers::Sequence;
+use crate::rows::Rows;
 
 /// Keeps the commits that an update would drop from the line, if a new commit has merged them. `None` if there are none.
 ///

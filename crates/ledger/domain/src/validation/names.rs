@@ -4,13 +4,13 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use plimsoll_domain::id::check_plain;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::{text_accessors, text_newtype};
 use thiserror::Error;
 use uuid::{Builder, Uuid};
 
-use crate::id::check_plain;
-use crate::ledger::numbers::count_newtype;
-use crate::newtype::{text_accessors, text_newtype};
-use crate::timestamp::UnixNanos;
+use crate::numbers::count_newtype;
 
 text_newtype! {
     /// The name of a queue, such as `monorepo/main`: 1 to 255 bytes, no control characters.

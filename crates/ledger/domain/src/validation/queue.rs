@@ -1,9 +1,10 @@
 //! Queues: a branch that is validated, with its slots.
 
+use plimsoll_domain::planted::{self, Bug};
+
 use super::commit::{Colour, LineVerdict};
 use super::names::{CommitId, Label, LinePosition, RequestNumber};
-use crate::ledger::numbers::Sequence;
-use crate::planted::{self, Bug};
+use crate::numbers::Sequence;
 
 /// How many first-parent commits of a branch are kept: the newest ones.
 pub const LINE_COMMITS_MAX: usize = 10_000;

@@ -8,8 +8,8 @@ use super::projects::{BuildId, Degree, DegreeLog, ProjectNumber, ProjectSet, Res
 use super::queue::Queue;
 use super::request::Request;
 use super::row::{QueueKey, QueueRow};
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{Key, OTHER_KIND, Row, Rows};
+use crate::numbers::Sequence;
+use crate::rows::{Key, OTHER_KIND, Row, Rows};
 
 /// One queue within the state of a tenant.
 #[derive(Debug)]

@@ -1,10 +1,11 @@
 //! Requests: the validation of one commit.
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::attempt::{Attempt, AttemptOutcome};
 use super::commit::{Colour, Verdict};
 use super::names::{CommitId, Label, RequestNumber};
-use crate::ledger::numbers::Sequence;
-use crate::timestamp::UnixNanos;
+use crate::numbers::Sequence;
 
 /// One validation of a queue at one commit.
 #[derive(Debug, Clone, PartialEq, Eq)]

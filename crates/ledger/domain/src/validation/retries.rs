@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::attempt::AttemptOutcome;
 use super::request::{Request, RequestState};
-use crate::back_off::BackOff;
-use crate::planted::{self, Bug};
-use crate::timestamp::UnixNanos;
 
 /// A commit is red after this many red builds. The first may have been flaky.
 const RED_BUILDS_MAX: usize = 2;

@@ -6,7 +6,7 @@ use super::names::{CommitId, Label, LinePosition, ProjectName, RequestNumber};
 use super::projects::{BuildId, DegreeLog, DegreePage, ProjectNumber, ProjectSet, Results};
 use super::queue::Queue;
 use super::request::Request;
-use crate::ledger::numbers::Sequence;
+use crate::numbers::Sequence;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueueKey {

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use plimsoll_domain::planted::{self, Bug};
+
 use super::commit::LineVerdict;
 use super::event::{Cause, Event, Notice};
 use super::names::{CommitId, Label, RequestNumber};
 use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
-use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{self, Rows};
-use crate::ledger::ruling::Times;
-use crate::planted::{self, Bug};
+use crate::numbers::Sequence;
+use crate::rows::{self, Rows};
+use crate::ruling::Times;
 
 /// A queue while one command changes it.
 pub(super) struct Scheduler<'a, State> {

@@ -8,11 +8,12 @@ mod reports;
 
 use std::time::Duration;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::id::{Actor, TenantId};
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::*;
-use crate::digest::Digest;
-use crate::id::{Actor, TenantId};
-use crate::ledger::{self, CommandId, Decision, EventBody, Refusal, State, decide};
-use crate::timestamp::UnixNanos;
+use crate::{CommandId, Decision, EventBody, Refusal, State, decide};
 
 struct Trunk {
     state: State,
@@ -43,7 +44,7 @@ impl Trunk {
     /// Returns the event that answers the command.
     fn submit(&mut self, action: Action) -> Result<Event, Refusal> {
         self.drawn += 1;
-        let command = ledger::Command {
+        let command = crate::Command {
             tenant: TenantId::parse("acme").unwrap(),
             actor: Actor::parse("test").unwrap(),
             id: CommandId::Drawn(self.drawn),

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::attempt::Attempt;
 use super::checks::Checks;
 use super::commit::{Colour, LineVerdict};
@@ -10,8 +12,7 @@ use super::projects::{Degree, ProjectVerdicts, Results};
 use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
-use crate::ledger::rows::Rows;
-use crate::timestamp::UnixNanos;
+use crate::rows::Rows;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Why {

@@ -3,8 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::pull_request_name::RepositoryName;
-use crate::ledger::validation::CommitId;
+use plimsoll_domain::repository_name::RepositoryName;
+
+use crate::validation::CommitId;
 
 /// What precedes the digits in the URL of a commit's page.
 const IN_URL: [&str; 2] = ["/commit/", "/commits/"];

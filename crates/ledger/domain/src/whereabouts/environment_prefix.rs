@@ -1,7 +1,7 @@
 //! Environments as forges and people name them: `acme/web/production` and `production`.
 
 use super::RepositoryName;
-use crate::ledger::environments::EnvironmentName;
+use crate::environments::EnvironmentName;
 
 /// The repository whose name precedes the names of its environments at a forge. `None` stands for a repository without a name.
 ///

@@ -1,6 +1,6 @@
 //! Tags as people and deploy jobs name them: `acme/web@v1.4.2`.
 
-use super::pull_request_name::RepositoryName;
+use plimsoll_domain::repository_name::RepositoryName;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TagRef {

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::{Actor, TenantId};
-use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
-use plimsoll_domain::ledger::environments::Environment;
-use plimsoll_domain::ledger::{Command, CommandBody, EventBody, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_ledger_domain::announcements::{Advance, Baseline, Consumer, Cursor};
+use plimsoll_ledger_domain::environments::Environment;
+use plimsoll_ledger_domain::{Command, CommandBody, EventBody, Sequence};
+use plimsoll_ledger_storage::{LedgerError, unfoldable};
 use plimsoll_server::http::remote_server::Dialer;
-use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
 use thiserror::Error;
 use tokio::task::yield_now;
@@ -157,7 +157,7 @@ impl Announcer {
                 .ledger()
                 .events(tenant, read_up_to, PAGE_MAX, |event| event.kind.subject_kind == "environment")?;
             for event in page.events {
-                if let EventBody::Environments(body) = event.event().map_err(LedgerError::from)?.body
+                if let EventBody::Environments(body) = event.event().map_err(unfoldable)?.body
                     && let Some(environment) = body.deployed()
                     && let Some(advance) =
                         self.announce(environment, Cursor { up_to: event.sequence, ..cursor.clone() }).await?

@@ -4,8 +4,8 @@
 //! untrue, such as the version that runs.
 
 use plimsoll_conventions::history::{Containment, History, Presence};
-use plimsoll_domain::ledger::environments::{EnvironmentName, Objections};
-use plimsoll_domain::whereabouts::markdown_text;
+use plimsoll_ledger_domain::environments::{EnvironmentName, Objections};
+use plimsoll_ledger_domain::whereabouts::markdown_text;
 
 use crate::whereabouts::explanation::{doubt, objection};
 use crate::whereabouts::sides::DeployedCommit;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use plimsoll_conventions::history::{Change, Difference, Direction, Number};
-use plimsoll_domain::ledger::environments::EnvironmentName;
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::EnvironmentPrefix;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::environments::EnvironmentName;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::EnvironmentPrefix;
+use plimsoll_ledger_storage::LedgerError;
 use thiserror::Error;
 use tokio::time::sleep;
 

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_conventions::history::Vertex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::announcements::Consumer;
-use plimsoll_domain::ledger::environments::{Environment, EnvironmentName};
-use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::announcements::Consumer;
+use plimsoll_ledger_domain::environments::{Environment, EnvironmentName};
+use plimsoll_ledger_domain::whereabouts::CommitRef;
+use plimsoll_ledger_storage::LedgerError;
 use tokio::time::{Instant, sleep};
 
 use crate::environments::order::repository_of;

@@ -1,9 +1,9 @@
 //! The JSON of `environment.deployed`, in the envelope of the other webhook events.
 
 use plimsoll_conventions::history::Direction;
-use plimsoll_domain::ledger::environments::Environment;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{ComparedChange, Deployment};
+use plimsoll_ledger_domain::environments::Environment;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{ComparedChange, Deployment};
 use serde::Serialize;
 use serde_json::json;
 

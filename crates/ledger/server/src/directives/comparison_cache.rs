@@ -36,7 +36,7 @@ impl Weighter<Compared, CachedComparison> for Weight {
     }
 }
 
-pub(crate) struct ComparisonCache {
+pub struct ComparisonCache {
     cache: Cache<Compared, CachedComparison, Weight>,
     /// Limits the comparisons that are being computed.
     pub(super) limit: ConcurrencyLimit,

@@ -12,7 +12,7 @@ use utoipa_axum::routes;
 
 use crate::directives::comparison_cache::ComparisonCache;
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<ComparisonCache>> {
+pub fn router() -> OpenApiRouter<Mounted<ComparisonCache>> {
     OpenApiRouter::new()
         .routes(routes!(directive::list_directives))
         .routes(routes!(

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::environments::{
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::environments::{
     Command, Effect, Environment, EnvironmentName, EnvironmentUrl, Event, Source, Target,
 };
-use plimsoll_domain::ledger::packages::{PackageId, Subject};
-use plimsoll_domain::ledger::{self, CommandId, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
-use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
+use plimsoll_ledger_domain::packages::{PackageId, Subject};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
+use plimsoll_ledger_domain::{self as ledger, CommandId, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
+use plimsoll_ledger_storage::{LedgerError, unfoldable};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_storage::error::{Fence, WriteError};
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
@@ -283,7 +283,7 @@ impl Deploying<'_> {
 
     fn event(&self, sequence: Sequence) -> Result<Option<Event>, LedgerError> {
         let recorded = self.writing.ledger.ledger().event(&self.writing.tenant, sequence)?;
-        match recorded.map(|recorded| recorded.event()).transpose()?.map(|event| event.body) {
+        match recorded.map(|recorded| recorded.event().map_err(unfoldable)).transpose()?.map(|event| event.body) {
             Some(EventBody::Environments(event)) => Ok(Some(event)),
             _ => Ok(None),
         }

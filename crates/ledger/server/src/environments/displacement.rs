@@ -6,8 +6,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName, TagRef};
+use plimsoll_ledger_domain::packages::Subject;
+use plimsoll_ledger_domain::whereabouts::{CommitRef, ImageRef, RepositoryName, TagRef};
 
 use super::reported_image::is_same_name;
 use crate::repositories::all::{Repositories, only};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::{Environment, EnvironmentName};
-use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, RepositoryName, TagRef};
+use plimsoll_ledger_domain::environments::{Environment, EnvironmentName};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, EnvironmentPrefix, RepositoryName, TagRef};
 
 use super::settings::ConfiguredEnvironments;
 

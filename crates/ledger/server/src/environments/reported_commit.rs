@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::{CommitRef, RepositoryName, TagRef};
+use plimsoll_ledger_domain::packages::Subject;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::{CommitRef, RepositoryName, TagRef};
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, timeout};

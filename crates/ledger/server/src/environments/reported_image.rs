@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use plimsoll_conventions::history::has_version;
-use plimsoll_domain::whereabouts::{ImageRef, commit_digits_in, tags_for};
+use plimsoll_ledger_domain::whereabouts::{ImageRef, commit_digits_in, tags_for};
 use plimsoll_server::http::error::ApiError;
 use tokio::time::Instant;
 

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
-use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Place, ReportId, Source, TieBreak};
-use plimsoll_domain::ledger::{Epochs, Expected, Key, Row, Rows as _, Version};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::environments::{Command, EnvironmentName, Place, ReportId, Source, TieBreak};
+use plimsoll_ledger_domain::{Epochs, Expected, Key, Row, Rows as _, Version};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
-use plimsoll_server::http::extract::{NoQuery, Query, RESPOND_ASYNC, expected_version, prefers_async};
+use plimsoll_server::http::extract::{NoQuery, Query, RESPOND_ASYNC, prefers_async};
 use plimsoll_server::http::mounted::Mounted;
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::response::json;
 use plimsoll_server::{parameters, problems};
-use plimsoll_wire::http::v1;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -22,6 +22,8 @@ use super::deploying::Deploying;
 use super::state::AllEnvironments;
 use crate::ledger::documented_problems::OfTaggedRead;
 use crate::ledger::errors::entity_tag;
+use crate::ledger::event_pages::{after_event, encode_event};
+use crate::ledger::headers::expected_version;
 use crate::ledger::requests::{Reading, Writing, to_json};
 use crate::ledger::tagged_reads::TaggedReading;
 
@@ -38,7 +40,7 @@ parameters! {
     }
 }
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<AllEnvironments>> {
+pub fn router() -> OpenApiRouter<Mounted<AllEnvironments>> {
     OpenApiRouter::new()
         .routes(routes!(list_environments))
         .routes(routes!(get_environment, put_environment, delete_environment))
@@ -212,7 +214,7 @@ async fn delete_environment(
 /// After a deployment without a time, it is a page that older nodes know too.
 fn page_after(Place { at, tie_break }: Place, epochs: &Epochs) -> String {
     match tie_break {
-        TieBreak::Untimed(event) => page::encode_event(DEPLOYMENTS_LIST, event, epochs),
+        TieBreak::Untimed(event) => encode_event(DEPLOYMENTS_LIST, event, epochs),
         TieBreak::Timed(ReportId { source, number }) => {
             page::encode(DEPLOYMENTS_LIST, &format!("{}/{}/{number}", at.get(), source.name()))
         }
@@ -229,7 +231,7 @@ fn place_before_page(reading: &Reading, name: &EnvironmentName, paging: &Paging)
     if let Ok(Some(place)) = paging.after(DEPLOYMENTS_LIST, timed) {
         return Ok(Some(place));
     }
-    let Some(event) = paging.after_event(DEPLOYMENTS_LIST, &reading.epochs()?)? else { return Ok(None) };
+    let Some(event) = after_event(paging, DEPLOYMENTS_LIST, &reading.epochs()?)? else { return Ok(None) };
     let row = reading.ledger.ledger().tenant(&reading.tenant).row(&Key::Deployment(name.clone(), event))?;
     // A replica that lags has only older ones.
     let at = row.and_then(Row::into_deployment).map_or(UnixNanos::new(u64::MAX), |last| last.deployed_at);

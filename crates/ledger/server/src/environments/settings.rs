@@ -5,16 +5,16 @@ use std::iter;
 use std::time::Duration;
 
 use plimsoll_domain::id::{TenantId, TextRule};
-use plimsoll_domain::ledger::environments::EnvironmentName;
-use plimsoll_domain::ledger::validation::ProjectName;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::environments::EnvironmentName;
+use plimsoll_ledger_domain::validation::ProjectName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_server::http::remote_server::Url;
 use plimsoll_server::settings::BrokenRule;
 use plimsoll_server::settings::fields::{Fields, each, tables};
 use toml::Value;
 
 /// The key of the tables.
-pub(crate) const KEY: &str = "environments";
+pub const KEY: &str = "environments";
 
 const KEYS: &[&str] = &["name", "tenant", "after", "repository", "project", "version_url", "version_field", "poll_s"];
 
@@ -23,12 +23,12 @@ const ENVIRONMENTS_MAX: usize = 1_000;
 
 /// The configured environments of all tenants.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ConfiguredEnvironments(BTreeMap<(TenantId, EnvironmentName), EnvironmentSettings>);
+pub struct ConfiguredEnvironments(BTreeMap<(TenantId, EnvironmentName), EnvironmentSettings>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EnvironmentSettings {
-    pub(crate) tenant: TenantId,
-    pub(crate) name: EnvironmentName,
+pub struct EnvironmentSettings {
+    pub tenant: TenantId,
+    pub name: EnvironmentName,
     /// The environment that gets a change before this one.
     pub(crate) after: Option<EnvironmentName>,
     /// The repository of the tags and images that are reported without one.
@@ -43,7 +43,7 @@ pub(crate) struct EnvironmentSettings {
 
 impl ConfiguredEnvironments {
     /// Reads the tables. `tenant` is the default tenant, if there is one.
-    pub(crate) fn parse(list: &Value, tenant: Option<&TenantId>) -> Result<Self, BrokenRule> {
+    pub fn parse(list: &Value, tenant: Option<&TenantId>) -> Result<Self, BrokenRule> {
         let mut all = Self::default();
         for one in each("environment", tables(list, ENVIRONMENTS_MAX)?, |table| entry(table, tenant))? {
             if let Some(twin) = all.0.insert((one.tenant.clone(), one.name.clone()), one) {
@@ -58,7 +58,7 @@ impl ConfiguredEnvironments {
         Ok(all)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &EnvironmentSettings> {
+    pub fn iter(&self) -> impl Iterator<Item = &EnvironmentSettings> {
         self.0.values()
     }
 
@@ -103,28 +103,4 @@ fn name(text: &str) -> Result<EnvironmentName, TextRule> {
 
 fn not_empty(text: &str) -> Result<&str, &'static str> {
     Some(text.trim()).filter(|text| !text.is_empty()).ok_or("must not be empty")
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::config::{Config, Sources};
-
-    #[test]
-    fn an_error_names_the_environment_the_key_and_the_rule() {
-        for (entries, expected) in [
-            ("{ after = 'a' }", "environment 1: name: must be set"),
-            ("{ name = 'a' }, { name = 'a' }", "environment \"a\": name: is used twice"),
-            (
-                "{ name = 'a', after = 'b' }, { name = 'b', after = 'b' }",
-                "environment \"b\": after: must not lead back",
-            ),
-            ("{ name = 'a', version_url = 'file:///version' }", "environment \"a\": version_url: must be an http"),
-            ("{ name = 'a', version_field = 'sha' }", "environment \"a\": version_field: needs a version_url"),
-            ("{ name = 'a', poll_s = 0 }", "environment \"a\": poll_s: must be a whole number from 1 to 3600"),
-        ] {
-            let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\nenvironments = [{entries}]")));
-            let error = Config::load(&Sources { file, ..Sources::default() }).unwrap_err().to_string();
-            assert!(error.starts_with(&format!("plimsoll.toml: environments: {expected}")), "{error}");
-        }
-    }
 }

@@ -2,33 +2,34 @@
 
 use std::sync::Arc;
 
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_server::tasks::health::Product;
 use plimsoll_server::tasks::supervisor::Supervisor;
-use plimsoll_storage::ledger::LedgerError;
 use plimsoll_wire::http::v1::SourceKind;
 
 use super::settings::ConfiguredEnvironments;
 use super::version_url::VersionPoller;
 use super::view::Environments;
+use crate::ledger::node_ledger::consensus_of;
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
 
-pub(crate) const ENVIRONMENTS: Product = "environments";
+pub const ENVIRONMENTS: Product = "environments";
 
 /// The environments of all tenants.
-pub(crate) struct AllEnvironments {
-    pub(crate) configured: ConfiguredEnvironments,
-    pub(crate) repositories: Repositories,
-    pub(crate) reports: Arc<Reports>,
+pub struct AllEnvironments {
+    pub configured: ConfiguredEnvironments,
+    pub repositories: Repositories,
+    pub reports: Arc<Reports>,
 }
 
 impl AllEnvironments {
     /// Starts to poll the URLs that show a version, if there are a ledger and a way to other servers.
-    pub(crate) fn start(self, app: &App, supervisor: &mut Supervisor, dialer: Option<&Dialer>) -> Arc<Self> {
+    pub fn start(self, app: &App, supervisor: &mut Supervisor, dialer: Option<&Dialer>) -> Arc<Self> {
         for settings in self.configured.iter() {
             if let Some(name) =
                 settings.repository.as_ref().filter(|name| self.repositories.named(&settings.tenant, name).is_none())
@@ -39,7 +40,7 @@ impl AllEnvironments {
                     "the repository of an environment is not followed: add it to [[repositories]], or correct its name"
                 );
             }
-            let (Some(url), Some(ledger), Some(dialer)) = (&settings.version_url, &app.ledger, dialer) else {
+            let (Some(url), Some(ledger), Some(dialer)) = (&settings.version_url, consensus_of(app), dialer) else {
                 continue;
             };
             let poller = VersionPoller {

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::{
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::environments::{
     Deployment, Environment, EnvironmentName, Event, Objections, Place, Timeline,
 };
-use plimsoll_domain::ledger::validation::ProjectName;
-use plimsoll_domain::ledger::{
+use plimsoll_ledger_domain::validation::ProjectName;
+use plimsoll_ledger_domain::whereabouts::CommitRef;
+use plimsoll_ledger_domain::{
     Command, CommandBody, CommandId, Decision, Draft, Epochs, EventBody, Key, Row, RowChange, Sequence, decide, epochs,
     rows,
 };
-use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_storage::ledger::{Ledger, LedgerError, merge_histories};
-use plimsoll_wire::http::v1;
+use plimsoll_ledger_storage::{Ledger, LedgerError, merge_histories};
+use plimsoll_ledger_wire::http::v1;
 use tokio::task::yield_now;
 
 use super::order::{self, repository_of, short_name};

@@ -15,15 +15,15 @@ use super::rate_limit::RateLimit;
 
 /// The token for an API, as the configuration names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Account {
-    pub(crate) forge: Forge,
-    pub(crate) api: ApiAddress,
-    pub(crate) token: Token,
+pub struct Account {
+    pub forge: Forge,
+    pub api: ApiAddress,
+    pub token: Token,
 }
 
 /// Where a token comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Token {
+pub enum Token {
     Anonymous,
     /// An entry of `github_tokens`, which changes only with a restart.
     Fixed(Secret),
@@ -50,7 +50,7 @@ pub(super) struct Line {
 
 /// The session that each account of a node has used last. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Sessions(Arc<parking_lot::Mutex<Vec<AccountSession>>>);
+pub struct Sessions(Arc<parking_lot::Mutex<Vec<AccountSession>>>);
 
 type AccountSession = (Account, Arc<Session>);
 

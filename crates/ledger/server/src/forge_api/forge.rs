@@ -1,7 +1,7 @@
 //! The kinds of forges, and where they have their APIs.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Forge {
+pub enum Forge {
     Github,
     Gitlab,
     Gitea,
@@ -45,7 +45,7 @@ impl Forge {
     }
 
     /// The path of a repository within the API.
-    pub(crate) fn path_of(self, repository: &str) -> String {
+    pub fn path_of(self, repository: &str) -> String {
         match self {
             Self::Github | Self::Gitea => format!("/repos/{repository}"),
             Self::Gitlab => format!("/projects/{}", repository.replace('/', "%2F")),

@@ -43,7 +43,7 @@ impl Outcome {
 
 /// Requests by outcome, and the remaining rate limit of each tenant.
 #[derive(Debug, Default)]
-pub(crate) struct GithubMetrics {
+pub struct GithubMetrics {
     requests: [AtomicU64; Outcome::ALL.len()],
     remaining: Mutex<BTreeMap<TenantId, u64>>,
 }
@@ -58,7 +58,7 @@ impl GithubMetrics {
         self.remaining.lock().insert(tenant.clone(), requests);
     }
 
-    pub(crate) fn render(&self, text: &mut String) {
+    pub fn render(&self, text: &mut String) {
         let requests =
             Outcome::ALL.map(|(outcome, name)| (name, self.requests[outcome as usize].load(Ordering::Relaxed)));
         counter(text, "plimsoll_github_requests_total", "Requests to GitHub's API by their outcome.")

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use plimsoll_conventions::history::matches_pattern;
-use plimsoll_domain::ledger::environments::EnvironmentName;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::environments::EnvironmentName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 
 use super::account::Account;
 
 /// The connection of a repository to its forge.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ForgeOptions {
-    pub(crate) account: Account,
+pub struct ForgeOptions {
+    pub account: Account,
     /// The forge's name for the repository.
-    pub(crate) path: RepositoryName,
+    pub path: RepositoryName,
     /// Patterns of the environments that count.
     pub(crate) deployments: Vec<String>,
     /// Patterns of the workflows, jobs and tasks that deploy. The records of others are ignored, unless it is empty.

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{Colour, CommitId, Label, LinePosition, Queue};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::validation::{Colour, CommitId, Label, LinePosition, Queue};
+use plimsoll_ledger_storage::LedgerError;
 
 use super::github::checks::KnownJobs;
 use super::listing::Listing;

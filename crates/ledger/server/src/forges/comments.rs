@@ -5,7 +5,7 @@
 
 use http::Method;
 use plimsoll_conventions::history::{Number, Sign};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};

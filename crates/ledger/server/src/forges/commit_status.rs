@@ -1,7 +1,7 @@
 //! Commit statuses, whose JSON is the same at GitHub and Gitea.
 
-use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 
 use super::report::{Check, link};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::RepositoryState;
+use plimsoll_ledger_wire::http::v1::RepositoryState;
 use tokio::time::Instant;
 
 use super::listing::Listing;

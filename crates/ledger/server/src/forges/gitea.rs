@@ -1,5 +1,5 @@
 //! The adapter for Gitea: pull requests and commit statuses. Gitea has no deployments.
 
 pub(super) mod pulls;
-pub(crate) mod routes;
+pub mod routes;
 pub(super) mod statuses;

@@ -13,8 +13,8 @@ mod options;
 pub(super) mod pulls;
 mod repository;
 pub(super) mod repository_poll;
-pub(crate) mod routes;
-pub(crate) mod settings;
+pub mod routes;
+pub mod settings;
 #[cfg(test)]
 pub(super) mod tests;
 mod webhook_reports;

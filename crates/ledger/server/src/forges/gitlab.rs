@@ -4,5 +4,5 @@ pub(super) mod deployments;
 pub(super) mod merge_requests;
 pub(super) mod pipelines;
 mod proof;
-pub(crate) mod routes;
+pub mod routes;
 mod time;

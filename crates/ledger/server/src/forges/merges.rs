@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::CommitId;
 use tokio::time::Instant;
 
 use super::listing::Listing;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::ledger::environments::{EnvironmentName, Objection, Objections};
-use plimsoll_domain::ledger::validation::Label;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::environments::{EnvironmentName, Objection, Objections};
+use plimsoll_ledger_domain::validation::Label;
 
 use super::report::{Deployment, Outcome};
 use super::standing::Standing;

@@ -5,7 +5,7 @@ use plimsoll_server::http::secret::Secret;
 
 /// The settings `gitlab_secrets` and `gitea_secrets`. GitHub's secrets are in its own options.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct WebhookSecrets {
+pub struct WebhookSecrets {
     pub(super) gitlab: Vec<(TenantId, Secret)>,
     pub(super) gitea: Vec<(TenantId, Secret)>,
 }

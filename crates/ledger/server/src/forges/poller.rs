@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
+use plimsoll_ledger_cluster::consensus::Consensus;
 use plimsoll_storage::options::WallClock;
 use plimsoll_wire::http::v1::SourceKind;
 use tokio::sync::Mutex;

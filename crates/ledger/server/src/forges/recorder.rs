@@ -3,18 +3,18 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::{OptionFuture, join3};
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::{Actor, TenantId};
-use plimsoll_domain::ledger::directives::{self, MergeDescription, News, PullRequestState, PullRequestUrl};
-use plimsoll_domain::ledger::environments::{
+use plimsoll_ledger_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_ledger_domain::directives::{self, MergeDescription, News, PullRequestState, PullRequestUrl};
+use plimsoll_ledger_domain::environments::{
     self, EnvironmentName, EnvironmentUrl, Target, Timeline, Timing, TooFarAhead, counts_from,
 };
-use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::ledger::validation::{Action, CommitId, Label};
-use plimsoll_domain::ledger::{Command, CommandBody, CommandId, Expected};
-use plimsoll_domain::whereabouts::EnvironmentPrefix;
+use plimsoll_ledger_domain::packages::Subject;
+use plimsoll_ledger_domain::validation::{Action, CommitId, Label};
+use plimsoll_ledger_domain::whereabouts::EnvironmentPrefix;
+use plimsoll_ledger_domain::{Command, CommandBody, CommandId, Expected};
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_storage::error::WriteError;
-use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 use tokio::task::yield_now;
 use tracing::warn;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use plimsoll_domain::ledger::directives::{MergeDescription, PullRequestState, PullRequestUrl, RepositoryId};
-use plimsoll_domain::ledger::environments::ReportId;
-use plimsoll_domain::ledger::validation::{CheckResult, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{MergeDescription, PullRequestState, PullRequestUrl, RepositoryId};
+use plimsoll_ledger_domain::environments::ReportId;
+use plimsoll_ledger_domain::validation::{CheckResult, CommitId, Label};
 
 use crate::forge_api::poll_error::PollError;
 use crate::reports::fields::web_link;

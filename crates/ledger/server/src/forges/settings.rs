@@ -1,10 +1,11 @@
 //! Settings of the webhooks of GitLab and Gitea.
 
+use plimsoll_server::settings::table::{Has, Setting};
+
 use super::github::secrets;
 use super::options::WebhookSecrets;
-use crate::settings::{Has, Setting};
 
-pub(crate) const fn rows<Config: Has<WebhookSecrets>>() -> &'static [Setting<Config>] {
+pub const fn rows<Config: Has<WebhookSecrets>>() -> &'static [Setting<Config>] {
     &[
         Setting {
             key: "gitlab_secrets",

@@ -5,7 +5,7 @@
 //! environment. It becomes an objection, which answers show as a doubt.
 
 use plimsoll_conventions::history::{has_version, matches_pattern};
-use plimsoll_domain::ledger::environments::Source;
+use plimsoll_ledger_domain::environments::Source;
 
 use super::report::{Deployment, Job, Maker, USUAL_TASK};
 use crate::forge_api::options::ForgeOptions;

@@ -15,18 +15,18 @@ use crate::forge_api::metrics::GithubMetrics;
 use crate::reports::state::Reports;
 use crate::repositories::all::Repositories;
 
-pub(crate) const FORGES: Product = "forges";
+pub const FORGES: Product = "forges";
 
-pub(crate) struct Forges {
-    pub(crate) app: App,
-    pub(crate) github: GithubOptions,
-    pub(crate) secrets: WebhookSecrets,
-    pub(crate) sessions: Sessions,
-    pub(crate) repositories: Repositories,
-    pub(crate) reports: Arc<Reports>,
-    pub(crate) metrics: Arc<GithubMetrics>,
+pub struct Forges {
+    pub app: App,
+    pub github: GithubOptions,
+    pub secrets: WebhookSecrets,
+    pub sessions: Sessions,
+    pub repositories: Repositories,
+    pub reports: Arc<Reports>,
+    pub metrics: Arc<GithubMetrics>,
     /// `None` if the node calls no other server, as in a drill.
-    pub(crate) dialer: Option<Dialer>,
+    pub dialer: Option<Dialer>,
 }
 
 impl Forges {

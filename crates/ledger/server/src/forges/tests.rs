@@ -7,9 +7,9 @@ mod forge;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::environments::EnvironmentName;
-use plimsoll_domain::ledger::validation::{CommitId, Label, QueueName};
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::environments::EnvironmentName;
+use plimsoll_ledger_domain::validation::{CommitId, Label, QueueName};
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_scm::{FakeRepository, Repository as _};
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_server::tasks::supervisor::Supervisor;

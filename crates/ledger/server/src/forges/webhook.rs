@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_server::http::concurrency_limits::Permit;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{MediaType, check_media_type, read_up_to};

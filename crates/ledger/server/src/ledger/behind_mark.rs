@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::Consensus;
+use plimsoll_ledger_cluster::consensus::Consensus;
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -75,11 +75,11 @@ mod tests {
     use std::sync::Arc;
 
     use plimsoll_cluster::clock::NodeClock;
-    use plimsoll_cluster::consensus::{Alone, ConsensusOptions};
     use plimsoll_domain::id::{NodeId, Region};
     use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_ledger_cluster::consensus::{Alone, ConsensusOptions};
+    use plimsoll_ledger_storage::{LedgerDisk, LedgerWriter};
     use plimsoll_storage::engine::memory::Memory;
-    use plimsoll_storage::ledger::{LedgerDisk, LedgerWriter};
     use tokio::time::timeout;
 
     use super::*;

@@ -6,7 +6,7 @@ use utoipa::IntoResponses;
 use utoipa::openapi::response::Response;
 
 problems! {
-    pub(crate) OfLedgerRead: InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    pub OfLedgerRead: InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
 }
 
 /// A read of the ledger that has an entity tag.

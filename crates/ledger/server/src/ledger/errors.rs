@@ -1,15 +1,15 @@
 //! The problem documents for the ledger's errors and refusals.
 
 use http::{HeaderName, HeaderValue, header};
-use plimsoll_cluster::consensus::{LedgerState, SubmitError};
-use plimsoll_domain::ledger::{Refusal, Version};
+use plimsoll_ledger_cluster::consensus::{LedgerState, SubmitError};
+use plimsoll_ledger_domain::{Refusal, Version};
 use plimsoll_server::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY, STORE_RETRY};
 use plimsoll_wire::problem::Kind;
 
 pub(crate) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
 
 /// The problem for a request that cannot be answered while the disk of the ledger hangs. It leaves open whether anything was stored.
-pub(crate) fn disk_hangs() -> ApiError {
+pub fn disk_hangs() -> ApiError {
     ApiError::new(Kind::StorageFailed, "the disk of the ledger hangs on this node").retry_after(STORE_RETRY)
 }
 
@@ -22,11 +22,11 @@ pub(crate) fn other_offset(present: u64, detail: String) -> ApiError {
     ApiError::new(Kind::OtherOffset, detail).header(UPLOAD_OFFSET, HeaderValue::from(present))
 }
 
-pub(crate) fn not_found(what: &str) -> ApiError {
+pub fn not_found(what: &str) -> ApiError {
     ApiError::new(Kind::NotFound, format!("there is no such {what}"))
 }
 
-pub(crate) fn submit_error(error: SubmitError) -> ApiError {
+pub fn submit_error(error: SubmitError) -> ApiError {
     let detail = error.to_string();
     match error {
         SubmitError::Refused(refusal) => refusal_error(refusal),
@@ -37,8 +37,8 @@ pub(crate) fn submit_error(error: SubmitError) -> ApiError {
         SubmitError::Unavailable(_) => ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),
         SubmitError::UpgradeNeeded => ApiError::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
         SubmitError::Unreadable => ApiError::new(Kind::StorageFailed, detail).retry_after(OPERATOR_RETRY),
-        SubmitError::NoMajority => ApiError::no_quorum(),
-        SubmitError::OutcomeUnknown => ApiError::outcome_unknown(),
+        SubmitError::NoMajority => no_quorum(),
+        SubmitError::OutcomeUnknown => outcome_unknown(),
     }
 }
 
@@ -82,4 +82,21 @@ pub(crate) fn refusal_error(refusal: Refusal) -> ApiError {
         // No client asks for that, and the node draws again.
         Refusal::IdTaken | Refusal::NotDue => ApiError::new(Kind::Internal, detail),
     }
+}
+
+/// No quorum of the ledger has answered, and nothing was stored.
+pub(crate) fn no_quorum() -> ApiError {
+    ApiError::new(Kind::NoMajority, SubmitError::NoMajority.to_string()).retry_after(ELECTION_RETRY)
+}
+
+/// A write to the ledger may have been stored.
+pub(crate) fn outcome_unknown() -> ApiError {
+    let error = SubmitError::OutcomeUnknown;
+    let detail = format!("{error}: send the request again, with the Idempotency-Key of this answer");
+    ApiError::new(Kind::OutcomeUnknown, detail).retry_after(ELECTION_RETRY)
+}
+
+pub(crate) fn ledger_disk_is_full() -> ApiError {
+    let detail = "the disk of this node is full, so it cannot follow the ledger: ask another node";
+    ApiError::new(Kind::NoMajority, detail).retry_after(STORE_RETRY)
 }

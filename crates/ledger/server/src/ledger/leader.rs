@@ -7,7 +7,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use plimsoll_cluster::consensus::Consensus;
+use plimsoll_ledger_cluster::consensus::Consensus;
 use tokio::time::sleep;
 
 /// The pause after a leader could not confirm its lead.

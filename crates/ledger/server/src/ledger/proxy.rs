@@ -2,30 +2,30 @@
 //!
 //! Its own replica lacks those writes. So from the first proxied write on, it refuses reads of the ledger, until it has caught up.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::{HeaderMap, Request, header};
-use plimsoll_cluster::consensus::Unanswered;
-use plimsoll_cluster::members::proxy::BODY_BYTES_MAX;
-use plimsoll_storage::ledger::LedgerDisk;
+use plimsoll_cluster::members::proxy::{BODY_BYTES_MAX, Unanswered};
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_server::http::access::Scope;
+use plimsoll_server::http::app::App;
+use plimsoll_server::http::error::ApiError;
+use plimsoll_server::http::extract::read_up_to;
+use plimsoll_server::http::response::NODE;
 
-use super::access::Scope;
-use super::error::ApiError;
-use super::extract::read_up_to;
-use super::response::NODE;
-use crate::http::app::App;
+use super::behind_mark::BehindMark;
+use super::errors::{ledger_disk_is_full, no_quorum, outcome_unknown};
 
-/// Whether this node cannot store a write to the ledger, and another member may.
-pub(crate) fn is_needed(app: &App) -> bool {
-    if app.runs_only_projections {
-        return false;
-    }
-    app.cluster.as_ref().is_some_and(|cluster| !LedgerDisk::has_room_on(&app.free_bytes) && cluster.size() > 1)
-}
-
-pub(crate) async fn proxy_request(app: App, request: Request<Body>) -> Result<Response, ApiError> {
-    let cluster = app.cluster.as_ref().ok_or_else(ApiError::no_quorum)?;
+pub(super) async fn proxy_request(
+    app: App,
+    ledger: Option<Consensus>,
+    behind_mark: Arc<BehindMark>,
+    request: Request<Body>,
+) -> Result<Response, ApiError> {
+    let cluster = app.cluster.as_ref().ok_or_else(no_quorum)?;
     let (head, body) = request.into_parts();
     // The other member checks the scope that the route needs. This check keeps strangers from filling the memory.
     let may_write = |scope| app.access.identify(&head.headers, scope);
@@ -35,19 +35,19 @@ pub(crate) async fn proxy_request(app: App, request: Request<Body>) -> Result<Re
     let mut request = Request::<Bytes>::new(body);
     (*request.method_mut(), *request.uri_mut()) = (head.method, head.uri);
     *request.headers_mut() = without_first_hop(head.headers);
-    let _marked = app.behind_mark.set().await.map_err(|_| ApiError::ledger_disk_is_full())?;
+    let _marked = behind_mark.set().await.map_err(|_| ledger_disk_is_full())?;
     match cluster.proxy_request(request).await {
         Ok(response) => {
             if response.status().is_success()
-                && let Some(ledger) = &app.ledger
+                && let Some(ledger) = &ledger
             {
                 ledger.note_write_elsewhere();
             }
             let (head, body) = response.into_parts();
             Ok((head.status, head.headers, Body::from(body)).into_response())
         }
-        Err(Unanswered::NotHeard) => Err(ApiError::no_quorum()),
-        Err(Unanswered::Unknown) => Err(ApiError::outcome_unknown()),
+        Err(Unanswered::NotHeard) => Err(no_quorum()),
+        Err(Unanswered::Unknown) => Err(outcome_unknown()),
     }
 }
 

@@ -5,40 +5,41 @@ use axum::extract::{FromRequestParts, Request};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, header};
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::{Actor, TenantId};
-use plimsoll_domain::ledger::{self, Command, CommandBody, CommandId, Epochs, Sequence, epochs};
+use plimsoll_ledger_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_ledger_domain::{self as ledger, Command, CommandBody, CommandId, Epochs, Sequence, epochs};
+use plimsoll_ledger_storage::{LedgerDisk, LedgerError};
 use plimsoll_server::http::access::{Caller, Scope};
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::concurrency_limits::Permit;
 use plimsoll_server::http::error::{ApiError, OPERATOR_RETRY};
 use plimsoll_server::http::extract::{
-    BODY_BYTES_MAX, IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json,
-    optional_header, read_up_to, wants_latest,
+    BODY_BYTES_MAX, IDEMPOTENCY_KEY, MediaType, check_media_type, from_json, optional_header, read_up_to, wants_latest,
 };
 use plimsoll_server::http::freshness::{STALENESS_MS, staleness_header};
 use plimsoll_server::http::mounted::Mounted;
 use plimsoll_server::http::response::{APPLICATION_JSON, CACHE_CONTROL};
 use plimsoll_storage::error::Fence;
-use plimsoll_storage::ledger::{LedgerDisk, LedgerError};
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
 use utoipa::openapi::ObjectBuilder;
 use utoipa::openapi::path::{Parameter, ParameterIn};
 
-use super::errors::{disk_hangs, not_found, refusal_error, submit_error};
+use super::errors::{disk_hangs, ledger_disk_is_full, not_found, refusal_error, submit_error};
+use crate::ledger::headers::{command_id, command_id_text};
+use crate::ledger::node_ledger::consensus_of;
 
 /// This node's part in the ledger.
-pub(crate) fn ledger_of(app: &App) -> Result<&Consensus, ApiError> {
-    app.ledger.as_ref().ok_or_else(|| {
+pub fn ledger_of(app: &App) -> Result<&Consensus, ApiError> {
+    consensus_of(app).ok_or_else(|| {
         let detail = "this node does not take part in the ledger: see its log";
         ApiError::new(Kind::NotReady, detail).retry_after(OPERATOR_RETRY)
     })
 }
 
 /// Waits for work that has no deadline of its own, unless the disk of the ledger hangs.
-pub(crate) async fn unless_disk_hangs<T>(ledger: &Consensus, work: impl Future<Output = T>) -> Result<T, ApiError> {
+pub async fn unless_disk_hangs<T>(ledger: &Consensus, work: impl Future<Output = T>) -> Result<T, ApiError> {
     // The disk comes first, so that no more work is queued for it.
     tokio::select! {
         biased;
@@ -48,14 +49,14 @@ pub(crate) async fn unless_disk_hangs<T>(ledger: &Consensus, work: impl Future<O
 }
 
 /// The staleness of the local copy, as a header.
-pub(crate) fn age_of(ledger: &Consensus) -> HeaderValue {
+pub fn age_of(ledger: &Consensus) -> HeaderValue {
     staleness_header(ledger.staleness())
 }
 
 /// A tenant's request to read.
-pub(crate) struct Reading {
-    pub(crate) ledger: Consensus,
-    pub(crate) tenant: TenantId,
+pub struct Reading {
+    pub ledger: Consensus,
+    pub tenant: TenantId,
     pub(crate) has_token: bool,
     /// The staleness header of the response.
     pub(crate) age: HeaderValue,
@@ -83,12 +84,12 @@ impl Reading {
         let wants_latest = wants_latest(headers)?;
         let ledger = ledger_of(app)?;
         if ledger.reads_may_go_back() && !LedgerDisk::has_room_on(&app.free_bytes) {
-            return Err(ApiError::ledger_disk_is_full());
+            return Err(ledger_disk_is_full());
         }
         let has_caught_up = match ledger.prepare_read(wants_latest).await {
             Err(SubmitError::NoMajority) if ledger.disk_hangs() => return Err(disk_hangs()),
             Err(SubmitError::NoMajority) if !LedgerDisk::has_room_on(&app.free_bytes) => {
-                return Err(ApiError::ledger_disk_is_full());
+                return Err(ledger_disk_is_full());
             }
             prepared => prepared.map_err(submit_error)?,
         };
@@ -104,12 +105,12 @@ impl Reading {
         Self { ledger: ledger.clone(), tenant, has_token, age }
     }
 
-    pub(crate) fn caller(&self) -> Caller {
+    pub fn caller(&self) -> Caller {
         Caller { tenant: self.tenant.clone(), has_token: self.has_token }
     }
 
     /// A 404 with the staleness header, as the item may not have arrived yet.
-    pub(crate) fn not_found(&self, what: &str) -> ApiError {
+    pub fn not_found(&self, what: &str) -> ApiError {
         self.aged(not_found(what))
     }
 
@@ -119,7 +120,7 @@ impl Reading {
     }
 
     /// An answer of JSON.
-    pub(crate) fn answer(&self, body: &impl serde::Serialize) -> Response {
+    pub fn answer(&self, body: &impl serde::Serialize) -> Response {
         self.answer_ready(to_json(body))
     }
 

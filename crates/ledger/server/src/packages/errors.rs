@@ -3,11 +3,11 @@
 use std::io;
 use std::time::Duration;
 
-use plimsoll_cluster::blobs::BlobError;
+use plimsoll_ledger_cluster::blobs::BlobError;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 
-pub(crate) fn blob_error(error: BlobError) -> ApiError {
+pub fn blob_error(error: BlobError) -> ApiError {
     let detail = error.to_string();
     match error {
         BlobError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {

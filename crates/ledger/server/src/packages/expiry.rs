@@ -4,17 +4,17 @@
 
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_cluster::ticker::Ticker;
 use plimsoll_domain::clock_history::ClockHistory;
 use plimsoll_domain::id::{Actor, TenantId};
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_ledger_domain::packages::{
     self, DROPPED_AT_ONCE, EXPIRY_DELAY_MAX, Package, Retention, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{Command, CommandBody};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{Command, CommandBody};
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_storage::error::Fence;
-use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::time::Instant;

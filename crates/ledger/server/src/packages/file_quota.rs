@@ -8,11 +8,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 use tokio::time::Instant;
 
 /// How long bytes of refused files count. They are removed from the disks of nodes in about this time, from a bucket within two days, and from
-/// both after a week where the ledger was recovered: see `plimsoll_cluster::blobs`.
+/// both after a week where the ledger was recovered: see `plimsoll_ledger_cluster::blobs`.
 const REFUSED_COUNT_FOR: Duration = Duration::from_secs(3 * 3_600);
 
 /// The reservations of all tenants on this node.

@@ -2,10 +2,10 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::TEXT_WITHIN_BYTES_MAX;
-use plimsoll_domain::ledger::packages::{Manifest, Package, Texts};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::manifest::{Form, pieces};
+use plimsoll_ledger_domain::TEXT_WITHIN_BYTES_MAX;
+use plimsoll_ledger_domain::packages::{Manifest, Package, Texts};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::manifest::{Form, pieces};
 
 /// How many files are read before others get their turn.
 const FILES_AT_ONCE: usize = 1_000;

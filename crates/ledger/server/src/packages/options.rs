@@ -4,8 +4,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use plimsoll_domain::duration;
-use plimsoll_domain::ledger::packages::RetentionClass;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::RetentionClass;
 use plimsoll_server::settings::rules::entries;
 
 use super::bucket::BucketOptions;

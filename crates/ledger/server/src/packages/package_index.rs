@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_conventions::history::has_version;
 use plimsoll_domain::id::{LedgerId, TenantId};
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};
-use plimsoll_domain::whereabouts::{CommitRef, TagRef};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::record::ledger::RecordedEvent;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::{Facet, Package, PackageId, PackageName, Producer};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, TagRef};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::record::RecordedEvent;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
@@ -28,7 +28,7 @@ const PACKAGE_PAGE: usize = 100;
 const PRODUCERS_MAX: usize = 1_000;
 
 #[derive(Default)]
-pub(crate) struct PackageIndex(parking_lot::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
+pub struct PackageIndex(parking_lot::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
 
 /// The index of one tenant.
 #[derive(Default)]

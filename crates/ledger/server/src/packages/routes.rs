@@ -16,7 +16,7 @@ use utoipa_axum::routes;
 
 use crate::packages::state::Packages;
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<Packages>> {
+pub fn router() -> OpenApiRouter<Mounted<Packages>> {
     OpenApiRouter::new()
         .routes(routes!(listing::list_packages, package::post_package))
         .routes(routes!(listing::list_producers))

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use plimsoll_server::settings::BrokenRule;
 use plimsoll_server::settings::rules::number;
+use plimsoll_server::settings::table::{Has, MIB, Setting};
 
 use super::PackageOptions;
-use crate::settings::{Has, MIB, Setting};
 
 #[expect(clippy::too_many_lines, reason = "it is a table")]
-pub(crate) const fn rows<Config: Has<PackageOptions>>() -> &'static [Setting<Config>] {
+pub const fn rows<Config: Has<PackageOptions>>() -> &'static [Setting<Config>] {
     &[
         Setting {
             key: "retention_classes",

@@ -8,8 +8,8 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::{Blob, UploadId};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::{Blob, UploadId};
 use plimsoll_server::http::error::ApiError;
 use tokio::time::Instant;
 
@@ -87,7 +87,7 @@ mod tests {
     use std::time::Duration;
 
     use plimsoll_domain::digest::Digest;
-    use plimsoll_domain::ledger::packages::Sha256;
+    use plimsoll_ledger_domain::packages::Sha256;
     use tokio::time::{sleep, timeout};
 
     use super::*;

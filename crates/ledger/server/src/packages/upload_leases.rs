@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::UploadId;
+use plimsoll_ledger_domain::packages::UploadId;
 use tokio::sync::watch;
 use tokio::time::timeout;
 

@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::{Consensus, LedgerState, SubmitError};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Command, CommandBody, Decision, Refusal, Sequence, decide, environments};
 use plimsoll_domain::planted::{self, Bug};
+use plimsoll_ledger_cluster::consensus::{Consensus, LedgerState, SubmitError};
+use plimsoll_ledger_domain::{Command, CommandBody, Decision, Refusal, Sequence, decide, environments};
 use plimsoll_server::http::error::{ApiError, OPERATOR_RETRY};
 use plimsoll_storage::error::{Fence, ReadError, WriteError};
 use plimsoll_storage::projection::Projections;
@@ -31,7 +31,7 @@ pub(crate) const QUORUM_WAIT: Duration = Duration::from_secs(2);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-pub(crate) struct Backlog {
+pub struct Backlog {
     projections: Projections,
     /// Locked while the disk is written.
     store: Mutex<BacklogStore>,
@@ -147,7 +147,7 @@ impl Backlog {
     }
 
     /// `None` if there is nothing to tell. A refusal names an environment or a pull request, so only its own tenant sees it.
-    pub(crate) fn status(&self, reader: Option<&TenantId>) -> Option<BacklogStatus> {
+    pub fn status(&self, reader: Option<&TenantId>) -> Option<BacklogStatus> {
         let State { reports, error, refused, last_refusal } = &*self.state.borrow();
         (!reports.is_empty() || *refused > 0).then(|| BacklogStatus {
             reports: reports.len() as u64,
@@ -159,7 +159,7 @@ impl Backlog {
     }
 
     /// Keeps the backlog empty for as long as the guard lives. Fails with the number of reports if there are any.
-    pub(crate) async fn hold_empty(&self) -> Result<MutexGuard<'_, BacklogStore>, usize> {
+    pub async fn hold_empty(&self) -> Result<MutexGuard<'_, BacklogStore>, usize> {
         let store = self.store.lock().await;
         let reports = self.state.borrow().reports.len();
         if reports == 0 { Ok(store) } else { Err(reports) }

@@ -4,14 +4,14 @@
 
 use std::ops::Range;
 
-use plimsoll_domain::ledger::Command;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::error::{ReadError, WriteError};
-use plimsoll_storage::projection::Projections;
-use plimsoll_wire::peer::ledger::{
+use plimsoll_ledger_domain::Command;
+use plimsoll_ledger_wire::peer::{
     decode_backlog_bounds, decode_kept_command, encode_backlog_bounds, encode_kept_command,
 };
+use plimsoll_storage::error::{ReadError, WriteError};
+use plimsoll_storage::projection::Projections;
 
 const BOUNDS: &str = "backlog";
 
@@ -22,7 +22,7 @@ pub(super) struct Kept {
     pub(super) command: Command,
 }
 
-pub(crate) struct BacklogStore {
+pub struct BacklogStore {
     projections: Projections,
     numbers: Range<u64>,
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::ledger::environments::counts_from;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::environments::counts_from;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_storage::error::{Fence, WriteError};
 

@@ -6,8 +6,9 @@ use plimsoll_server::metrics::text_format::{counter, escaped, gauge};
 use plimsoll_wire::http::v1::SourceStatus;
 
 use super::state::Reports;
+use crate::ledger::node_ledger::consensus_of;
 
-pub(crate) fn render(app: &App, reports: &Reports, text: &mut String) {
+pub fn render(app: &App, reports: &Reports, text: &mut String) {
     let age_of = |time: &Option<String>| Some(app.clock.time().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());
     let backlog = reports.backlog.status(None).unwrap_or_default();
     gauge(text, "plimsoll_backlog_reports", "Reports that wait on this node's disk for a quorum.")
@@ -17,7 +18,7 @@ pub(crate) fn render(app: &App, reports: &Reports, text: &mut String) {
     counter(text, "plimsoll_backlog_refusals_total", "Reports that this node accepted, and the ledger refused later.")
         .value(backlog.refused);
 
-    let sources = reports.sources.status(app.ledger.as_ref());
+    let sources = reports.sources.status(consensus_of(app));
     let labels = |SourceStatus { tenant, kind, name, .. }: &SourceStatus| {
         format!("tenant=\"{tenant}\",kind=\"{kind}\",source=\"{}\"", escaped(name))
     };

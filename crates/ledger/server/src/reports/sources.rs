@@ -5,16 +5,16 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::Label;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::validation::Label;
 use plimsoll_wire::http::v1::{SourceKind, SourceStatus};
 
 type SourceId = (TenantId, SourceKind, String);
 
 #[derive(Default)]
-pub(crate) struct Sources(Mutex<BTreeMap<SourceId, Arc<SourceHealth>>>);
+pub struct Sources(Mutex<BTreeMap<SourceId, Arc<SourceHealth>>>);
 
 pub(crate) struct SourceHealth(Mutex<SourceStatus>);
 
@@ -33,7 +33,7 @@ impl Sources {
     }
 
     /// A node that no longer leads no longer polls, so it does not show the errors of its last polls.
-    pub(crate) fn status(&self, ledger: Option<&Consensus>) -> Vec<SourceStatus> {
+    pub fn status(&self, ledger: Option<&Consensus>) -> Vec<SourceStatus> {
         let polls = ledger.is_some_and(Consensus::leads);
         let mut sources: Vec<SourceStatus> = self.0.lock().values().map(|health| health.0.lock().clone()).collect();
         for idle in sources.iter_mut().filter(|source| !polls && source.kind() != SourceKind::Webhook) {

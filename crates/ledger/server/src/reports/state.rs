@@ -8,17 +8,18 @@ use plimsoll_storage::error::ReadError;
 
 use super::backlog::Backlog;
 use super::sources::Sources;
+use crate::ledger::node_ledger::consensus_of;
 
-pub(crate) struct Reports {
-    pub(crate) backlog: Arc<Backlog>,
-    pub(crate) sources: Sources,
+pub struct Reports {
+    pub backlog: Arc<Backlog>,
+    pub sources: Sources,
 }
 
 impl Reports {
     /// While its task is down, reports are still accepted: they wait on the disk.
-    pub(crate) fn start(app: &App, supervisor: &mut Supervisor) -> Result<Arc<Self>, ReadError> {
+    pub fn start(app: &App, supervisor: &mut Supervisor) -> Result<Arc<Self>, ReadError> {
         let backlog = Backlog::open(&app.projections)?;
-        if let Some(ledger) = app.ledger.clone() {
+        if let Some(ledger) = consensus_of(app).cloned() {
             supervisor.spawn("backlog", (Arc::clone(&backlog), ledger), |(backlog, ledger)| backlog.hand_on(ledger));
         }
         Ok(Arc::new(Self { backlog, sources: Sources::default() }))

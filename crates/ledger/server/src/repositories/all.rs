@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 
 use super::followed::Followed;
 use super::joining::join;
@@ -13,11 +13,11 @@ use crate::validation::queues::Queues;
 
 /// The repositories by tenant. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Repositories(Arc<BTreeMap<TenantId, Vec<Arc<Followed>>>>);
+pub struct Repositories(Arc<BTreeMap<TenantId, Vec<Arc<Followed>>>>);
 
 impl Repositories {
     /// Every queue belongs to one of them. Nothing is fetched until the tasks of [`super::fetching`] run.
-    pub(crate) fn new(setups: &[RepositorySetup], queues: &Queues) -> Self {
+    pub fn new(setups: &[RepositorySetup], queues: &Queues) -> Self {
         let of_queues = queues.all().map(|queue| &queue.settings.tenant);
         let tenants: BTreeSet<_> = setups.iter().map(|setup| &setup.settings.tenant).chain(of_queues).collect();
         let of_tenant = |tenant: &TenantId| {
@@ -35,7 +35,7 @@ impl Repositories {
     }
 
     /// The repositories of a tenant, by label.
-    pub(crate) fn of(&self, tenant: &TenantId) -> &[Arc<Followed>] {
+    pub fn of(&self, tenant: &TenantId) -> &[Arc<Followed>] {
         self.0.get(tenant).map_or(&[], Vec::as_slice)
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use plimsoll_conventions::history::{Diffs, Finding, Findings, History, Vertex};
 use plimsoll_domain::back_off::BackOff;
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_scm::{DiffSource, ScmError};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;

@@ -19,7 +19,7 @@ use super::followed::Followed;
 use super::graph::{Fetched, head_of};
 use crate::validation::queue_handle::QueueHandle;
 
-pub(crate) const REPOSITORIES: Product = "repositories";
+pub const REPOSITORIES: Product = "repositories";
 
 /// How many fetches from one host a node runs at a time. So a host that hangs delays only its own repositories.
 const FETCHES_MAX: usize = 8;
@@ -28,7 +28,7 @@ const FETCHES_MAX: usize = 8;
 const EXAMINATIONS_MAX: usize = 2;
 
 /// Starts a task for each repository that has an upstream. They need no ledger.
-pub(crate) fn start(supervisor: &mut Supervisor, repositories: &Repositories, wall_clock: &WallClock) {
+pub fn start(supervisor: &mut Supervisor, repositories: &Repositories, wall_clock: &WallClock) {
     let mut by_host = BTreeMap::new();
     for followed in repositories.all().cloned() {
         let Some(upstream) = followed.upstream.clone() else { continue };

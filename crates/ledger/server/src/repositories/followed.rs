@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_conventions::history::{Finding, History, Vertex};
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::RepositoryState;
 use plimsoll_scm::Upstream;
 use plimsoll_server::http::passive_reads;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::RepositoryState;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -34,7 +34,7 @@ const NEWEST_REVERTS: usize = 256;
 /// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
 const REPORT_LEAD: Duration = Duration::from_secs(5);
 
-pub(crate) struct Followed {
+pub struct Followed {
     pub(crate) settings: RepositorySettings,
     pub(crate) name: Option<RepositoryName>,
     /// By name.
@@ -102,7 +102,7 @@ impl Followed {
     }
 
     /// Signals that the history may have changed.
-    pub(crate) fn watch_history(&self) -> watch::Receiver<View> {
+    pub fn watch_history(&self) -> watch::Receiver<View> {
         self.graph.watch()
     }
 

@@ -2,8 +2,8 @@
 //!
 //! A URL of github.com alone connects nothing: a node calls an API only if the configuration has one of these keys, or `checks`.
 
-use plimsoll_domain::ledger::environments::EnvironmentName;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::environments::EnvironmentName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_server::settings::BrokenRule;
 use plimsoll_server::settings::fields::{Fields, texts};
 use plimsoll_server::settings::rules::path;
@@ -14,7 +14,7 @@ use crate::forge_api::account::{Account, Token};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
-use crate::settings::git::{GitOptions, is_path};
+use crate::git_options::{GitOptions, is_path};
 use crate::validation::QueueSettings;
 
 /// Each pattern can cost a request in every poll.
@@ -67,7 +67,7 @@ pub(crate) fn of_repository(
 }
 
 /// The connection that a queue with `checks` implies at a public service.
-pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeOptions> {
+pub fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeOptions> {
     let origin = origin(&git.location).filter(|_| !queue.checks.is_empty())?;
     let forge = Forge::at(&origin)?;
     let api = ApiAddress::parse(&forge.api_at(&origin)).ok()?;
@@ -146,82 +146,4 @@ fn path_at(api: &ApiAddress, name: Option<&str>, location: &str) -> Option<Repos
     let root = api.path().rsplit_once("api/").map_or("", |(root, _)| root.trim_start_matches('/'));
     let below_root = name.as_str().strip_prefix(&root.to_ascii_lowercase());
     below_root.into_iter().chain([name.as_str()]).find(|path| path.contains('/')).map(RepositoryName::new)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::{Config, Sources};
-
-    fn load(text: &str) -> Result<Config, String> {
-        let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n{text}")));
-        Config::load(&Sources { file, ..Sources::default() }).map_err(|error| error.to_string())
-    }
-
-    fn connection(keys: &str) -> Result<Option<ForgeOptions>, String> {
-        Ok(load(&format!("repositories = [{{ {keys} }}]"))?.repositories.remove(0).settings.forge)
-    }
-
-    #[test]
-    fn a_forge_is_connected_only_on_request() {
-        let git = "git = 'https://github.com/acme/web', git_token_file = 'token'";
-        assert_eq!(connection(git), Ok(None));
-        let connected =
-            connection(&format!("{git}, deployments = ['production'], deployed_by = 'guess'")).unwrap().unwrap();
-        assert_eq!((connected.account.forge, connected.account.token), (Forge::Github, Token::File("token".into())));
-        for (checks, is_connected) in [("", false), (", checks = ['ci.yml']", true)] {
-            let text = format!("validation.queues = [{{ name = 'a', runner = 'external', {git}{checks} }}]");
-            let queue = load(&text).unwrap().queues.remove(0);
-            assert_eq!(of_queue(&queue.settings, &queue.git).is_some(), is_connected);
-        }
-    }
-
-    #[test]
-    fn the_api_follows_from_the_git_url() {
-        for (forge, git, api) in [
-            ("github", "git@github.com:Acme/Web.git", "https://api.github.com"),
-            ("github", "https://acme.ghe.com/acme/web", "https://api.acme.ghe.com"),
-            ("github", "https://git.example:8443/acme/web", "https://git.example:8443/api/v3"),
-            ("gitlab", "ssh://git@git.example:2222/acme/web.git", "https://git.example/api/v4"),
-            ("github", "ssh://git@ssh.github.com:443/acme/web.git", "https://api.github.com"),
-            ("gitlab", "ssh://git@altssh.gitlab.com:443/acme/web.git", "https://gitlab.com/api/v4"),
-            ("gitea", "http://127.0.0.1:3000/acme/web.git", "http://127.0.0.1:3000/api/v1"),
-        ] {
-            let connected = connection(&format!("forge = '{forge}', git = '{git}'")).unwrap().unwrap();
-            assert_eq!((connected.account.api, connected.path.as_str()), (ApiAddress::parse(api).unwrap(), "acme/web"));
-        }
-    }
-
-    /// <https://github.com/runatlantis/atlantis/issues/1450>, <https://github.com/runatlantis/atlantis/pull/212>
-    #[test]
-    fn a_project_in_a_subgroup_is_found_at_a_gitlab_below_a_path() {
-        let keys = "forge = 'gitlab', git = 'https://a.example/lab/acme/shop/web.git', forge_api = 'https://a.example/lab/api/v4'";
-        assert_eq!(
-            Forge::Gitlab.path_of(connection(keys).unwrap().unwrap().path.as_str()),
-            "/projects/acme%2Fshop%2Fweb"
-        );
-    }
-
-    #[test]
-    fn an_error_names_the_key_to_change() {
-        for (keys, key) in [
-            ("git = 'https://github.com.example/a/b', deployments = ['a']", "forge"),
-            ("git = 'https://a.example/a/b', forge = 'bitbucket'", "forge"),
-            ("git = 'http://a.example/a/b', forge = 'gitea'", "forge_api"),
-            ("git = 'web', forge = 'gitea', forge_api = 'https://a.example'", "name"),
-            ("git = 'https://a.example/a/b', forge = 'gitea', deployments = ['a']", "deployments"),
-            ("git = 'https://github.com/a/b', deployments = 'a'", "deployments"),
-            ("git = 'https://github.com/a/b', deployed_by = ['a']", "deployed_by"),
-            ("git = 'https://github.com/a/b', deployments = ['a']", "deployed_by"),
-            ("git = 'https://github.com/a/b', deployments = ['a'], deployed_by = []", "deployed_by"),
-            ("git = 'https://gitlab.com/a/b', deployments = ['a'], deploys_run_commit = ['a']", "deployed_by"),
-            ("git = 'https://gitlab.com/a/b', deploys_run_commit = ['a']", "deploys_run_commit"),
-            ("git = 'https://gitlab.com/a/b', deployments = ['a'], deploys_run_commit = true", "deploys_run_commit"),
-            ("git = 'https://github.com/a/b', comment = ['eu-*']", "comment"),
-            ("git = 'https://github.com/a/b', comment = ['a']", "forge_token_file"),
-        ] {
-            let error = connection(keys).unwrap_err();
-            assert!(error.contains(&format!("repository 1: {key}: ")), "{error}");
-        }
-    }
 }

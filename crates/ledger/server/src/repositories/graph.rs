@@ -5,9 +5,9 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 
 use plimsoll_conventions::history::{Commits, Findings, History, Refs};
-use plimsoll_domain::ledger::validation::{Commit, CommitId, LinePosition};
-use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::validation::{Commit, CommitId, LinePosition};
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_storage::LedgerError;
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
 use crate::validation::queue_handle::{LocalState, QueueHandle};
@@ -23,7 +23,7 @@ pub(super) type Heads = Vec<Option<CommitId>>;
 
 /// The history of a repository at one time.
 #[derive(Clone)]
-pub(crate) struct View {
+pub struct View {
     pub(crate) history: Arc<History>,
     /// In the order of the queues.
     pub(crate) heads: Heads,

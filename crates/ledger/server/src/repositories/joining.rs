@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_scm::Upstream;
 
 use super::setup::{RepositorySettings, RepositorySetup};

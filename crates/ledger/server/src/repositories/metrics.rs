@@ -5,7 +5,7 @@ use plimsoll_server::metrics::text_format::{counter, escaped, gauge};
 use super::all::Repositories;
 use super::followed::Followed;
 
-pub(crate) fn render(repositories: &Repositories, text: &mut String) {
+pub fn render(repositories: &Repositories, text: &mut String) {
     let labels = |followed: &Followed| {
         format!("tenant=\"{}\",repository=\"{}\"", followed.settings.tenant, escaped(&followed.label))
     };

@@ -1,12 +1,12 @@
 //! Repositories as the configuration describes them: with URLs and paths, where `setup` has upstreams.
 
 use super::setup::RepositorySettings;
-use crate::settings::git::GitOptions;
+use crate::git_options::GitOptions;
 
 /// One of `[[repositories]]`, or of the setting `repository`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct RepositoryOptions {
+pub struct RepositoryOptions {
     /// It has a name only if the entry gives one.
-    pub(crate) settings: RepositorySettings,
-    pub(crate) git: GitOptions,
+    pub settings: RepositorySettings,
+    pub git: GitOptions,
 }

@@ -9,39 +9,39 @@ use std::sync::{Arc, OnceLock};
 use async_trait::async_trait;
 use plimsoll_conventions::history::{Commits, Refs};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_scm::{Git, Host, ScmError, SpareBytes, Upstream, clone_at, host_of};
 
 use super::forge_table;
 use super::options::RepositoryOptions;
 use super::setup::{RepositorySettings, RepositorySetup};
-use crate::settings::git::{GitOptions, is_path};
+use crate::git_options::{GitOptions, is_path};
 use crate::validation::options::QueueOptions;
 
-const NOT_IN_A_DRILL: &str = "a drill fetches no repository, and knows only the commits of its queues";
+pub const NOT_IN_A_DRILL: &str = "a drill fetches no repository, and knows only the commits of its queues";
 
 /// The git mirrors of a node. Queues and entries with the same tenant, location and token file share one, and its lock.
 #[derive(Default)]
-pub(crate) struct Mirrors {
-    folder: PathBuf,
+pub struct Mirrors {
+    pub folder: PathBuf,
     by_name: BTreeMap<String, Arc<Git>>,
     hosts: BTreeMap<String, Host>,
-    pub(crate) room: MirrorRoom,
+    pub room: MirrorRoom,
 }
 
 /// The disk space that mirrors may take. They are made before the store is open, which knows how much it needs.
 #[derive(Clone, Default)]
-pub(crate) struct MirrorRoom(Arc<OnceLock<SpareBytes>>);
+pub struct MirrorRoom(Arc<OnceLock<SpareBytes>>);
 
 impl MirrorRoom {
-    pub(crate) fn measure_with(&self, spare_bytes: SpareBytes) {
+    pub fn measure_with(&self, spare_bytes: SpareBytes) {
         drop(self.0.set(spare_bytes));
     }
 }
 
 impl Mirrors {
-    pub(crate) fn new(data_dir: &Path) -> Self {
+    pub fn new(data_dir: &Path) -> Self {
         Self { folder: data_dir.join("mirrors"), ..Self::default() }
     }
 
@@ -60,7 +60,7 @@ impl Mirrors {
     }
 
     /// Removes the shallow mirrors that earlier releases kept for queues, named by 32 hex digits. After a rollback, they fetch them again.
-    pub(crate) fn remove_obsolete(&self) {
+    pub fn remove_obsolete(&self) {
         for entry in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
             let name = entry.file_name();
             let digits = name.to_str().and_then(|name| name.strip_suffix(".git")).unwrap_or_default();
@@ -73,7 +73,7 @@ impl Mirrors {
 }
 
 /// The repositories to follow. Without `mirrors`, as in a drill, none is fetched.
-pub(crate) async fn repositories(
+pub async fn repositories(
     configured: &[RepositoryOptions],
     queues: &[QueueOptions],
     mut mirrors: Option<&mut Mirrors>,
@@ -141,7 +141,7 @@ fn of_queue(QueueOptions { settings: queue, git, .. }: &QueueOptions) -> Reposit
 }
 
 /// The path of a URL, or the last part of a path.
-fn name_of(location: &str) -> Option<String> {
+pub fn name_of(location: &str) -> Option<String> {
     let name = if is_path(location) {
         let last = Path::new(location).components().rfind(|part| part.as_os_str() != ".git")?;
         let Component::Normal(folder) = last else { return None };
@@ -159,88 +159,4 @@ fn mirror_name(tenant: &TenantId, git: &GitOptions) -> String {
     let token_file = git.token_file.as_deref().map(Path::as_os_str).unwrap_or_default();
     let parts = [tenant.as_str().as_bytes(), git.location.as_bytes(), token_file.as_encoded_bytes()];
     format!("history-{}.git", &blake3::hash(&parts.join(&0)).to_hex()[..32])
-}
-
-#[cfg(test)]
-mod tests {
-    use std::process::Command;
-    use std::time::Duration;
-
-    use super::*;
-    use crate::config::{Config, Sources};
-
-    async fn real(text: &str, data_dir: Option<&str>) -> Vec<RepositorySetup> {
-        let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n{text}")));
-        let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
-        repositories(&config.repositories, &config.queues, data_dir.map(Path::new).map(Mirrors::new).as_mut()).await
-    }
-
-    #[test]
-    fn only_the_shallow_mirrors_of_earlier_releases_are_removed() {
-        let data_dir = tempfile::tempdir().unwrap();
-        let mirrors = Mirrors::new(data_dir.path());
-        mirrors.remove_obsolete();
-        let digits = "0123456789abcdef".repeat(2);
-        let names = [format!("{digits}.git"), format!("history-{digits}.git"), "cafe.git".to_owned(), digits];
-        let folders = names.map(|name| mirrors.folder.join(name));
-        for folder in &folders {
-            fs::create_dir_all(folder.join("objects")).unwrap();
-        }
-        mirrors.remove_obsolete();
-        assert_eq!(folders.map(|folder| folder.exists()), [false, true, true, true]);
-    }
-
-    #[test]
-    fn the_default_name_is_the_path_of_a_url_or_the_last_part_of_a_path() {
-        for (location, name) in [
-            ("https://git.example/Acme/Web.git", Some("acme/web")),
-            ("https://me:secret@git.example/acme/team/web/", Some("acme/team/web")),
-            ("git@git.example:tools.git", Some("tools")),
-            ("/srv/git/web.git/", Some("web")),
-            ("file:///srv/git/web", Some("web")),
-            ("../web/.git", Some("web")),
-            ("/srv/My Site #2", Some("my-site--2")),
-            ("..", None),
-            ("https://git.example", None),
-        ] {
-            assert_eq!(name_of(location).as_deref(), name, "{location}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_folder_of_a_clone_stands_for_the_clone_which_is_named_after_its_upstream_or_origin() {
-        let folder = tempfile::tempdir().unwrap();
-        let root = folder.path().canonicalize().unwrap().join("site");
-        fs::create_dir_all(root.join("docs")).unwrap();
-        let git = |arguments: &[&str]| {
-            assert!(Command::new("git").current_dir(&root).args(arguments).output().unwrap().status.success());
-        };
-        git(&["init"]);
-        let text = format!("repository = '{}'", root.join("docs").display());
-        let entry = real(&text, Some("data")).await.remove(0);
-        assert_eq!(entry.settings.name.as_deref(), Some("site"));
-        assert_eq!(Path::new(entry.upstream.unwrap().location()), root);
-        git(&["remote", "add", "origin", "git@git.example:acme/web.git"]);
-        assert_eq!(real(&text, None).await[0].settings.name.as_deref(), Some("acme/web"));
-        git(&["remote", "add", "upstream", "https://me:hu/sh@git.example/others/web.git?token=hush"]);
-        assert_eq!(real(&text, None).await[0].settings.name.as_deref(), Some("others/web"));
-    }
-
-    #[tokio::test]
-    async fn each_queue_implies_an_entry_after_the_explicit_ones() {
-        let url = "git = 'https://git.example/acme/web'";
-        let text = format!(
-            "repositories = [{{ {url} }}]\nvalidation.queues = [{{ name = 'a', {url}, repository = 'web', poll_s = 7 }}, \
-             {{ name = 'b', {url}, tenant = 'other' }}]"
-        );
-        let entries = real(&text, Some("data")).await;
-        let shown = entries.iter().map(|entry| (entry.settings.name.as_deref(), entry.settings.shows_default_branch));
-        assert_eq!(shown.collect::<Vec<_>>(), [(Some("acme/web"), true), (Some("web"), false), (None, false)]);
-        assert_eq!(entries[1].settings.poll, Some(Duration::from_secs(7)));
-        let upstream = |index: usize| entries[index].upstream.as_ref().unwrap();
-        assert_eq!([1, 2].map(|other| Arc::ptr_eq(upstream(0), upstream(other))), [true, false]);
-        for entry in real(&text, None).await {
-            assert_eq!(entry.upstream.unwrap().tag("v1").await, Err(ScmError::failed(NOT_IN_A_DRILL)));
-        }
-    }
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{Query, TenantReader};
 use plimsoll_server::http::mounted::Mounted;
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1;
 use tokio::time::Instant;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -23,7 +23,7 @@ const REPOSITORIES_LIST: List = List::with_letter(b'g');
 
 const MISSING_DIFFS_MAX: usize = 20;
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<Repositories>> {
+pub fn router() -> OpenApiRouter<Mounted<Repositories>> {
     OpenApiRouter::new().routes(routes!(list_repositories))
 }
 

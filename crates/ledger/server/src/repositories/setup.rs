@@ -43,7 +43,7 @@ pub struct RepositorySettings {
     /// The interval of the poller; `None` turns it off.
     pub poll: Option<Duration>,
     /// The connection to its forge, if the configuration asks for one.
-    pub(crate) forge: Option<ForgeOptions>,
+    pub forge: Option<ForgeOptions>,
 }
 
 impl RepositorySettings {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::TagRef;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::TagRef;
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 

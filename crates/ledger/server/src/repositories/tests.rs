@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_wire::http::v1::RepositoryState;
 use plimsoll_scm::{FakeRepository, Git, Upstream};
 use plimsoll_server::tasks::supervisor::Supervisor;
 use plimsoll_storage::options::WallClock;
-use plimsoll_wire::http::v1::RepositoryState;
 use tokio::time::{Instant, sleep};
 
 use super::all::Repositories;

@@ -1,11 +1,11 @@
 //! The errors of operations on a queue.
 
-use plimsoll_cluster::blobs::BlobError;
-use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_domain::ledger::Refusal;
-use plimsoll_domain::ledger::validation::{CommitId, Label};
+use plimsoll_ledger_cluster::blobs::BlobError;
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::Refusal;
+use plimsoll_ledger_domain::validation::{CommitId, Label};
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_scm::ScmError;
-use plimsoll_storage::ledger::LedgerError;
 use thiserror::Error;
 
 /// An operation on a queue has failed. All operations may be repeated.

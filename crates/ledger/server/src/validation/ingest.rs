@@ -4,12 +4,12 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::validation::{
     Action, Cause, CommitId, LINE_COMMITS_MAX, Label, LinePosition, LineUpdate, Request, through_merged_commits,
 };
-use plimsoll_domain::ledger::{CommandId, Refusal, Sequence};
+use plimsoll_ledger_domain::{CommandId, Refusal, Sequence};
 use plimsoll_scm::ScmError;
 use tokio::time::timeout;
 

@@ -13,15 +13,15 @@ mod remote_build;
 mod supervisor;
 #[cfg(test)]
 mod tests;
-pub(crate) mod webhooks;
+pub mod webhooks;
 mod worker_timeouts;
 
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::Consensus;
 
 use self::webhooks::Webhook;
 use super::queues::Queues;

@@ -4,15 +4,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use plimsoll_cluster::blobs::{BlobError, BlobStore};
-use plimsoll_cluster::consensus::{OUTPUT_BYTES_MAX, SubmitError};
-use plimsoll_domain::ledger::Refusal;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_ledger_cluster::blobs::{BlobError, BlobStore};
+use plimsoll_ledger_cluster::consensus::{OUTPUT_BYTES_MAX, SubmitError};
+use plimsoll_ledger_domain::Refusal;
+use plimsoll_ledger_domain::packages::{
     Command, Content, CreateDraft, MediaType, NewFile, PackageId, RelativePath, Texts,
 };
-use plimsoll_domain::ledger::validation::{Attempt, AttemptId, Mark};
-use plimsoll_wire::http::v1::LOG_PRODUCER;
-use plimsoll_wire::peer::ledger::LeaseCall;
+use plimsoll_ledger_domain::validation::{Attempt, AttemptId, Mark};
+use plimsoll_ledger_wire::http::v1::LOG_PRODUCER;
+use plimsoll_ledger_wire::peer::LeaseCall;
 use tokio::time::{sleep, timeout};
 
 use super::error::QueueError;

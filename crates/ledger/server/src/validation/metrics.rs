@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{LineVerdict, Queue, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{LineVerdict, Queue, Request, RequestState, Results};
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_server::metrics::text_format::{counter, escaped, gauge};
-use plimsoll_storage::ledger::LedgerError;
 use tokio::time::{Instant, timeout_at};
 
 use super::leader::webhooks::Webhook;

@@ -2,19 +2,19 @@
 
 use super::runners::github_actions::ActionsOptions;
 use super::setup::QueueSettings;
-use crate::settings::git::GitOptions;
+use crate::git_options::GitOptions;
 
 /// One of `[[validation.queues]]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct QueueOptions {
-    pub(crate) settings: QueueSettings,
-    pub(crate) git: GitOptions,
-    pub(crate) runner: RunnerOptions,
+pub struct QueueOptions {
+    pub settings: QueueSettings,
+    pub git: GitOptions,
+    pub runner: RunnerOptions,
 }
 
 /// The runner of a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum RunnerOptions {
+pub enum RunnerOptions {
     Worker,
     Fake,
     External,

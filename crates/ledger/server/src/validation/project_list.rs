@@ -1,8 +1,8 @@
 //! Lists the verdicts of one request for its projects. A project without a verdict is left out.
 
-use plimsoll_domain::ledger::validation::{Colour, Degree, Layers, ProjectIndex, ProjectName, ProjectNumber, Request};
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::ProjectVerdict;
+use plimsoll_ledger_domain::validation::{Colour, Degree, Layers, ProjectIndex, ProjectName, ProjectNumber, Request};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::ProjectVerdict;
 
 use super::queue_handle::{LocalState, QueueHandle};
 

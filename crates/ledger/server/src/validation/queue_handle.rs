@@ -4,14 +4,14 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::blobs::BlobStore;
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::validation::{self, Action, ProjectIndex, Queue, QueueState};
-use plimsoll_domain::ledger::{Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_ledger_domain::validation::{self, Action, ProjectIndex, Queue, QueueState};
+use plimsoll_ledger_domain::{Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
+use plimsoll_ledger_storage::{LedgerError, TenantState, unfoldable};
+use plimsoll_ledger_wire::http::v1::RunnerKind;
 use plimsoll_scm::Repository;
-use plimsoll_storage::ledger::{LedgerError, TenantState};
-use plimsoll_wire::http::v1::RunnerKind;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::sleep;
 
@@ -32,7 +32,7 @@ const INDEX_EVENTS_MAX: usize = 1_000;
 /// The rows of a queue in the local replica.
 pub(crate) type LocalState<'a> = QueueState<'a, TenantState>;
 
-pub(crate) struct QueueHandle {
+pub struct QueueHandle {
     pub(crate) settings: QueueSettings,
     pub(crate) source: Arc<dyn Repository>,
     /// `None` if workers build, or if the queue takes reports.
@@ -139,7 +139,12 @@ impl QueueHandle {
     /// An event of the queue that this node has applied.
     pub(crate) fn event(&self, sequence: Sequence) -> Result<validation::Event, LedgerError> {
         let (ledger, tenant) = (self.ledger.ledger(), &self.settings.tenant);
-        match ledger.event(tenant, sequence)?.map(|event| event.event()).transpose()?.map(|event| event.body) {
+        match ledger
+            .event(tenant, sequence)?
+            .map(|event| event.event().map_err(unfoldable))
+            .transpose()?
+            .map(|event| event.body)
+        {
             Some(EventBody::Validation(event)) => Ok(*event),
             _ => Err(ledger.tenant(tenant).damaged("an event of a queue is missing")),
         }

@@ -10,7 +10,7 @@ const PREFIX: &str = "/validation/queues/";
 const ROUTES: [&str; 6] = ["commits", "green", "ingest", "requests", "take", "why"];
 
 /// The rewritten URI; `None` if it stays as it is.
-pub(crate) fn resolve(uri: &Uri) -> Option<Uri> {
+pub fn resolve(uri: &Uri) -> Option<Uri> {
     let segments: Vec<&str> = uri.path().strip_prefix(PREFIX)?.split('/').collect();
     let more = segments[1..].iter().take_while(|segment| !ROUTES.contains(segment)).count();
     if more == 0 || segments[0].to_ascii_uppercase().contains("%2F") {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use plimsoll_cluster::blobs::BlobStore;
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::validation::QueueName;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::record::ledger::QUEUE_SUBJECT;
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::validation::QueueName;
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::record::QUEUE_SUBJECT;
 use tokio::sync::{Mutex, Semaphore, watch};
 
 use super::queue_handle::QueueHandle;
@@ -25,7 +25,7 @@ type ByName = BTreeMap<QueueName, Arc<QueueHandle>>;
 
 /// The queues by tenant and name. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Queues(Arc<BTreeMap<TenantId, ByName>>);
+pub struct Queues(Arc<BTreeMap<TenantId, ByName>>);
 
 impl Queues {
     pub(crate) fn new(

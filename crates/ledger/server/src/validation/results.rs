@@ -1,12 +1,12 @@
 //! Records the results file of a build. A file that cannot be read is recorded too, so that `why` can name the cause.
 
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::validation::{
     Action, BuildId, CommitId, Degree, KNOWN_PROJECTS_MAX, Label, NewResults, ProjectName, ProjectNumber, ResultsFile,
 };
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::BuildResults;
-use plimsoll_wire::results_file::{self, FILE_BYTES_MAX};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::results_file::{self, FILE_BYTES_MAX};
 
 use super::error::QueueError;
 use super::queue_handle::{LocalState, QueueHandle};

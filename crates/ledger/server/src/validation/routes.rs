@@ -13,7 +13,7 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{ProjectName, QueueName, RequestNumber};
+use plimsoll_ledger_domain::validation::{ProjectName, QueueName, RequestNumber};
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::path;
 use plimsoll_server::http::mounted::Mounted;
@@ -32,7 +32,7 @@ use crate::validation::state::Validation;
 /// How long a client should wait for source control.
 const SOURCE_RETRY: Duration = Duration::from_secs(2);
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<Validation>> {
+pub fn router() -> OpenApiRouter<Mounted<Validation>> {
     OpenApiRouter::new()
         .routes(routes!(queues::list_queues))
         .routes(routes!(queues::get_queue, queues::put_queue))

@@ -5,11 +5,11 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{
     Attempt, AttemptId, AttemptOutcome, CommitId, Label, Mark, QueueName, Request, RequestNumber, Run,
 };
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::http::v1::BuildResults;
 use thiserror::Error;
 
 /// A CI system. Each call has its own timeout. None is retried here.

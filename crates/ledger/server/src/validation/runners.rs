@@ -1,4 +1,4 @@
 //! The CI systems that a queue can have as its runner.
 
 pub(super) mod fake;
-pub(crate) mod github_actions;
+pub mod github_actions;

@@ -1,12 +1,12 @@
 //! The table `validation` of the configuration file. It has no variables and no flags.
 
 mod conflicts;
-pub(crate) mod git_names;
+pub mod git_names;
 
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
+use plimsoll_ledger_domain::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
 use plimsoll_server::http::remote_server::Url;
 use plimsoll_server::settings::BrokenRule;
 use plimsoll_server::settings::fields::{Fields, each, texts};
@@ -18,10 +18,10 @@ use super::leader::webhooks::{DEPLOYED, VALIDATION_EVENTS, WebhookOptions};
 use super::options::{QueueOptions, RunnerOptions};
 use super::runners::github_actions::ActionsOptions;
 use crate::forge_api::address::ApiAddress;
-use crate::settings::git::GitOptions;
+use crate::git_options::GitOptions;
 
 /// The key of the table.
-pub(crate) const KEY: &str = "validation";
+pub const KEY: &str = "validation";
 
 /// Each queue has its own tasks at the leader, and its own series of metrics.
 const QUEUES_MAX: usize = 10_000;
@@ -50,17 +50,14 @@ const QUEUE_KEYS: &[&str] = &[
 ];
 
 /// The defaults that follow from other settings.
-pub(crate) struct Inherited<'a> {
+pub struct Inherited<'a> {
     /// The tenant of all API tokens, if they have the same one.
-    pub(crate) tenant: Option<&'a TenantId>,
-    pub(crate) github_api: &'a ApiAddress,
+    pub tenant: Option<&'a TenantId>,
+    pub github_api: &'a ApiAddress,
 }
 
 /// Reads the table.
-pub(crate) fn parse(
-    table: &Value,
-    inherited: &Inherited<'_>,
-) -> Result<(Vec<QueueOptions>, Vec<WebhookOptions>), BrokenRule> {
+pub fn parse(table: &Value, inherited: &Inherited<'_>) -> Result<(Vec<QueueOptions>, Vec<WebhookOptions>), BrokenRule> {
     let fields = Fields::new(table, &["queues", "webhooks"])?;
     let queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
     let webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
@@ -180,6 +177,3 @@ fn event_types(list: &Value) -> Result<Vec<&'static str>, BrokenRule> {
 fn queue_names(list: &Value) -> Result<Vec<QueueName>, &'static str> {
     texts(list, 1.., |name| QueueName::parse(name).ok()).ok_or("must be a list of one or more names of queues")
 }
-
-#[cfg(test)]
-mod tests;

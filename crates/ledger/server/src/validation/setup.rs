@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{Builder, Label, QueueName};
+use plimsoll_ledger_domain::validation::{Builder, Label, QueueName};
 use plimsoll_scm::Repository;
 
 use super::runner::Runner;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use plimsoll_cluster::blobs::BlobStore;
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::tasks::health::Product;
@@ -16,11 +16,12 @@ use super::queue_handle::QueueHandle;
 use super::queues::Queues;
 use super::stovepipe::metrics::GrpcMetrics;
 use super::{QueueSetup, leader};
+use crate::ledger::node_ledger::consensus_of;
 
-pub(crate) const VALIDATION: Product = "validation";
+pub const VALIDATION: Product = "validation";
 
 /// Finds the commit of a tag in the repository of a queue. Repositories are built on the queues, so validation is handed this.
-pub(crate) trait Tags: Send + Sync {
+pub trait Tags: Send + Sync {
     /// The commit of the tag that `text` names. The tag may have been pushed a moment ago, so a miss fetches the repository.
     fn fetch<'a>(&'a self, queue: &'a QueueHandle, text: &'a str) -> FoundCommit<'a>;
 
@@ -30,7 +31,7 @@ pub(crate) trait Tags: Send + Sync {
 
 pub(crate) type FoundCommit<'a> = BoxFuture<'a, Result<Option<CommitId>, ApiError>>;
 
-pub(crate) struct Validation {
+pub struct Validation {
     pub(super) app: App,
     pub(super) queues: Queues,
     pub(super) tags: Box<dyn Tags>,
@@ -40,21 +41,21 @@ pub(crate) struct Validation {
 
 impl Validation {
     /// The queues of a node. Without a ledger it has none.
-    pub(crate) fn queues(app: &App, setups: Vec<QueueSetup>, blobs: Option<&BlobStore>) -> Queues {
+    pub fn queues(app: &App, setups: Vec<QueueSetup>, blobs: Option<&BlobStore>) -> Queues {
         for name in setups.iter().map(|queue| queue.settings.name.as_str()).filter(|name| *name != name.trim()) {
             tracing::warn!(queue = ?name, "the name of a queue begins or ends with white space, which clients have to send too");
         }
-        app.ledger.as_ref().map(|ledger| Queues::new(setups, ledger, blobs, &app.stopping)).unwrap_or_default()
+        consensus_of(app).map(|ledger| Queues::new(setups, ledger, blobs, &app.stopping)).unwrap_or_default()
     }
 
-    pub(crate) fn start(
+    pub fn start(
         app: &App,
         supervisor: &mut Supervisor,
         queues: Queues,
         webhooks: Vec<Arc<Webhook>>,
         tags: Box<dyn Tags>,
     ) -> Arc<Self> {
-        if let Some(ledger) = app.ledger.clone().filter(|_| queues.all().next().is_some()) {
+        if let Some(ledger) = consensus_of(app).cloned().filter(|_| queues.all().next().is_some()) {
             supervisor.spawn(VALIDATION, (queues.clone(), ledger.clone()), |(queues, ledger)| queues.follow(ledger));
             // A webhook that is new starts with the events since the start of the node, and not since a restart of the task.
             let started_at = ledger.now();
@@ -67,7 +68,7 @@ impl Validation {
         Arc::new(Self { app: app.clone(), queues, tags, grpc_metrics: GrpcMetrics::default(), webhooks })
     }
 
-    pub(crate) async fn render_metrics(&self, text: &mut String) {
+    pub async fn render_metrics(&self, text: &mut String) {
         render_queues(&self.queues, text).await;
         render_webhooks(&self.webhooks, text);
         self.grpc_metrics.render(text);

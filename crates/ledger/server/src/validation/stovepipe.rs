@@ -9,14 +9,11 @@ mod history;
 mod listing;
 pub(crate) mod metrics;
 mod projects;
-mod router;
-pub(crate) mod server;
+pub mod router;
+pub mod server;
 mod service;
 mod spelling;
 mod status;
-#[cfg(test)]
-mod tests;
-
 /// `cargo tidy-up` generates this from `proto/stovepipe.proto`. The result is committed, so users need not build the generator.
 #[expect(
     unreachable_pub,

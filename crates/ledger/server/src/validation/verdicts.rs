@@ -1,9 +1,9 @@
 //! Reads the verdicts of a queue for the whole repository, or for one project.
 
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::validation::{
     self, CommitId, Degree, LinePosition, LineVerdict, ProjectName, ProjectVerdicts, Queue, Verdict, Why,
 };
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_storage::LedgerError;
 
 use super::queue_handle::{LocalState, QueueHandle};
 

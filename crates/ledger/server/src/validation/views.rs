@@ -1,9 +1,9 @@
 //! The state of a queue as the JSON of the API.
 
-use plimsoll_domain::ledger::validation::{Attempt, CommitId, LinePosition, LineVerdict, QueueName, Request, Results};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1;
+use plimsoll_ledger_domain::validation::{Attempt, CommitId, LinePosition, LineVerdict, QueueName, Request, Results};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1;
 
 use super::queue_handle::LocalState;
 use super::verdicts::Verdicts;

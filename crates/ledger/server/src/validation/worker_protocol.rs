@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::Refusal;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::Refusal;
+use plimsoll_ledger_domain::validation::{
     Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Label, Request, RequestNumber, Results, Run,
 };
-use plimsoll_wire::http::v1::BuildResults;
-use plimsoll_wire::peer::ledger::LeaseCall;
+use plimsoll_ledger_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::peer::LeaseCall;
 use tokio::time::{Instant, sleep_until};
 
 use super::error::QueueError;

@@ -1,8 +1,8 @@
 //! Collects the steps of a change, and picks what it waits for.
 
-use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_wire::http::v1::{
     RepositoryState, StaleHistory, StepKind, StepState, WaitKind, WaitingFor, WhereStep, Whereabouts,
 };
 

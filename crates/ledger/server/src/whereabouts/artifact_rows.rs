@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::ProducedRef;
-use plimsoll_domain::whereabouts::{PullRequestId, RepositoryName};
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::whereabouts::{PullRequestId, RepositoryName};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{StepKind, StepState, WhereArtifact, WhereRef, Whereabouts};
 use plimsoll_storage::projection::Whole;
-use plimsoll_wire::http::v1::{RefKind, StepKind, StepState, WhereArtifact, WhereRef, Whereabouts};
+use plimsoll_wire::http::v1::RefKind;
 use tokio::task::yield_now;
 
 use super::answer_builder::AnswerBuilder;

@@ -1,11 +1,11 @@
 //! Connects what was asked for with its pull request and its commit.
 
 use plimsoll_conventions::history::{Number, ReportedMerge, Sign};
-use plimsoll_domain::ledger::directives::{MergeCommit, MergeDescription, PullRequest};
-use plimsoll_domain::ledger::packages::Package;
-use plimsoll_domain::ledger::validation::{CommitId, Label};
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::directives::{MergeCommit, MergeDescription, PullRequest};
+use plimsoll_ledger_domain::packages::Package;
+use plimsoll_ledger_domain::validation::{CommitId, Label};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
+use plimsoll_ledger_storage::LedgerError;
 
 use super::lookup::Lookup;
 use crate::packages::package_index::Source;

@@ -1,10 +1,10 @@
 //! The steps on branches and tags: where a change was merged, whether it is green there, and which releases have it.
 
 use plimsoll_conventions::history::{ChangeStatus, Presence, Vertex, is_release_branch, matches_pattern};
-use plimsoll_domain::ledger::directives::PullRequestState;
-use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{StepKind, StepState};
+use plimsoll_ledger_domain::directives::PullRequestState;
+use plimsoll_ledger_domain::validation::{LinePosition, ProjectName};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{StepKind, StepState};
 
 use super::answer_builder::{AnswerBuilder, Need};
 use super::asked_change::AskedChange;

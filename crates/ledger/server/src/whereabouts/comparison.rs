@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use plimsoll_conventions::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
-use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason};
+use plimsoll_ledger_domain::packages::Subject;
+use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestName};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::http::v1;
+use plimsoll_ledger_wire::http::v1::{ComparedChange, LeaveReason};
 
 use super::explanation::{doubt, evidence, undone_revert};
 use super::reported_merges::{LedgerMerges, with_changes};

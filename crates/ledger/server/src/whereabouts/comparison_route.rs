@@ -7,13 +7,14 @@ use axum::response::Response;
 use futures_util::future::join_all;
 use http::request::Parts;
 use plimsoll_conventions::history::{Direction, History, Vertex};
-use plimsoll_domain::ledger::environments::Objections;
+use plimsoll_ledger_domain::environments::Objections;
+use plimsoll_ledger_wire::http::v1;
+use plimsoll_ledger_wire::http::v1::{RepositoryState, SideKind};
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::Query;
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1::{self, RepositoryState, SideKind};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 

@@ -12,7 +12,7 @@ const KEPT_MAX: usize = 4;
 const DIGEST_DIGITS: usize = 16;
 
 #[derive(Default)]
-pub(crate) struct ComparisonsInProgress(Mutex<VecDeque<InProgress>>);
+pub struct ComparisonsInProgress(Mutex<VecDeque<InProgress>>);
 
 /// The changes in which two commits differ.
 pub(super) struct Differences {

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_conventions::history::{ChangeStatus, Presence, Vertex};
-use plimsoll_domain::ledger::environments::{Deployment, Environment};
-use plimsoll_domain::ledger::packages::Package;
-use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{StepKind, StepState};
+use plimsoll_ledger_domain::environments::{Deployment, Environment};
+use plimsoll_ledger_domain::packages::Package;
+use plimsoll_ledger_domain::validation::ProjectName;
+use plimsoll_ledger_domain::whereabouts::CommitRef;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 
 use super::answer_builder::{AnswerBuilder, Need, stale};

@@ -1,8 +1,8 @@
 //! Puts into words why a commit has a change, or has not.
 
 use plimsoll_conventions::history::{ChangeStatus, Containment, Doubt, Finding, History, Presence, Vertex};
-use plimsoll_domain::ledger::environments::{Objection, Objections};
-use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
+use plimsoll_ledger_domain::environments::{Objection, Objections};
+use plimsoll_ledger_wire::http::v1::{Evidence, EvidenceKind};
 
 use crate::repositories::followed::View;
 

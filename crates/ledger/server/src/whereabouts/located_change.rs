@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use plimsoll_conventions::history::{ChangeStatus, Containment, Doubt, History, Number, Presence, Sign, Vertex};
-use plimsoll_domain::ledger::directives::PullRequestState;
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
+use plimsoll_ledger_domain::directives::PullRequestState;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
 use super::asked_change::{AskedChange, number_of};
 use super::explanation::{doubt, evidence, missing_diff, pending_diff};

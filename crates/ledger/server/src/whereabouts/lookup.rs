@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::ledger::environments::Environment;
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::projection::{ProducedRef, RefMark};
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, is_issue_url};
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_domain::environments::Environment;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, is_issue_url};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::projections::artifact_index::ArtifactIndex;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
 use plimsoll_storage::projection::{Projections, Whole};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -32,9 +32,9 @@ const ARTIFACTS_MAX: usize = 100;
 
 /// The indexes of a node. They are empty at its start.
 #[derive(Default)]
-pub(crate) struct Indexes {
-    pub(crate) artifacts: Arc<ArtifactIndex>,
-    pub(crate) packages: Arc<PackageIndex>,
+pub struct Indexes {
+    pub artifacts: Arc<ArtifactIndex>,
+    pub packages: Arc<PackageIndex>,
 }
 
 pub(crate) struct Lookup<'a> {
@@ -163,10 +163,9 @@ impl<'a> Lookup<'a> {
     /// The artifacts that have a resolved ref to a pull request, by id.
     pub(super) async fn artifacts_of(&self, wanted: &PullRequestId) -> Result<Vec<(ArtifactId, Whole)>, ApiError> {
         let Some(name) = &wanted.name else { return Ok(Vec::new()) };
-        let candidates = self
-            .indexes
-            .artifacts
-            .read(self.projections, self.tenant, INDEX_WAIT_MAX, |index| index.artifacts_of(name));
+        let candidates = self.indexes.artifacts.read(self.projections, self.tenant, INDEX_WAIT_MAX, |index| {
+            index.artifacts_of(&name.repository, name.number)
+        });
         let is_at_its_forge = |id: &PullRequestId| {
             id.url.as_ref().zip(wanted.url.as_ref()).is_none_or(|(one, other)| one.forge() == other.forge())
         };

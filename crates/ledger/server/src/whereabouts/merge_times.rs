@@ -6,9 +6,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use plimsoll_conventions::history::{Direction, Vertex};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 use tokio::time::Instant;
 
 use super::comparison::Comparer;
@@ -28,7 +28,7 @@ pub(super) enum Arrivals {
 type Entries = BTreeMap<(TenantId, [CommitId; 2]), (Arrivals, Instant)>;
 
 #[derive(Default)]
-pub(crate) struct MergeTimes(Mutex<Entries>);
+pub struct MergeTimes(Mutex<Entries>);
 
 impl MergeTimes {
     pub(super) async fn between(&self, sides: &Sides<'_>, from: Vertex, to: Vertex) -> Result<Arrivals, LedgerError> {

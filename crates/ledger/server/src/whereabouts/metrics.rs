@@ -6,18 +6,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_domain::environments::Environment;
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_server::http::app::App;
 use plimsoll_server::metrics::text_format::{escaped, gauge};
-use plimsoll_storage::ledger::LedgerError;
 use tokio::time::Instant;
 
 use super::comparison::Comparer;
 use super::merge_times::Arrivals;
 use super::sides::{Side, Sides};
+use crate::ledger::node_ledger::consensus_of;
 use crate::whereabouts::state::WhereState;
 
 /// The most environments of a tenant that get series. Clients choose the names, and may make an environment for each pull request.
@@ -31,9 +32,9 @@ struct Measured {
     waiting: Option<Duration>,
 }
 
-pub(crate) async fn render(app: &App, state: &WhereState, text: &mut String) {
+pub async fn render(app: &App, state: &WhereState, text: &mut String) {
     let mut all = Vec::new();
-    if let Some(ledger) = &app.ledger {
+    if let Some(ledger) = consensus_of(app) {
         let tenants: BTreeSet<_> = state.repositories.all().map(|repository| &repository.settings.tenant).collect();
         let deadline = Instant::now() + MEASURING_MAX;
         for tenant in tenants {

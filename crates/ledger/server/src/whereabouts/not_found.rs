@@ -1,9 +1,9 @@
 //! Says why a text matches nothing.
 
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef, pasted_url};
+use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef, pasted_url};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::RepositoryState;
 use plimsoll_server::http::error::ApiError;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::RepositoryState;
 use plimsoll_wire::problem::Kind;
 
 use super::lookup::Lookup;

@@ -1,10 +1,10 @@
 //! The steps before the merge: what was asked for, and which artifacts track it.
 
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::ledger::directives::Directive;
+use plimsoll_ledger_domain::directives::Directive;
+use plimsoll_ledger_wire::http::v1::{StepKind, StepState};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_storage::projection::Whole;
-use plimsoll_wire::http::v1::{StepKind, StepState};
 
 use super::answer_builder::{AnswerBuilder, Need};
 use super::asked_change::AskedChange;

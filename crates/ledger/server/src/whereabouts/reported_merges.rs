@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use plimsoll_conventions::history::{Changes, History, Number, ReportedMerge, ReportedMerges, Sign};
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::{PullRequestId, PullRequestName};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::whereabouts::{PullRequestId, PullRequestName};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 
 use super::asked_change::number_of;
 use crate::repositories::followed::Followed;

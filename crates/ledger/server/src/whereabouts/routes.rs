@@ -5,10 +5,12 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
-use plimsoll_cluster::consensus::LedgerState;
 use plimsoll_cluster::status::Freshness;
 use plimsoll_domain::id::Region;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_cluster::consensus::LedgerState;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_wire::http::v1;
+use plimsoll_ledger_wire::http::v1::StepKind;
 use plimsoll_server::http::access::Scope;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::ApiError;
@@ -16,20 +18,19 @@ use plimsoll_server::http::extract::{Query, any_text, wants_latest};
 use plimsoll_server::http::freshness;
 use plimsoll_server::http::mounted::Mounted;
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1;
-use plimsoll_wire::http::v1::{FreshnessState, StepKind};
+use plimsoll_wire::http::v1::FreshnessState;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::lookup::Lookup;
-use super::not_found;
 use super::state::WhereState;
-use super::{answer, comparison_route, rollout};
+use super::{answer, comparison_route, not_found, rollout};
 use crate::ledger::documented_problems::OfLedgerRead;
 use crate::ledger::errors::submit_error;
+use crate::ledger::node_ledger::consensus_of;
 use crate::ledger::requests::{Reading, age_of, ledger_of};
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<WhereState>> {
+pub fn router() -> OpenApiRouter<Mounted<WhereState>> {
     OpenApiRouter::new()
         .routes(routes!(get_where))
         .routes(routes!(comparison_route::get_comparison))
@@ -109,7 +110,7 @@ fn doubt_about_refs(freshness: &Freshness) -> Option<String> {
 
 /// A cluster that has no ledger still has artifacts.
 pub(super) async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> {
-    if app.ledger.as_ref().is_none_or(|ledger| ledger.id().is_some()) {
+    if consensus_of(app).is_none_or(|ledger| ledger.id().is_some()) {
         return Reading::begin(app, &head.headers).await;
     }
     let caller = app.authorize(&head.headers, Scope::Read)?;

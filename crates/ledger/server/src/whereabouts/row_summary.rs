@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use plimsoll_wire::http::v1::{RefKind, StepKind, StepState, WaitKind, WhereRef, WhereStep, Whereabouts};
+use plimsoll_ledger_wire::http::v1::{StepKind, StepState, WaitKind, WhereRef, WhereStep, Whereabouts};
+use plimsoll_wire::http::v1::RefKind;
 
 /// The most environments, releases or obstacles that one line names.
 const NAMED_MAX: usize = 5;

@@ -6,15 +6,16 @@ use std::slice;
 use plimsoll_conventions::history::has_version;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
-use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
-use plimsoll_domain::projection::REMOVED;
-use plimsoll_domain::projection::{Conditions, GroupFilter};
-use plimsoll_domain::whereabouts::{CommitRef, DocumentPath, PullRequestId, PullRequestName, TagRef, pasted_url};
+use plimsoll_domain::projection::{Conditions, GroupFilter, REMOVED};
+use plimsoll_ledger_domain::directives::{Directive, DirectiveId};
+use plimsoll_ledger_domain::packages::{Facet, Package, PackageName};
+use plimsoll_ledger_domain::whereabouts::{
+    CommitRef, DocumentPath, PullRequestId, PullRequestName, TagRef, pasted_url,
+};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{MatchKind, WhereMatch};
 use plimsoll_server::http::error::ApiError;
-use plimsoll_storage::ledger::LedgerError;
 use plimsoll_storage::projection::{ListFilter, PAGE_ROWS_MAX, SCANNED_MAX, Whole};
-use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
 use super::asked_change::number_of;
 use super::lookup::{Lookup, pull_request_of};

@@ -4,13 +4,13 @@ use std::iter;
 use std::sync::Arc;
 
 use plimsoll_conventions::history::Vertex;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Objections};
-use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, TagRef};
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{ComparisonSide, SideKind};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::environments::{Deployment, Environment, EnvironmentName, Objections};
+use plimsoll_ledger_domain::validation::ProjectName;
+use plimsoll_ledger_domain::whereabouts::{CommitRef, EnvironmentPrefix, TagRef};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{ComparisonSide, SideKind};
 
 use super::comparison::Comparer;
 use crate::environments::view::Environments;

@@ -3,9 +3,9 @@
 //! After a squash, git has no trace of that. The forge names both branches.
 
 use plimsoll_conventions::history::{History, Presence, Vertex};
-use plimsoll_domain::ledger::directives::MergeDescription;
-use plimsoll_domain::whereabouts::PullRequestName;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::directives::MergeDescription;
+use plimsoll_ledger_domain::whereabouts::PullRequestName;
+use plimsoll_ledger_storage::LedgerError;
 
 use super::lookup::Lookup;
 

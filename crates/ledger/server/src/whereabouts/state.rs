@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 
@@ -14,12 +14,12 @@ use crate::environments::state::AllEnvironments;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
 
-pub(crate) struct WhereState {
-    pub(crate) indexes: Indexes,
-    pub(crate) repositories: Repositories,
-    pub(crate) environments: Arc<AllEnvironments>,
-    pub(crate) merge_times: MergeTimes,
-    pub(crate) comparisons: ComparisonsInProgress,
+pub struct WhereState {
+    pub indexes: Indexes,
+    pub repositories: Repositories,
+    pub environments: Arc<AllEnvironments>,
+    pub merge_times: MergeTimes,
+    pub comparisons: ComparisonsInProgress,
 }
 
 impl WhereState {

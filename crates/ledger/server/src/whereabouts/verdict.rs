@@ -1,9 +1,9 @@
 //! The commit whose validation decides about a change in a queue.
 
-use plimsoll_domain::ledger::validation::{CommitId, LinePosition, LineVerdict, Reason, RequestNumber};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::StepState;
+use plimsoll_ledger_domain::validation::{CommitId, LinePosition, LineVerdict, Reason, RequestNumber};
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::StepState;
 
 use crate::validation::queue_handle::LocalState;
 use crate::validation::verdicts::Verdicts;

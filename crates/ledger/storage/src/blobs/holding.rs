@@ -13,14 +13,14 @@ use std::sync::atomic::Ordering;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_storage::engine::if_found;
 use rustix::fs::{Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, futimens};
 
 use super::pieces::{PIECE_BYTES, PieceHashes};
 use super::{Blobs, HASHES};
-use crate::engine::if_found;
 
 /// The file in a tenant's folder with the event up to which dropped blobs are removed.
 const NOTE: &str = "removed-up-to";
@@ -362,7 +362,7 @@ fn touch(place: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use plimsoll_domain::ledger::packages::Blob;
+    use plimsoll_ledger_domain::packages::Blob;
 
     use super::super::tests::{read, store, tenant};
     use super::*;

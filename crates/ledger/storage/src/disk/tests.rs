@@ -1,10 +1,10 @@
 use plimsoll_domain::id::SeatId;
-use plimsoll_wire::record::ledger::{LogBody, LogEntry, LogPlace};
+use plimsoll_ledger_wire::record::{LogBody, LogEntry, LogPlace};
+use plimsoll_storage::engine::memory::Memory;
 use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 
 use super::*;
-use crate::engine::memory::Memory;
 
 fn blank(index: u64) -> [LogEntry; 1] {
     [LogEntry { place: LogPlace { term: 1, leader: SeatId::new(7), index }, body: LogBody::Blank }]

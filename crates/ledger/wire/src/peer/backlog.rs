@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use plimsoll_domain::ledger::Command;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::Command;
+use plimsoll_wire::record::{RecordError, decode, encode};
 
 use super::command::CommandV6;
-use crate::record::{RecordError, decode, encode};
 
 const SCHEMA: u8 = 1;
 

@@ -6,23 +6,23 @@ mod validation;
 use std::borrow::Cow;
 
 use plimsoll_domain::id::{Actor, TenantId, TextRule};
-use plimsoll_domain::ledger::announcements::Advance;
-use plimsoll_domain::ledger::directives::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::announcements::Advance;
+use plimsoll_ledger_domain::directives::{
     self, BranchName, Content, DirectiveId, MergeDescription, NotAState, Patch, PullRequestState, PullRequestUrl,
     Report, RepositoryId, Title,
 };
-use plimsoll_domain::ledger::environments::{self, Objections, Target, Timing};
-use plimsoll_domain::ledger::validation::Command as QueueCommand;
-use plimsoll_domain::ledger::{Command, CommandBody, CommandId, Expected, Version};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::environments::{self, Objections, Target, Timing};
+use plimsoll_ledger_domain::validation::Command as QueueCommand;
+use plimsoll_ledger_domain::{Command, CommandBody, CommandId, Expected, Version};
+use plimsoll_wire::compact;
+use plimsoll_wire::peer::FrameError;
 use serde::{Deserialize, Serialize};
 
 use self::packages::PackagesV6;
 use self::validation::ActionV9;
-use crate::compact;
-use crate::peer::FrameError;
-use crate::record::ledger::CommandIdV1;
-use crate::record::ledger::form::{Form, Recorded};
+use crate::record::CommandIdV1;
+use crate::record::form::{Form, Recorded};
 
 type TextV6<'a> = Cow<'a, str>;
 

@@ -1,6 +1,6 @@
 //! The format of a list of commands, for `#[serde(with)]`. It borrows their texts, which may be long.
 
-use plimsoll_domain::ledger::Command;
+use plimsoll_ledger_domain::Command;
 use serde::de::Error as _;
 use serde::{Deserialize as _, Deserializer, Serializer};
 

@@ -1,11 +1,10 @@
 //! The outcomes of forwarded commands. The order of the variants and fields here is the format.
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::{Refusal, Sequence, Version};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{Refusal, Sequence, Version};
+use plimsoll_wire::compact;
 use serde::{Deserialize, Serialize};
-
-use crate::compact;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decided {

@@ -4,15 +4,16 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
-use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_domain::ledger::{Command, CommandBody, Sequence};
+use plimsoll_ledger_domain::validation::Mark;
+use plimsoll_ledger_domain::{Command, CommandBody, Sequence};
+use plimsoll_wire::compact::{self, Compact};
+use plimsoll_wire::peer::{Blob, FrameError, OLDEST, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use super::command_list;
 use super::decided::Decided;
-use crate::compact::{self, Compact};
-use crate::peer::{Blob, FrameError, OLDEST, decode, encode};
-use crate::record::ledger::{
+use crate::compact_values::Ledger;
+use crate::record::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart, decode_event, encode_event,
 };
 
@@ -203,7 +204,7 @@ pub enum Answer {
 }
 
 /// An answer carries an event as its whole record, with the record's own format and schema.
-impl Compact for RecordedEvent {
+impl Compact<Ledger> for RecordedEvent {
     type Packed = Blob;
 
     fn pack(&self) -> Blob {

@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
+use plimsoll_wire::compact;
+use plimsoll_wire::record::{RecordError, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use super::SCHEMA;
 use super::event::RecordedEvent;
-use crate::compact;
-use crate::record::{RecordError, decode, encode};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {

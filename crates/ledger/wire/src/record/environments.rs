@@ -4,19 +4,19 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
-use plimsoll_domain::ledger::environments::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::announcements::{Advance, Baseline, Consumer, Cursor};
+use plimsoll_ledger_domain::environments::{
     Deletion, DeployedPackage, Deployment, Environment, EnvironmentName, EnvironmentUrl, Objection, Objections,
     ReportId, Reported, Source, Timeline, Timing,
 };
-use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
-use plimsoll_domain::ledger::validation::{CommitId, Label};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{PackageId, PackageName, Subject};
+use plimsoll_ledger_domain::validation::{CommitId, Label};
+use plimsoll_wire::record::RecordError;
 use serde::{Deserialize, Serialize};
 
 use super::form::{Form, Recorded, read, structs};
-use crate::record::RecordError;
 
 structs! {
     Environment as EnvironmentV2 { name: EnvironmentName, created_by: Sequence, current: Deployment, retained: Vec<PackageId> }

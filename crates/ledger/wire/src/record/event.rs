@@ -2,15 +2,15 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::Region;
-use plimsoll_domain::ledger::{Event, EventBody, Origin, Sequence, Text, packages};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{Event, EventBody, Origin, Sequence, Text, packages};
+use plimsoll_wire::compact;
+use plimsoll_wire::record::{RecordError, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use super::payload::{self, EventError, EventKind};
 use super::{OriginV1, SCHEMA};
 use crate::canonical::Value;
-use crate::compact;
-use crate::record::{RecordError, decode, encode};
 
 /// The optional field of a payload that names the region in which the command was accepted. Readers of all versions ignore fields that they
 /// do not know, so it needs no new type or format.

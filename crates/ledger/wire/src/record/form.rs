@@ -2,21 +2,21 @@
 
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::Actor;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::announcements::Consumer;
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl, Source};
-use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
-use plimsoll_domain::ledger::validation::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::announcements::Consumer;
+use plimsoll_ledger_domain::directives::PullRequestUrl;
+use plimsoll_ledger_domain::environments::{EnvironmentName, EnvironmentUrl, Source};
+use plimsoll_ledger_domain::packages::{PackageId, PackageName, Subject};
+use plimsoll_ledger_domain::validation::{
     AttemptOutcome, BuildId, Colour, CommitId, Degree, Label, LinePosition, Mark, ProjectName, QueueName,
     RequestNumber, RequestState,
 };
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::record::RecordError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::canonical::INTEGER_MAX;
-use crate::record::RecordError;
 
 /// A value that has a form for serde.
 pub(crate) trait Recorded: Sized {

@@ -4,11 +4,11 @@
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::projection::{FactHash, Fingerprint};
+use plimsoll_wire::compact;
+use plimsoll_wire::record::{RecordError, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use super::SCHEMA;
-use crate::compact;
-use crate::record::{RecordError, decode, encode};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPlace {

@@ -9,12 +9,12 @@ mod validation;
 use std::collections::BTreeMap;
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::directives::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{
     self, BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Report, RepositoryId, Title,
 };
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{EventBody, RevisionNumber, Sequence, Text, Version};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::{EventBody, RevisionNumber, Sequence, Text, Version};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 

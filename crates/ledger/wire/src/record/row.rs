@@ -6,15 +6,16 @@ mod pull_requests;
 use std::borrow::Cow;
 
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::directives::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{
     BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Revision, Title,
 };
-use plimsoll_domain::ledger::packages::{ComparedPath, Facet, File, Package, PackageId, Sha256, UploadId};
-use plimsoll_domain::ledger::{
+use plimsoll_ledger_domain::packages::{ComparedPath, Facet, File, Package, PackageId, Sha256, UploadId};
+use plimsoll_ledger_domain::{
     CommandId, Epoch, Epochs, PathUse, RetryAnswer, RevisionNumber, Row, Sequence, Stored, StreamHead, Text, Unnamed,
     UsedBlob, Version,
 };
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::record::{RecordError, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use self::packages::{BlobV1, DeletedPackageV1, FileV1, PackageV1, UploadV1};
@@ -26,7 +27,6 @@ use super::environments::{
 use super::form::{Recorded as _, read};
 use super::validation::QueueRowV1;
 use super::{CommandIdV1, DigestV1, SCHEMA, TextV1};
-use crate::record::{RecordError, decode, encode};
 
 #[derive(Serialize, Deserialize)]
 enum RowV1<'a> {

@@ -4,18 +4,18 @@
 //! here, where it needs a new version.
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::PackageId;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::packages::PackageId;
+use plimsoll_ledger_domain::validation::{
     Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, CheckResult, Checks, Colour, Commit, CommitId,
     CommitRequests, Degree, DegreeLog, Label, Line, LinePosition, LineUpdate, LineVerdict, Location, Mark, NewResults,
     ProjectSet, ProjectTurns, Promotion, Queue, QueueRow, Request, RequestNumber, RequestState, Results, Run, Verdict,
 };
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::record::RecordError;
 use serde::{Deserialize, Serialize};
 
 use super::form::{Form, Recorded, read, structs};
-use crate::record::RecordError;
 
 structs! {
     Queue as QueueV1 {

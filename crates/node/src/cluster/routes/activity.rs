@@ -11,6 +11,7 @@ use plimsoll_domain::changelog;
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{Fact, Place};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::documented_problems::OfListing;
 use plimsoll_server::http::error::ApiError;
@@ -57,7 +58,7 @@ pub(super) async fn list_activity(
     let mut items = of_artifacts(&app, &overview.index, &tenant, limit).await?;
     // A ledger that cannot be read now does not hide the artifacts.
     if let Some(ledger) =
-        app.ledger.as_ref().filter(|ledger| ledger.check_readable().is_ok() && !ledger.reads_may_go_back())
+        consensus_of(&app).filter(|ledger| ledger.check_readable().is_ok() && !ledger.reads_may_go_back())
     {
         // If the artifacts fill the list, older events have no place in it.
         let oldest = if items.len() == limit { items.iter().map(|item| &item.at).min() } else { None };

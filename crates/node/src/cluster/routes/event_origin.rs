@@ -2,13 +2,12 @@
 
 use axum::response::Response;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_server::ledger::documented_problems::OfLedgerRead;
+use plimsoll_ledger_server::ledger::requests::Reading;
+use plimsoll_ledger_wire::http::v1::EventOrigin;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{Query, any_text, time};
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1::EventOrigin;
-
-use crate::ledger::documented_problems::OfLedgerRead;
-use crate::ledger::requests::Reading;
 
 parameters! {
     pub(super) struct EventOfSubject in Query {

@@ -8,9 +8,15 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use plimsoll_cluster::consensus::{Consensus, LedgerState, Progress, SubmitError};
 use plimsoll_domain::id::LedgerId;
-use plimsoll_domain::ledger::Sequence;
+use plimsoll_ledger_cluster::consensus::{Consensus, LedgerState, Progress, SubmitError};
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_server::ledger::errors::{disk_hangs, submit_error};
+use plimsoll_ledger_server::ledger::requests::{Reading, age_of, ledger_of};
+use plimsoll_ledger_storage::{EventPage, LedgerError, unfoldable};
+use plimsoll_ledger_wire::canonical::Value;
+use plimsoll_ledger_wire::http::v1;
+use plimsoll_ledger_wire::record::RecordedEvent;
 use plimsoll_server::http::access::Caller;
 use plimsoll_server::http::app::{App, stopped};
 use plimsoll_server::http::concurrency_limits::Permit;
@@ -21,16 +27,9 @@ use plimsoll_server::http::page::Limit;
 use plimsoll_server::http::response::{HEARTBEAT, event_stream};
 use plimsoll_server::http::scopes::Scope;
 use plimsoll_server::{parameters, problems};
-use plimsoll_storage::ledger::{EventPage, LedgerError};
-use plimsoll_wire::canonical::Value;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
-use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
-
-use crate::ledger::errors::{disk_hangs, submit_error};
-use crate::ledger::requests::{Reading, age_of, ledger_of};
 
 /// How long a request at the end of the events waits for the next one, if it says nothing else.
 const WAIT: Duration = Duration::from_secs(30);
@@ -325,7 +324,7 @@ fn event_value(event: &RecordedEvent) -> Result<Value, LedgerError> {
     let text = |text: &str| Some(Value::Text(text.to_owned()));
     // One that was erased is left out.
     let payload = (!event.payload.is_empty()).then(|| Value::from_cbor(&event.payload)).transpose();
-    let payload = payload.map_err(plimsoll_wire::record::ledger::EventError::from)?;
+    let payload = payload.map_err(|error| unfoldable(error.into()))?;
     Ok(Value::map([
         ("sequence", Some(Value::count(event.sequence.number()))),
         ("created_at", text(&event.origin.created_at.to_text())),

@@ -2,18 +2,17 @@
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use plimsoll_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitError};
+use plimsoll_ledger_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitError};
+use plimsoll_ledger_server::ledger::documented_problems::OfLedgerRead;
+use plimsoll_ledger_server::ledger::errors::submit_error;
+use plimsoll_ledger_server::ledger::requests::{ledger_of, unless_disk_hangs};
+use plimsoll_ledger_wire::http::v1::{LedgerFormed, LedgerVerification};
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::{ApiError, ELECTION_RETRY, OPERATOR_RETRY};
 use plimsoll_server::http::extract::{NoQuery, Operator};
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1::{LedgerFormed, LedgerVerification};
 use plimsoll_wire::problem::Kind;
-
-use crate::ledger::documented_problems::OfLedgerRead;
-use crate::ledger::errors::submit_error;
-use crate::ledger::requests::{ledger_of, unless_disk_hangs};
 
 problems! {
     OfForming: LedgerFormed, MemberDisagrees, ProductUnavailable;

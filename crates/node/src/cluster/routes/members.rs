@@ -9,11 +9,12 @@ use axum::response::{IntoResponse, Response};
 use futures_util::future::{OptionFuture, join};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
-use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::{NodeId, NotHex};
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{NoQuery, Operator, Query, any_text};
@@ -92,14 +93,14 @@ pub(super) async fn get_cluster(
 ) -> Result<Response, ApiError> {
     let compared = app.cluster.as_ref().filter(|_| matches!(probe.probe, Some(Probe::Wait)));
     join(OptionFuture::from(compared.map(Cluster::refresh_reports)), probe.carry_out(&app)).await;
-    let mut sources = overview.reports.sources.status(app.ledger.as_ref());
+    let mut sources = overview.reports.sources.status(consensus_of(&app));
     sources.retain(|source| operator.may_see(&source.tenant));
     let facts = unless_damaged(&app, app.projections.fingerprint())?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
     let mut members: Vec<_> = app.cluster.iter().flat_map(|cluster| cluster.members()).collect();
     members.truncate(members.partition_point(|member| !member.is_gone) + DEPARTED_SHOWN_MAX);
-    let ledger = app.ledger.as_ref().map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants));
+    let ledger = consensus_of(&app).map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants));
     let ledger = unless_damaged(&app, ledger.transpose())?;
     let unmet_seeds = app.cluster.iter().flat_map(Cluster::unmet_seeds);
     let status = ClusterStatus {

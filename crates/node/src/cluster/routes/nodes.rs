@@ -3,8 +3,9 @@
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::status::MemberStatus;
+use plimsoll_ledger_cluster::consensus::Consensus;
+use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::documented_problems::OfListing;
 use plimsoll_server::http::error::ApiError;
@@ -42,14 +43,14 @@ pub(super) async fn list_nodes(app: App, head: Parts) -> Result<Response, ApiErr
         silent_ms,
     };
     let members: Vec<MemberStatus> = app.cluster.iter().flat_map(Cluster::members).collect();
-    let staleness = app.ledger.as_ref().and_then(Consensus::staleness);
+    let staleness = consensus_of(&app).and_then(Consensus::staleness);
     Ok(cacheable_json(&NodeList {
         node_id: app.projections.identity().node.to_string(),
         region: app.region.to_string(),
         time: app.clock.time().to_text(),
         // Such a node still accepts transitions, and its members show why they do not get them.
         refusal: probes::unready(&app).filter(|kind| *kind != Kind::UnderReplicated).map(|kind| kind.name().to_owned()),
-        ledger_state: app.ledger.as_ref().map(|ledger| ledger_state(ledger, &members)).transpose()?.map(str::to_owned),
+        ledger_state: consensus_of(&app).map(|ledger| ledger_state(ledger, &members)).transpose()?.map(str::to_owned),
         ledger_staleness_ms: staleness.map(millis),
         heartbeat_ms: app.cluster.as_ref().map(Cluster::heartbeat_interval).map(millis),
         members: members.into_iter().map(member).map(summary).collect(),

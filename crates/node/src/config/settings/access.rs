@@ -4,10 +4,9 @@ use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_server::settings::BrokenRule;
 use plimsoll_server::settings::rules::entries;
+use plimsoll_server::settings::table::TOKENS;
 
-use crate::config::AnonRead;
-use crate::config::{Setting, token_list};
-use crate::settings::TOKENS;
+use crate::config::{AnonRead, Setting, token_list};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

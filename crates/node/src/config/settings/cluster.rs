@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use plimsoll_cluster::cluster::Bootstrap;
-use plimsoll_cluster::consensus::VoterReplacement;
+use plimsoll_cluster::cluster::{Bootstrap, VoterReplacement};
 use plimsoll_domain::id::{ClusterName, Region};
 use plimsoll_server::settings::BrokenRule;
 use plimsoll_server::settings::rules::{entries, host_and_port, number, path, socket_address};
+use plimsoll_server::settings::table::{BOOTSTRAP, CLUSTER_KEY_FILE, SEED, SEEDS_MAX};
 
 use crate::config::Setting;
-use crate::settings::{BOOTSTRAP, CLUSTER_KEY_FILE, SEED, SEEDS_MAX};
 
 const PEER_PORT: u16 = 7172;
 

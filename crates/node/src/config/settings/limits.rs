@@ -1,9 +1,9 @@
 //! Settings of the limits of clients and tenants.
 
 use plimsoll_server::settings::rules::{number, number_from, number_u32};
+use plimsoll_server::settings::table::MIB;
 
 use crate::config::Setting;
-use crate::settings::MIB;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use plimsoll_server::settings::rules::{number, path};
+use plimsoll_server::settings::table::MIB;
 
 use crate::config::Setting;
-use crate::settings::MIB;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -5,6 +5,19 @@ mod ingest;
 mod metrics;
 mod projects;
 mod reads;
+/// The generated code again, because it has the client only in the build of a test.
+#[expect(
+    dead_code,
+    unreachable_pub,
+    unused_qualifications,
+    clippy::allow_attributes,
+    clippy::allow_attributes_without_reason,
+    clippy::pedantic,
+    reason = "it is generated"
+)]
+mod proto {
+    include!("../../../../ledger/server/proto/stovepipe.rs");
+}
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +26,12 @@ use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_server::validation::options::RunnerOptions;
+use plimsoll_ledger_server::validation::{FakeRunner, QueueSetup};
 use plimsoll_scm::FakeRepository;
+use plimsoll_server::fixture::Handed;
 use plimsoll_storage::options::WallClock;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::sync::mpsc;
@@ -24,15 +40,12 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 use tower::util::BoxCloneService;
 
-use super::proto::stovepipe_client::StovepipeClient;
-use super::proto::*;
+use self::proto::stovepipe_client::StovepipeClient;
+use self::proto::*;
 use crate::config::{Config, Sources};
 use crate::node::{Node, RunningNode};
 use crate::platform::fixture::in_memory;
 use crate::platform::{Platform, Writing};
-use crate::validation::options::RunnerOptions;
-use crate::validation::{FakeRunner, QueueSetup};
-use plimsoll_server::fixture::Handed;
 
 /// An hour after the first commit of a fake repository.
 const START_S: u64 = 1_700_003_600;

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::join_all;
 use plimsoll_cluster::net::{Security, Tcp};
+use plimsoll_ledger_storage::blobs::Blobs;
 use plimsoll_scm::FakeRepository;
-use plimsoll_storage::blobs::Blobs;
 use plimsoll_test_size::small_or_full;
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};

@@ -1,12 +1,18 @@
 //! The state of `members::proxy`.
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
 use http::{Request, Response};
+use parking_lot::Mutex;
+use plimsoll_domain::id::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::members::link_pool::LinkPool;
+use crate::net::link::Link;
+
+/// At most one connection to each member.
+pub(crate) type LinkPool = Mutex<BTreeMap<NodeId, Link>>;
 
 /// A request of another member's client. A `reply` of `None` declines it, and promises that it had no effect.
 #[derive(Debug)]

@@ -128,7 +128,7 @@ fn initial_id(projections: &Projections) -> ClusterId {
 
 /// Why this node does not adopt the id that a called node has chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub(crate) enum Declined {
+pub enum Declined {
     /// This is normal when several new nodes start together. The next call sends the new id.
     #[error("this node got a cluster id from another node during the call")]
     Outdated,

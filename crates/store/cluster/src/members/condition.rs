@@ -3,7 +3,6 @@
 //! The answer is a [`Report`], which also shows whether the settings or the managed tokens of the member differ.
 
 use std::convert::Infallible;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,7 +12,6 @@ use plimsoll_wire::peer::management::{AskReport, Files, Frame as _, Report};
 use plimsoll_wire::peer::v1::{Condition, PostsRefused};
 use tokio::time::{sleep, timeout};
 
-use crate::consensus::WeakConsensus;
 use crate::context::Context;
 use crate::context::contact::SILENT_AFTER;
 use crate::managed_tokens::replication;
@@ -47,13 +45,6 @@ pub(crate) async fn report(context: &Context, ask: AskReport) -> Report {
     }
 }
 
-pub(crate) fn files(context: &Context) -> Files {
-    if context.runs_without_ledger.load(Ordering::Relaxed) {
-        return Files::NotKept;
-    }
-    Files::Missing(context.missing_files.load(Ordering::Relaxed))
-}
-
 pub(crate) fn current(context: &Context) -> Condition {
     let refuses_posts = match context.projections.fence() {
         Some(Fence::Clock) => Some(PostsRefused::WrongClock),
@@ -61,8 +52,7 @@ pub(crate) fn current(context: &Context) -> Condition {
         Some(Fence::Identity | Fence::NoMember) => Some(PostsRefused::NoMember),
         Some(Fence::Uncompared) | None => context.projections.failure().map(|_| PostsRefused::Disk),
     };
-    let ledger = context.ledger.get().and_then(WeakConsensus::upgrade);
-    let is_out_of_ledger = context.is_out_of_ledger() || !ledger.is_some_and(|ledger| ledger.could_vote());
+    let is_out_of_ledger = context.is_out_of_ledger() || !context.ledger.could_vote();
     Condition { refuses_posts, is_out_of_ledger }
 }
 

@@ -11,10 +11,9 @@ use plimsoll_wire::peer::v1::{RosterEntry, encode_fingerprint, encode_roster};
 use thiserror::Error;
 use tokio::time::{sleep, timeout};
 
-use crate::consensus::{QuorumRisk, WeakConsensus, check_forget, check_leave};
 use crate::context::Context;
+use crate::ledger::{Members, QuorumRisk};
 use crate::members::failure_detector::input::Input;
-use crate::members::ledger_links::LedgerLinks;
 use crate::members::ledger_members;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::roster_sync::{EXCHANGE_TIME_MAX, store};
@@ -66,10 +65,8 @@ pub(crate) async fn leave(context: &Context, patience: Duration) -> Result<(), L
         return Err(LeaveError::SharedId);
     }
     if !context.lifecycle.has_left() {
-        if context.roster.size() > 1
-            && let Some(ledger) = context.ledger.get().and_then(WeakConsensus::upgrade)
-        {
-            check_leave(&ledger).await?;
+        if context.roster.size() > 1 {
+            context.ledger.check_leave().await?;
         }
         let rollback = Rollback { context, before: context.projections.fence() };
         context.lifecycle.set_leaving(true);
@@ -128,18 +125,10 @@ async fn hand_over(context: &Context, patience: Duration) -> Result<(), LeaveErr
     if !is_fetched {
         return Err(LeaveError::Unreplicated { patience });
     }
-    if context.roster.size() > 1 && !hands_ledger_over(context, patience).await {
+    if context.roster.size() > 1 && timeout(patience, context.ledger.until_replaced()).await.is_err() {
         return Err(LeaveError::LeadsLedger { patience });
     }
     Ok(())
-}
-
-/// Waits until other members lead the ledger and vote on it, if this one does.
-async fn hands_ledger_over(context: &Context, patience: Duration) -> bool {
-    match context.ledger.get().and_then(WeakConsensus::upgrade) {
-        Some(ledger) => timeout(patience, ledger.wait_until_replaced()).await.is_ok(),
-        None => true,
-    }
 }
 
 /// Asks one member after another to run anti-entropy with this node, because feeds are filtered and may not have carried all.
@@ -171,9 +160,8 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
 pub(crate) async fn forget(context: &Arc<Context>, node: NodeId) -> Result<(), LeaveError> {
     let mut checked = Ok(());
     if !entry_if_down(context, node)?.gone {
-        let ledger = context.ledger.get().and_then(WeakConsensus::upgrade);
         let has_seat = ledger_members::contains(context, node);
-        checked = check_forget(&LedgerLinks::new(Arc::clone(context)), ledger.as_ref(), node, has_seat).await;
+        checked = context.ledger.check_forget(Members::of(context), node, has_seat).await;
     }
     // The check can take seconds. The member may have come back meanwhile, and be the reason why there is a quorum.
     let entry = entry_if_down(context, node)?;

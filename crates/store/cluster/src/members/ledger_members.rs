@@ -2,16 +2,10 @@
 //!
 //! A note is never removed: a voter stays a voter while its disk is full, or while it runs only projections.
 
-use std::time::Duration;
-
 use plimsoll_domain::id::NodeId;
-use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
 
 use crate::context::Context;
-use crate::net::endpoint::Endpoint;
 use crate::net::link::Link;
-
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 fn note_name(member: NodeId) -> String {
     format!("has-seat-{member}")
@@ -24,12 +18,7 @@ pub(crate) fn contains(context: &Context, member: NodeId) -> bool {
 
 /// Asks the member for its seat, unless that is known. After any failure, the next call asks again.
 pub(crate) async fn learn(context: &Context, link: &Link, member: NodeId) {
-    if contains(context, member) {
-        return;
-    }
-    let answer =
-        link.ask_for(Endpoint::Ledger, encode_question(&Question::Standing), ANSWER_TIME_MAX, decode_answer).await;
-    if !matches!(answer, Ok(Answer::Standing { seat: Some(_), .. })) {
+    if contains(context, member) || !context.ledger.ask_for_seat(link).await {
         return;
     }
     match context.projections.set_notes(vec![(&note_name(member), vec![1])]).await {

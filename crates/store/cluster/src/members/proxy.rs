@@ -11,17 +11,28 @@ use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use plimsoll_domain::id::NodeId;
+use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::consensus::Unanswered;
 use crate::context::Context;
+use crate::context::proxy::LinkPool;
 pub use crate::context::proxy::ProxiedRequest;
-use crate::members::link_pool::LinkPool;
-use crate::net::link::{Body, Greeting, Link, whole};
+use crate::net::link::{Body, Link, whole};
 
 /// The most bytes of a request or of its response. The results of a build, the largest request, have up to 17 MiB.
 pub const BODY_BYTES_MAX: usize = 20 << 20;
+
+/// Why a request to another member has no answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum Unanswered {
+    /// The request was certainly not delivered.
+    #[error("the node cannot be reached")]
+    NotHeard,
+    /// The request may have been delivered.
+    #[error("the node has not answered")]
+    Unknown,
+}
 
 const PREFIX: &str = "/peer/api";
 
@@ -59,11 +70,12 @@ fn candidates(context: &Context) -> Vec<(NodeId, String)> {
 }
 
 async fn link_to(context: &Context, pool: &LinkPool, node: NodeId, address: &str) -> Option<Link> {
-    if let Some(link) = pool.with_slot(node, |slot| slot.link.clone()).filter(Link::is_open) {
+    if let Some(link) = pool.lock().get(&node).cloned().filter(Link::is_open) {
         return Some(link);
     }
-    let greeting = || Greeting { is_pinged: true, ..context.greeting(false) };
-    pool.connect(&context.dialer, node, address, greeting).await.ok()
+    let link = context.connect(node, address, true).await.ok()?;
+    pool.lock().insert(node, link.clone());
+    Some(link)
 }
 
 async fn send(link: &Link, request: Request<Bytes>) -> Option<Response<Bytes>> {

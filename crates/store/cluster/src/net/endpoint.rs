@@ -12,7 +12,7 @@ const LEDGER_FROM: &str = "ledger-from/";
 
 /// The kind of a request. It is displayed as its path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Endpoint {
+pub enum Endpoint {
     /// The handshake, which must come first on each connection.
     Hello,
     /// Sends roster entries, and gets the whole roster back.

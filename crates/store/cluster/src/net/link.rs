@@ -23,7 +23,8 @@ use tokio::sync::mpsc::{self, Sender};
 use tokio::sync::{SetOnce, watch};
 use tokio::time::{Instant, timeout};
 
-pub(crate) use self::error::{LinkError, RefusedByPeer, RefusedByUs};
+pub use self::error::LinkError;
+pub(crate) use self::error::{RefusedByPeer, RefusedByUs};
 use crate::members::cluster_id::{self, Claim, ClusterIdentity};
 use crate::net::endpoint::Endpoint;
 use crate::net::security::Dialer;
@@ -35,6 +36,11 @@ use crate::projection::horizon;
 /// The flow-control windows, which bound the memory for a slow reader.
 pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
 pub(crate) const CONNECTION_WINDOW: u32 = 2 << 20;
+
+/// The flow-control window of a stream and of a connection, for the requests of a member.
+///
+/// Only files make long requests, and their sender limits them to half of this. HTTP/2 renews a window only when half of it is used.
+pub const REQUEST_WINDOW: u32 = 32 << 20;
 
 /// A header of `hello` from a node that goes on although some members have removed it: see `members::removals`.
 pub(crate) const OUTVOTED_HEADER: &str = "plimsoll-outvoted";
@@ -58,16 +64,16 @@ const LATE_FRAMES_IGNORED_FOR: Duration = Duration::from_secs(30);
 const FRAMES_WAITING_MAX: usize = 2;
 
 /// A body of either side.
-pub(crate) type Body = UnsyncBoxBody<Bytes, Infallible>;
+pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
-pub(crate) fn whole(bytes: Vec<u8>) -> Body {
+pub fn whole(bytes: Vec<u8>) -> Body {
     Full::new(Bytes::from(bytes)).boxed_unsync()
 }
 
 /// A body that is sent frame by frame, and what sends it.
 ///
 /// The `Channel` of http-body-util would do, but it can lose the last frame if another thread drops its sender right after that.
-pub(crate) fn streamed() -> (Sender<Bytes>, Body) {
+pub fn streamed() -> (Sender<Bytes>, Body) {
     let (sender, mut receiver) = mpsc::channel(FRAMES_WAITING_MAX);
     let frames = stream::poll_fn(move |context| receiver.poll_recv(context)).map(|bytes| Ok(Frame::data(bytes)));
     (sender, StreamBody::new(frames).boxed_unsync())
@@ -75,7 +81,7 @@ pub(crate) fn streamed() -> (Sender<Bytes>, Body) {
 
 /// A connection whose handshake has succeeded. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Link {
+pub struct Link {
     requests: SendRequest<Body>,
     /// Why the connection should be replaced: it has ended, or a request has timed out.
     failure: Arc<SetOnce<String>>,
@@ -224,17 +230,17 @@ impl Link {
     }
 
     /// Whether it is connected, and no request has timed out.
-    pub(crate) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         !self.requests.is_closed() && self.failure.get().is_none()
     }
 
     /// Whether it is connected, even if a request has timed out.
-    pub(crate) fn is_connected(&self) -> bool {
+    pub fn is_connected(&self) -> bool {
         !self.requests.is_closed()
     }
 
     /// Marks it after a timeout, so that its owner replaces it.
-    pub(crate) fn set_timed_out(&self, time_max: Duration) {
+    pub fn set_timed_out(&self, time_max: Duration) {
         let _is_first = self.failure.set(LinkError::Timeout(time_max).to_string());
     }
 
@@ -244,18 +250,13 @@ impl Link {
     }
 
     /// Fails all pending and later calls of [`Link::ask`].
-    pub(crate) fn abort(&self) {
+    pub fn abort(&self) {
         self.aborted.send_replace(true);
     }
 
     /// Sends a request, and returns the body of the response. After a long timeout the connection is replaced, unless a feed on it
     /// still delivers heartbeats.
-    pub(crate) async fn ask(
-        &self,
-        endpoint: Endpoint,
-        frame: Vec<u8>,
-        time_max: Duration,
-    ) -> Result<Vec<u8>, LinkError> {
+    pub async fn ask(&self, endpoint: Endpoint, frame: Vec<u8>, time_max: Duration) -> Result<Vec<u8>, LinkError> {
         let asking = async {
             let answer = self.send(endpoint, whole(frame)).await?;
             let body = http_body_util::Limited::new(answer, FRAME_BYTES_MAX + 4).collect().await;
@@ -279,7 +280,7 @@ impl Link {
     }
 
     /// Sends a request, and decodes a response of one frame.
-    pub(crate) async fn ask_for<Answer>(
+    pub async fn ask_for<Answer>(
         &self,
         endpoint: Endpoint,
         frame: Vec<u8>,
@@ -303,12 +304,12 @@ impl Link {
     }
 
     /// Sends a request whose response is a stream of frames.
-    pub(crate) async fn read(&self, endpoint: Endpoint, frame: Vec<u8>) -> Result<FrameReader, LinkError> {
+    pub async fn read(&self, endpoint: Endpoint, frame: Vec<u8>) -> Result<FrameReader, LinkError> {
         Ok(FrameReader::new(self.send(endpoint, whole(frame)).await?))
     }
 
     /// Sends a stream of frames, and returns the one frame of the response. The timeout applies to each frame, and to the response.
-    pub(crate) async fn upload(
+    pub async fn upload(
         &self,
         endpoint: Endpoint,
         first: Vec<u8>,
@@ -361,7 +362,7 @@ impl Link {
     }
 
     /// Sends a request, and returns the body of the response once that begins. The body of the request may still be on its way.
-    pub(crate) async fn send(&self, endpoint: Endpoint, body: Body) -> Result<Incoming, LinkError> {
+    pub async fn send(&self, endpoint: Endpoint, body: Body) -> Result<Incoming, LinkError> {
         let mut request = Request::builder().method(Method::POST).uri(format!("http://peer{endpoint}"));
         if let Some(value) = horizon::header_of(self.horizon) {
             request = request.header(horizon::HEADER, value);
@@ -399,18 +400,18 @@ fn host_of(address: &str) -> &str {
 }
 
 /// Reads the frames of a body.
-pub(crate) struct FrameReader {
+pub struct FrameReader {
     body: Incoming,
     frames: Frames,
 }
 
 impl FrameReader {
-    pub(crate) fn new(body: Incoming) -> Self {
+    pub fn new(body: Incoming) -> Self {
         Self { body, frames: Frames::default() }
     }
 
     /// The next frame, without its length; `None` at the end. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, LinkError> {
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, LinkError> {
         loop {
             if let Some(frame) = self.frames.next()? {
                 return Ok(Some(frame.to_vec()));

@@ -12,10 +12,10 @@ use plimsoll_wire::peer::v1::{
 };
 use tokio::time::timeout;
 
-use super::request::{GREETING_TIME_MAX, Refused, frame_of};
 use crate::context::{Context, is_set};
 use crate::managed_tokens::replication;
 use crate::net::link::{Body, FrameReader, LinkError, streamed, whole};
+use crate::net::request::{GREETING_TIME_MAX, Refused, frame_of};
 use crate::projection::{anti_entropy, compaction, feed_out, read_repair};
 
 /// Starts an outgoing feed.

@@ -11,11 +11,11 @@ use plimsoll_domain::id::{ClusterId, NodeId};
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, Welcome, decode_hello, encode_welcome};
 use tokio::sync::SetOnce;
 
-use super::request::{Refused, frame_of};
 use crate::context::Context;
 use crate::members::cluster_id::{self, Claim};
 use crate::members::{admission, removals, seed_survey};
 use crate::net::link::{Body, OUTVOTED_HEADER, RefusedByUs, whole};
+use crate::net::request::{Refused, frame_of};
 use crate::net::transport::Tunnel;
 
 /// The state of one incoming connection.

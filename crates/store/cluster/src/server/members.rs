@@ -10,13 +10,13 @@ use plimsoll_wire::peer::v1::{
 };
 use tokio::sync::oneshot;
 
-use super::request::{Refused, frame_of};
 use crate::context::Context;
 use crate::managed_tokens::replication;
 use crate::members::failure_detector::input::Input;
 use crate::members::init::promise;
 use crate::members::{condition, roster_sync, standing};
 use crate::net::link::{Body, whole};
+use crate::net::request::{Refused, frame_of};
 
 pub(super) async fn roster(context: &Context, body: Incoming) -> Result<Body, Refused> {
     context.merge_roster(decode_roster(&frame_of(body).await?)?);
@@ -57,7 +57,7 @@ pub(super) async fn swim(context: &Context, peer: NodeId, body: Incoming) -> Res
 
 pub(super) async fn report(context: &Context, body: Incoming) -> Result<Body, Refused> {
     let ask = AskReport::decode(&frame_of(body).await?)?;
-    Ok(whole((condition::report(context, ask).await, condition::files(context)).encode()))
+    Ok(whole((condition::report(context, ask).await, context.ledger.files()).encode()))
 }
 
 pub(super) async fn init(context: &Context, body: Incoming) -> Result<Body, Refused> {

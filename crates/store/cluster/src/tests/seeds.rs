@@ -21,14 +21,12 @@ async fn nodes_find_each_other_by_one_name_even_if_it_leads_to_themselves_first(
     let mut members = Vec::new();
     for number in 1..=3 {
         members.push(net.start(waiting(number, &[NAME.to_owned()])).await);
-        members.last().unwrap().cluster.run_without_ledger();
     }
     // The silent address may belong to a cluster that exists already.
     let refusal = members[0].cluster.init().await.unwrap_err().to_string();
     assert!(refusal.contains(&address(4)), "{refusal}");
 
     members.push(net.start(waiting(4, &[NAME.to_owned()])).await);
-    members[3].cluster.run_without_ledger();
     members[0].cluster.init().await.unwrap();
     until_all_connected(&members).await;
     assert!(members.iter().all(|member| member.cluster.id() == members[0].cluster.id()));
@@ -54,7 +52,6 @@ async fn empty_seeds_do_not_start_a_second_cluster_while_the_first_calls_them() 
         for (number, engine) in (1..).zip(disks.clone()) {
             let identity = u64::from(number) + 10;
             empty.push(net.start(Spec { identity, engine, seed: identity + start, ..waiting(number, &seeds) }).await);
-            empty.last().unwrap().cluster.run_without_ledger();
         }
         let refusal = empty[0].cluster.init().await.unwrap_err().to_string();
         assert!(refusal.contains(&address(3)), "{refusal}");

@@ -7,7 +7,6 @@ use http::HeaderMap;
 use parking_lot::Mutex;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::managed_tokens::TokenStore;
 use plimsoll_cluster::members::own_settings::OwnSettings;
 use plimsoll_domain::id::{Actor, Region, TenantId};
@@ -17,11 +16,11 @@ use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 
 use super::access::{Access, Caller};
-use super::behind_mark::BehindMark;
 use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::error::{ApiError, STORE_RETRY};
 use super::https::Https;
+use super::ledger::Ledger;
 use super::prefix_access::Reader;
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
@@ -45,15 +44,10 @@ pub struct Inner {
     pub clock: NodeClock,
     /// Its cluster; `None` for a node alone.
     pub cluster: Option<Cluster>,
-    /// Its part in the ledger; `None` if the copy is not open.
-    pub ledger: Option<Consensus>,
+    /// `None` in tests of the store.
+    pub ledger: Option<Arc<dyn Ledger>>,
     /// Whether the data directory belongs to a cluster, but the node was started without `peer_listen`.
     pub lacks_peer_port: bool,
-    /// Whether the ledger in its data directory could not be opened or started.
-    pub has_lost_ledger: bool,
-    /// Whether the data directory has a ledger that `--only projections` has left closed.
-    pub has_closed_ledger: bool,
-    pub behind_mark: BehindMark,
     /// Whether the data directory was restored for a drill.
     pub is_drill: bool,
     pub access: Access,

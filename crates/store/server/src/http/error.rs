@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::projection::{Invalid, Refusal, Token};
 use plimsoll_storage::engine::{BadRow, EngineError};
 use plimsoll_storage::error::{Fence, ReadError, StoreFailure, WriteError};
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_storage::ledger_error::LedgerError;
 use plimsoll_wire::problem::{self, Kind, Problem, ProblemDocument};
 
 use super::issuers::refusal::Refusal as TokenRefusal;
@@ -31,23 +30,6 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// No quorum of the ledger has answered, and nothing was stored.
-    pub fn no_quorum() -> Self {
-        Self::new(Kind::NoMajority, SubmitError::NoMajority.to_string()).retry_after(ELECTION_RETRY)
-    }
-
-    /// A write to the ledger may have been stored.
-    pub fn outcome_unknown() -> Self {
-        let error = SubmitError::OutcomeUnknown;
-        let detail = format!("{error}: send the request again, with the Idempotency-Key of this answer");
-        Self::new(Kind::OutcomeUnknown, detail).retry_after(ELECTION_RETRY)
-    }
-
-    pub fn ledger_disk_is_full() -> Self {
-        let detail = "the disk of this node is full, so it cannot follow the ledger: ask another node";
-        Self::new(Kind::NoMajority, detail).retry_after(STORE_RETRY)
-    }
-
     pub fn new(kind: Kind, detail: impl Into<String>) -> Self {
         let problem = Box::new(Problem::new(kind, detail));
         Self { problem, headers: Vec::new(), retired_version: None, token_refusal: None, bad_row: None }

@@ -41,10 +41,9 @@ use super::issuers::refusal::Refusal;
 use super::loopback::{foreign_host, is_foreign};
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
-use super::{cors, probes, proxy, token_watch, unread_body};
+use super::{cors, probes, token_watch, unread_body};
 use crate::http::app::App;
 use crate::metrics::RequestMetrics;
-use crate::tasks::health::LEDGER;
 
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
 /// The manual gives the log filter `plimsoll_node=debug` for logging every request.
@@ -233,13 +232,14 @@ impl Api {
     {
         let app = &self.observer.app;
         let reader = request.headers().get(header::AUTHORIZATION).filter(|_| reads_or_waits(&request)).cloned();
-        let answer =
-            if (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path()) && proxy::is_needed(app) {
+        let writes_to_ledger = (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path());
+        let answer = match app.ledger.as_ref().filter(|ledger| writes_to_ledger && ledger.needs_proxy(app)) {
+            Some(ledger) => {
                 request.headers_mut().insert(REQUEST_ID, id.clone());
-                proxy::proxy_request(app.clone(), request.map(axum::body::Body::new)).boxed().left_future()
-            } else {
-                self.router.clone().call(request).map(|Ok(response)| Ok(response)).right_future()
-            };
+                ledger.proxy(app.clone(), request.map(axum::body::Body::new)).left_future()
+            }
+            None => self.router.clone().call(request).map(|Ok(response)| Ok(response)).right_future(),
+        };
         match reader {
             Some(credentials) => token_watch::guard_read(app.clone(), credentials, answer).boxed().left_future(),
             None => answer.right_future(),
@@ -251,7 +251,7 @@ impl Api {
         Box::pin(async move {
             let answer = async |ProxiedRequest { request, mut reply }: ProxiedRequest| {
                 let app = &self.observer.app;
-                if proxy::is_needed(app) || app.ledger.is_none() || app.require(&[LEDGER]).is_err() {
+                if !app.ledger.as_ref().is_some_and(|ledger| ledger.takes_proxied(app)) {
                     return drop(reply.send(None));
                 }
                 let answering = async {

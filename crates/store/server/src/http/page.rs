@@ -2,7 +2,6 @@
 //! before it, in hex digits, after a letter for the kind of list.
 
 use data_encoding::HEXLOWER;
-use plimsoll_domain::ledger::{Epochs, Sequence};
 use plimsoll_wire::problem::Kind;
 
 use super::error::ApiError;
@@ -74,12 +73,6 @@ impl Paging {
         }
     }
 
-    /// The same in a list that goes by events. After a restore, the number of a lost event is that of another one.
-    pub fn after_event(&self, list: List, epochs: &Epochs) -> Result<Option<Sequence>, ApiError> {
-        let number = self.after_number(list, |number| epochs.floor_at(Sequence::new(number)))?;
-        Ok(number.map(Sequence::new))
-    }
-
     /// The same in a list whose numbers a restore gives out again. `floor_of` tells the epoch in which a number is valid.
     pub fn after_number(&self, list: List, floor_of: impl Fn(u64) -> u64) -> Result<Option<u64>, ApiError> {
         let parse = |name: &str| {
@@ -98,11 +91,6 @@ impl Paging {
 /// The page after the item with this name.
 pub fn encode(list: List, name: &str) -> String {
     format!("{}{}", char::from(list.0), HEXLOWER.encode(name.as_bytes()))
-}
-
-/// The page after the item of this event.
-pub fn encode_event(list: List, event: Sequence, epochs: &Epochs) -> String {
-    encode_numbered(list, event.number(), epochs.floor_at(event))
 }
 
 /// The page after the item with this number, in the epoch with this floor.
@@ -138,19 +126,6 @@ mod tests {
         for page in ["", "x", "p6", "p6G", "p6A", "pff"] {
             assert_eq!(decode(PROJECTIONS, page), None, "{page}");
         }
-    }
-
-    #[test]
-    fn the_page_of_an_event_that_a_restore_has_lost_is_gone() {
-        use plimsoll_domain::{id::LedgerId, ledger::Epoch};
-        let restored = Epochs(vec![Epoch { ledger: LedgerId::new(1), first: Sequence::new(5), floor: 1_000 }]);
-        let read = |number, given_in: &Epochs| {
-            let page = Some(encode_event(HISTORY, Sequence::new(number), given_in));
-            Paging { limit: None, page }.after_event(HISTORY, &restored).map_err(|error| error.kind())
-        };
-        assert_eq!(read(4, &Epochs::default()), Ok(Some(Sequence::new(4))));
-        assert_eq!(read(6, &Epochs::default()), Err(Kind::PositionGone));
-        assert_eq!(read(6, &restored), Ok(Some(Sequence::new(6))));
     }
 
     #[test]

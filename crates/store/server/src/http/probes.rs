@@ -6,8 +6,6 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::{Consensus, LedgerState};
-use plimsoll_domain::id::NodeId;
 use plimsoll_storage::error::Fence;
 use plimsoll_wire::http::v1::{Health, Readiness};
 use plimsoll_wire::problem::Kind;
@@ -16,12 +14,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::kind_of;
-use super::proxy;
 use super::response::json;
 use crate::http::app::App;
 use crate::http::mounted::Mounted;
-
-const NO_LEDGER: &str = "this node cannot take part in the ledger: see its log";
 
 /// Whether a path is a probe, or the page of metrics.
 pub(crate) fn is_probe(path: &str) -> bool {
@@ -121,25 +116,7 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
             return Some(refusal);
         }
     }
-    match &app.ledger {
-        Some(ledger) => match app.cluster.as_ref().and_then(|cluster| replaced_voter(cluster, ledger)) {
-            Some(voter) => Some(format!(
-                "this node is new, and has the address of the voter {voter}: run `plimsoll cluster forget {voter}`"
-            )),
-            None if ledger.state() == LedgerState::Failed => trouble(app),
-            None => ledger.rollout_obstacle().await,
-        },
-        None if app.runs_only_projections => None,
-        None => Some(NO_LEDGER.to_owned()),
-    }
-}
-
-/// The voter that this node was before its disk was replaced. It stays a voter until an operator removes it, so only two vote.
-fn replaced_voter(cluster: &Cluster, ledger: &Consensus) -> Option<NodeId> {
-    let status = ledger.status().ok().filter(|status| status.state == LedgerState::Ready)?;
-    let absent = cluster.members().into_iter().filter(|status| !status.is_connected && !status.is_gone);
-    let at_this_address = absent.filter(|status| status.member.peer == cluster.here().peer);
-    at_this_address.map(|status| status.member.node).find(|node| status.voters.contains(node))
+    app.ledger.as_ref()?.rollout_obstacle(app).await
 }
 
 /// An answer that no cache keeps: it is about this moment.
@@ -187,17 +164,8 @@ fn is_disk_full(app: &App) -> bool {
     (app.free_bytes)().is_some_and(|free| free < reserve_bytes)
 }
 
-/// Why this node has no part in the ledger any more, if it had one.
 fn ledger_trouble(app: &App) -> Option<String> {
-    let Some(ledger) = &app.ledger else { return app.has_lost_ledger.then(|| NO_LEDGER.to_owned()) };
-    if ledger.disk_hangs() {
-        return Some("the disk of the ledger hangs".to_owned());
-    }
-    let state = ledger.state();
-    // The text of this state advises a restart, which does not repair damage.
-    let has_failed = state == LedgerState::Failed && app.projections.damage().is_none();
-    let is_out = has_failed || matches!(state, LedgerState::UpgradeNeeded | LedgerState::Diverged);
-    is_out.then(|| format!("the ledger is {state}"))
+    app.ledger.as_ref()?.trouble(app)
 }
 
 /// What is wrong between this node and the other members, or with its clock, its disk, an issuer or a product, if anything is.
@@ -246,7 +214,7 @@ fn failed_reloads(app: &App) -> Option<String> {
 }
 
 fn disk_trouble(app: &App) -> Option<String> {
-    if proxy::is_needed(app) {
+    if app.ledger.as_ref().is_some_and(|ledger| ledger.needs_proxy(app)) {
         return Some("the disk is full: other members take this node's writes to the ledger, and it refuses reads of the ledger after the first".to_owned());
     }
     is_disk_full(app).then(|| "the disk is full".to_owned())

@@ -15,7 +15,7 @@ pub(crate) const PREFERENCE_APPLIED: HeaderName = HeaderName::from_static("prefe
 /// Identifies a request, in its response and in the log.
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The id of the node that has responded. In a request, the only node that may serve it.
-pub(crate) const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
+pub const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
 /// The number of disks that are known to have a write.
 pub(crate) const COPIES: HeaderName = HeaderName::from_static("plimsoll-copies");
 /// How long an event stream may be silent: below the idle timeout of proxies (60 s and less).

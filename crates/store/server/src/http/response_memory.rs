@@ -19,7 +19,6 @@ use http::header;
 use http_body::{Body as _, Frame, SizeHint};
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
-use plimsoll_storage::blobs::pieces::PIECE_BYTES;
 
 use super::access::Caller;
 use super::body_memory::{FREE_BYTES, overloaded};
@@ -27,6 +26,9 @@ use super::error::ApiError;
 use super::idle_connections::Activity;
 use super::response::is_event_stream;
 use super::tally::Tally;
+
+/// What a response that streams holds at a time, such as a download with one piece of its file.
+const PIECE_BYTES: u64 = 256 << 10;
 
 /// All responses together.
 const BYTES_MAX: usize = 128 << 20;

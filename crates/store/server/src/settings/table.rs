@@ -1,35 +1,33 @@
 //! The mechanism of settings. A [`Setting`] is one row of their table: it gives the key, the variable, the flag and the text of the manual.
 //!
-//! Each product brings its own rows. [`git`] has what the products that fetch repositories share.
+//! Each product brings its own rows.
 
-pub(crate) mod git;
-
-use plimsoll_server::settings::BrokenRule;
+use super::BrokenRule;
 
 /// The prefix of the environment variables of settings.
 pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";
 
-pub(crate) const MIB: u64 = 1 << 20;
+pub const MIB: u64 = 1 << 20;
 
 /// The key of the tokens, which a file may also give as tables.
-pub(crate) const TOKENS: &str = "tokens";
+pub const TOKENS: &str = "tokens";
 
 /// The key of the seeds, which may be given one by one.
-pub(crate) const SEED: &str = "seed";
+pub const SEED: &str = "seed";
 
 /// The key of the setting that forbids a new cluster.
-pub(crate) const BOOTSTRAP: &str = "bootstrap";
+pub const BOOTSTRAP: &str = "bootstrap";
 
-pub(crate) const CLUSTER_KEY_FILE: &str = "cluster_key_file";
+pub const CLUSTER_KEY_FILE: &str = "cluster_key_file";
 
 /// The key of the repositories in their short form, which may be given one by one.
-pub(crate) const REPOSITORY: &str = "repository";
+pub const REPOSITORY: &str = "repository";
 
 /// The most peers that `seed` can name.
 pub const SEEDS_MAX: usize = 64;
 
 /// A configuration that contains the options of a product. The product's rows write through this, so they need not know the rest.
-pub(crate) trait Has<Options>: 'static {
+pub trait Has<Options>: 'static {
     fn options(&mut self) -> &mut Options;
 }
 
@@ -46,7 +44,7 @@ pub struct Setting<Config> {
     pub meaning: &'static str,
     /// Whether it may stand on a command line, which every user of the machine can read.
     pub has_flag: bool,
-    pub(crate) set: fn(&mut Config, &str) -> Result<(), BrokenRule>,
+    pub set: fn(&mut Config, &str) -> Result<(), BrokenRule>,
 }
 
 impl<Config> Clone for Setting<Config> {
@@ -83,10 +81,10 @@ impl<Config> Setting<Config> {
     }
 }
 
-pub(crate) fn variable_of(key: &str) -> String {
+pub fn variable_of(key: &str) -> String {
     format!("{VARIABLE_PREFIX}{}", key.to_ascii_uppercase())
 }
 
-pub(crate) fn flag_of(key: &str) -> String {
+pub fn flag_of(key: &str) -> String {
     key.replace('_', "-")
 }

@@ -10,7 +10,9 @@ use plimsoll_wire::record::v1;
 
 use super::durable_mark::DurableMark;
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Rows, Table};
-use crate::ledger::COMMITS;
+
+/// The key of the number of commits that the engine has had.
+const COMMITS: &[u8] = b"commits";
 
 /// It cannot be reopened: after a failure, the ledger is read-only until the next start.
 pub(super) struct CountingEngine {

@@ -7,24 +7,14 @@ mod attributes;
 mod backup;
 mod cluster;
 mod compaction;
-mod comparison;
-mod directives;
-mod environments;
 mod freshness;
-mod ledger;
+mod ledger_status;
 mod listing;
 mod overview;
-mod packages;
 mod produced_ref;
-mod projects;
-mod reports;
-mod repositories;
-mod rollout;
 mod states;
 mod tokens;
 mod transitions;
-mod validation;
-mod whereabouts;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -33,6 +23,7 @@ use plimsoll_domain::projection::{RefDraft, RefKey, Resolution};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::typed_fields;
 use attributes::AttributeValue;
 pub use attributes::{Attributes, IntoAttribute, RefName};
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
@@ -41,49 +32,20 @@ pub use cluster::{
     UnreachableSeed,
 };
 pub use compaction::{ClusterCompaction, MemberCompaction};
-pub use comparison::{ComparedChange, Comparison, ComparisonSide};
-pub use directives::{
-    Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
-    DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PutDirective, PutPullRequestState,
-};
-pub use environments::{Deployment, DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage};
 pub use freshness::{FeedHeartbeat, Freshness};
-pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
+pub use ledger_status::{BacklogStatus, LedgerStatus, SourceStatus};
 pub use listing::{
     AttributeValues, FilterWarning, ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups, ValueCount,
 };
-pub use overview::{
-    Activity, ActivityList, ArtifactConflicts, ConflictList, DirectiveFolder, DirectiveLeaf, EventOrigin, NameList,
-    NodeList, NodeSummary, PackageProvenance,
-};
-pub use packages::{
-    CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
-    Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
-    PackageStatus, PostPackage, PostUpload, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX, SmallPackageFile, Upload,
-};
-pub use projects::{AttemptResults, BuildResults, ProjectVerdict, ProjectVerdictPage, ResultsSummary};
-pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
-pub use repositories::{MissingDiff, Repository, RepositoryPage};
-pub use rollout::{
-    RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutGap, RolloutPresence,
-};
-use states::typed_fields;
+pub use overview::{Activity, ActivityList, ArtifactConflicts, ConflictList, NameList, NodeList, NodeSummary};
+#[doc(hidden)]
+pub use states::open_schema;
 pub use states::{
-    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, CompactionState, DeploymentSource, Direction,
-    EvidenceKind, FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason,
-    PullRequestState, RefKind, RefReason, RemainderReason, RepositoryState, RequestState, RunnerKind, SideKind,
-    SourceKind, StepKind, StepState, Strategy, TokenSource, TokenState, WaitKind,
+    ActivityKind, ActivityState, CompactionState, FreshnessState, LedgerState, MemberState, NodeState, RefKind,
+    RefReason, RemainderReason, SourceKind, TokenSource, TokenState,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
 pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
-pub use validation::{
-    Assignment, FinishAttempt, GreenCommit, Ingested, LOG_PRODUCER, NearestGreen, PostIngest, PutQueue, RenewLease,
-    TakeAttempt, ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
-    ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
-};
-pub use whereabouts::{
-    Evidence, StaleHistory, WaitingFor, WhereArtifact, WhereMatch, WhereRef, WhereStep, Whereabouts,
-};
 pub use writes::{
     Amendment, Amendments, EraseRequest, FieldChange, LoggedWrite, Remainder, RepairExample, RepairStep, UndoRequest,
     UnknownPast, WriteFeedPage, WritePage, WriteSelection,

@@ -9,7 +9,7 @@ use serde::de::Error;
 use serde::{Deserialize, Serialize};
 
 use super::{RecordError, decode, encode, schema_of};
-use crate::compact::{self, Compact};
+use crate::compact::{self, Compact, Store};
 
 const SCHEMA: u8 = 1;
 
@@ -92,7 +92,7 @@ impl From<LimitedEntry> for TokenEntry {
     }
 }
 
-impl Compact for Prefixes {
+impl Compact<Store> for Prefixes {
     type Packed = Option<Vec<String>>;
 
     fn pack(&self) -> Self::Packed {

@@ -10,8 +10,8 @@ use object_store::{
     CopyOptions, Error, GetResult, GetResultPayload, ListResult, MultipartUpload, PutMultipartOptions, PutOptions,
     PutResult, Result,
 };
-use plimsoll_domain::ledger::packages::Sha256;
-use plimsoll_storage::blobs::Blobs;
+use plimsoll_ledger_domain::packages::Sha256;
+use plimsoll_ledger_storage::blobs::Blobs;
 use tokio::time::sleep;
 
 use super::*;

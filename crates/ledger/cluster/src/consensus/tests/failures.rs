@@ -1,8 +1,8 @@
 //! Parts of a node that fail while the rest goes on.
 
 use plimsoll_domain::id::LedgerId;
+use plimsoll_ledger_wire::peer::Answer;
 use plimsoll_storage::engine::{Batch, Direction, Engine as _, KeyRange, Table};
-use plimsoll_wire::peer::ledger::Answer;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Forming, joining and recovering a ledger, and changes of its membership.
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_wire::record::ledger::TextPart;
+use plimsoll_ledger_wire::record::TextPart;
 
 use super::*;
 

@@ -152,7 +152,7 @@ impl Net {
             node: id,
             disk,
             peers: Arc::new(NodePeers(self.clone(), id)),
-            clock: crate::clock::NodeClock::start(Arc::new(wall_clock)),
+            clock: plimsoll_cluster::clock::NodeClock::start(Arc::new(wall_clock)),
             forms_alone,
             voter_replacement: self.0.lock().unwrap().voter_replacement,
             seed,

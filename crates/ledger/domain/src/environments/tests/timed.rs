@@ -1,7 +1,7 @@
 //! Reports that have a time. The leader's clock stands at 100.
 
 use super::*;
-use crate::ledger::Row;
+use crate::Row;
 
 impl Ledger {
     fn report_from(&mut self, source: Source, package: u64, at: u64, expected: Expected) -> Result<Sequence, Refusal> {

@@ -1,6 +1,6 @@
 //! How broken something is.
 
-use crate::ledger::validation::commit::Colour;
+use crate::validation::commit::Colour;
 
 /// From 0 for green to 1 for fully broken, in billionths: events have no floating-point numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

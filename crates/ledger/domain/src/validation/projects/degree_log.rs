@@ -2,7 +2,7 @@
 
 use super::degree::Degree;
 use super::set::ProjectNumber;
-use crate::ledger::Sequence;
+use crate::Sequence;
 
 /// A change rewrites one page, and 10,000 changes are 157 reads.
 const PAGE_CHANGES_MAX: usize = 64;
@@ -20,11 +20,11 @@ pub struct DegreeLog {
 
 impl DegreeLog {
     /// Whether the degree as of an event is known without earlier pages.
-    pub(in crate::ledger::validation) fn covers(&self, event: Sequence) -> bool {
+    pub(in crate::validation) fn covers(&self, event: Sequence) -> bool {
         self.earlier_pages == 0 || self.changes.first().is_some_and(|(first, _)| *first <= event)
     }
 
-    pub(in crate::ledger::validation) fn as_of(&self, event: Sequence) -> Degree {
+    pub(in crate::validation) fn as_of(&self, event: Sequence) -> Degree {
         let known = self.changes.partition_point(|(changed_by, _)| *changed_by <= event);
         self.changes[..known].last().map_or(Degree::GREEN, |(_, degree)| *degree)
     }

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::results::Results;
-use crate::ledger::Rows;
-use crate::ledger::validation::commit::{Colour, Verdict};
-use crate::ledger::validation::event::{Cause, Event};
-use crate::ledger::validation::names::{CommitId, LinePosition};
-use crate::ledger::validation::queue::{LINE_COMMITS_MAX, Queue};
-use crate::ledger::validation::queue_state::QueueState;
+use crate::Rows;
+use crate::validation::commit::{Colour, Verdict};
+use crate::validation::event::{Cause, Event};
+use crate::validation::names::{CommitId, LinePosition};
+use crate::validation::queue::{LINE_COMMITS_MAX, Queue};
+use crate::validation::queue_state::QueueState;
 
 /// The place of a commit in [`ProjectIndex::entries`].
 pub(super) type Place = usize;

@@ -8,9 +8,9 @@ use super::degree::Degree;
 use super::index::{Place, ProjectIndex};
 use super::results::Results;
 use super::set::ProjectNumber;
-use crate::ledger::Rows;
-use crate::ledger::validation::commit::Verdict;
-use crate::ledger::validation::queue_state::QueueState;
+use crate::Rows;
+use crate::validation::commit::Verdict;
+use crate::validation::queue_state::QueueState;
 
 /// Results on top of each other. The first that lists a project gives its degree.
 #[derive(Debug, Default)]

@@ -2,16 +2,17 @@
 
 use std::mem;
 
+use plimsoll_domain::planted::{self, Bug};
+
 use super::degree::Degree;
 use super::index::{Entry, Place, ProjectIndex};
 use super::results::Results;
 use super::set::ProjectNumber;
-use crate::ledger::Rows;
-use crate::ledger::validation::commit::{Colour, LineVerdict, Verdict};
-use crate::ledger::validation::names::{CommitId, LinePosition, ProjectName};
-use crate::ledger::validation::queue::Queue;
-use crate::ledger::validation::queue_state::QueueState;
-use crate::planted::{self, Bug};
+use crate::Rows;
+use crate::validation::commit::{Colour, LineVerdict, Verdict};
+use crate::validation::names::{CommitId, LinePosition, ProjectName};
+use crate::validation::queue::Queue;
+use crate::validation::queue_state::QueueState;
 
 #[derive(Debug)]
 pub struct ProjectVerdicts<'a> {

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::degree::Degree;
 use super::results::{NewResults, ProjectTurns, Results};
 use super::set::KNOWN_PROJECTS_MAX;
-use crate::ledger::validation::event::Cause;
-use crate::ledger::validation::names::ProjectName;
-use crate::ledger::validation::queue_state::QueueState;
-use crate::ledger::validation::row::QueueRow;
-use crate::ledger::{Rows, Sequence};
-use crate::timestamp::UnixNanos;
+use crate::validation::event::Cause;
+use crate::validation::names::ProjectName;
+use crate::validation::queue_state::QueueState;
+use crate::validation::row::QueueRow;
+use crate::{Rows, Sequence};
 
 /// Names beyond the limit get no number, which their sender sees.
 pub(crate) fn add_projects<State: Rows>(

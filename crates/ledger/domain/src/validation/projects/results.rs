@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::digest::Digest;
+use plimsoll_domain::timestamp::UnixNanos;
+
 use super::degree::Degree;
 use super::set::{ProjectNumber, ProjectSet};
-use crate::digest::Digest;
-use crate::ledger::Sequence;
-use crate::ledger::validation::checks::CheckResult;
-use crate::ledger::validation::commit::{Colour, Verdict};
-use crate::ledger::validation::names::{CommitId, Label, Mark, ProjectName, RequestNumber};
-use crate::timestamp::UnixNanos;
+use crate::Sequence;
+use crate::validation::checks::CheckResult;
+use crate::validation::commit::{Colour, Verdict};
+use crate::validation::names::{CommitId, Label, Mark, ProjectName, RequestNumber};
 
 /// The most projects in one results file. If all their degrees change, the event has 90 kB.
 pub const LISTED_PROJECTS_MAX: usize = 10_000;

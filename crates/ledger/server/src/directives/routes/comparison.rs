@@ -8,14 +8,14 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::Text;
-use plimsoll_domain::ledger::directives::DirectiveId;
+use plimsoll_ledger_domain::Text;
+use plimsoll_ledger_domain::directives::DirectiveId;
+use plimsoll_ledger_storage::Ledger;
+use plimsoll_ledger_wire::http::v1::{DirectiveComparison, Hunk, HunkLine, LinePart};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, accepted, any_text};
 use plimsoll_server::http::freshness::STALENESS_MS;
 use plimsoll_server::parameters;
-use plimsoll_storage::ledger::Ledger;
-use plimsoll_wire::http::v1::{DirectiveComparison, Hunk, HunkLine, LinePart};
 use plimsoll_wire::problem::Kind;
 use similar::{ChangeTag, TextDiff};
 

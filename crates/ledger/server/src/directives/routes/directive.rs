@@ -4,21 +4,23 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Patch, WriteDraft};
-use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber};
-use plimsoll_server::http::error::{ApiError, invalid};
-use plimsoll_server::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json};
-use plimsoll_server::http::page::{self, List, Paging};
-use plimsoll_server::http::response::json;
-use plimsoll_server::{parameters, problems};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::{
+use plimsoll_ledger_domain::directives::{self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Patch, WriteDraft};
+use plimsoll_ledger_domain::{EventBody, Expected, RevisionNumber};
+use plimsoll_ledger_storage::{Ledger, LedgerError, unfoldable};
+use plimsoll_ledger_wire::http::v1::{
     Directive, DirectivePage, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective,
 };
+use plimsoll_server::http::error::{ApiError, invalid};
+use plimsoll_server::http::extract::{MediaType, NoQuery, Query, check_media_type, from_json};
+use plimsoll_server::http::page::{List, Paging};
+use plimsoll_server::http::response::json;
+use plimsoll_server::{parameters, problems};
 use plimsoll_wire::problem::Kind;
 
 use crate::ledger::documented_problems::OfLedgerRead;
 use crate::ledger::errors::{entity_tag, not_found};
+use crate::ledger::event_pages::{after_event, encode_event};
+use crate::ledger::headers::expected_version;
 use crate::ledger::requests::{Reading, Writing};
 
 const DIRECTIVES_LIST: List = List::with_letter(b'd');
@@ -73,12 +75,12 @@ problems! {
     responses((status = 200, description = "A page of the list.", body = DirectivePage), OfLedgerRead),
 )]
 pub(super) async fn list_directives(reading: Reading, Query(paging): Query<Paging>) -> Result<Response, ApiError> {
-    let before = paging.after_event(DIRECTIVES_LIST, &reading.epochs()?)?;
+    let before = after_event(&paging, DIRECTIVES_LIST, &reading.epochs()?)?;
     let page = reading.ledger.ledger().directives(&reading.tenant, before, paging.limit())?;
     let epochs = reading.epochs()?;
     Ok(reading.answer(&DirectivePage {
         items: page.directives.iter().map(summary).collect(),
-        next: page.next.map(|event| page::encode_event(DIRECTIVES_LIST, event, &epochs)),
+        next: page.next.map(|event| encode_event(DIRECTIVES_LIST, event, &epochs)),
     }))
 }
 
@@ -212,7 +214,7 @@ async fn written(writing: &Writing, command: Command, makes_new: bool) -> Result
     let by = writing.submit(command).await?;
     let ledger = writing.ledger.ledger();
     let event = ledger.event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;
-    let event = event.event().map_err(LedgerError::from)?;
+    let event = event.event().map_err(unfoldable)?;
     // If the write changed nothing, the event is that of an earlier command.
     let is_its_own = event.origin.command == writing.id;
     let EventBody::Directives(directives::Event::Written { mut directive, frozen }) = event.body else {

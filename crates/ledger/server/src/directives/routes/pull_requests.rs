@@ -2,12 +2,12 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::directives::{Command, PullRequestState, PullRequestUrl, Report};
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_wire::http::v1::PutPullRequestState;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::NoQuery;
 use plimsoll_server::http::response::json;
-use plimsoll_wire::http::v1::PutPullRequestState;
 
 use crate::directives::routes::directive::OfLedgerWrite;
 use crate::ledger::requests::Writing;

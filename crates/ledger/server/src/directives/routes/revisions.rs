@@ -2,14 +2,14 @@
 
 use axum::response::Response;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::RevisionNumber;
-use plimsoll_domain::ledger::directives::{DirectiveId, PullRequestState, Revision};
+use plimsoll_ledger_domain::RevisionNumber;
+use plimsoll_ledger_domain::directives::{DirectiveId, PullRequestState, Revision};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, Query, any_text, true_or_false};
 use plimsoll_server::http::page::{self, Limit, List, Paging};
 use plimsoll_server::parameters;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
 use plimsoll_wire::problem::Kind;
 
 use super::directive::DirectivePath;

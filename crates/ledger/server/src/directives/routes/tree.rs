@@ -1,12 +1,12 @@
 //! `GET /directive-tree`.
 
 use axum::response::Response;
-use plimsoll_domain::ledger::directives::DirectiveId;
+use plimsoll_ledger_domain::directives::DirectiveId;
+use plimsoll_ledger_wire::http::v1::{DirectiveFolder, DirectiveLeaf};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{Query, any_text};
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf};
 
 use crate::ledger::documented_problems::OfTaggedRead;
 use crate::ledger::tagged_reads::TaggedReading;

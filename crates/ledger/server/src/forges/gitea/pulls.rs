@@ -1,8 +1,8 @@
 //! Gitea's pull requests.
 
-use plimsoll_domain::ledger::directives::{MergeDescription, PullRequestState, PullRequestUrl};
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{MergeDescription, PullRequestState, PullRequestUrl};
+use plimsoll_ledger_domain::validation::CommitId;
 use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;

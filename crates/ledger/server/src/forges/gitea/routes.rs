@@ -17,10 +17,9 @@ use crate::forge_api::forge::Forge;
 use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
-use crate::forges::webhook::OfDelivery;
-use crate::forges::webhook::{PushEvent, TenantPath, Webhook, event_name};
+use crate::forges::webhook::{OfDelivery, PushEvent, TenantPath, Webhook, event_name};
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
+pub fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_gitea_delivery))
 }
 

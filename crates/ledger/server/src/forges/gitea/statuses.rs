@@ -1,6 +1,6 @@
 //! Gitea's commit statuses. Gitea Actions reports its jobs as statuses too.
 
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_ledger_domain::validation::CommitId;
 
 use crate::forge_api::poll_error::PollError;
 use crate::forges::commit_status::Status;

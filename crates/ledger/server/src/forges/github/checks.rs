@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
+use plimsoll_ledger_domain::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 
 use super::workflow_runs::{self, Job, WorkflowRun, items};

@@ -1,8 +1,8 @@
 //! The payload of GitHub's event `pull_request`, with the fields that the ledger needs.
 
-use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, Report, RepositoryId};
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{PullRequestState, PullRequestUrl, Report, RepositoryId};
+use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_server::http::error::{ApiError, invalid};
 use serde::Deserialize;
 use utoipa::ToSchema;

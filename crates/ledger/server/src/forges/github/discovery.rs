@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_storage::LedgerError;
 use tokio::time::Instant;
 
 use super::GithubOptions;

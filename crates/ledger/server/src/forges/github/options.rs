@@ -56,7 +56,7 @@ impl GithubOptions {
     }
 
     /// A tenant that has a token, but no repository to poll.
-    pub(crate) fn tenant_without_repositories(&self) -> Option<&TenantId> {
+    pub fn tenant_without_repositories(&self) -> Option<&TenantId> {
         self.tokens.iter().map(|(tenant, _)| tenant).find(|tenant| self.repositories_of(tenant).is_empty())
     }
 }

@@ -1,8 +1,8 @@
 //! Pull requests as GitHub lists them.
 
-use plimsoll_domain::ledger::directives::{MergeDescription, PullRequestState, PullRequestUrl, RepositoryId};
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{MergeDescription, PullRequestState, PullRequestUrl, RepositoryId};
+use plimsoll_ledger_domain::validation::CommitId;
 use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_ledger_domain::directives::PullRequestUrl;
 
 /// A repository: `<owner>/<name>` in lower case, of the letters that GitHub allows. It is part of the path of requests.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
 use http::HeaderValue;
-use plimsoll_domain::ledger::directives::{News, PullRequestState};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{News, PullRequestState};
 
 use super::pulls::{CHANGES, Listed};
 use super::repository::{Repository, by_repository};

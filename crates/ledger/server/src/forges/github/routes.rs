@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::extract::State;
 use futures_util::future::{try_join_all, try_join3};
 use http::{HeaderMap, StatusCode};
-use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
+use plimsoll_ledger_domain::{CommandId, IdempotencyKey};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::from_json;
 use plimsoll_server::http::mounted::Mounted;
@@ -24,10 +24,9 @@ use crate::forge_api::forge::Forge;
 use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
-use crate::forges::webhook::OfDelivery;
-use crate::forges::webhook::{TenantPath, Webhook, event_name};
+use crate::forges::webhook::{OfDelivery, TenantPath, Webhook, event_name};
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
+pub fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_delivery))
 }
 

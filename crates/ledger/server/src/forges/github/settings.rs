@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use plimsoll_server::settings::rules::number;
+use plimsoll_server::settings::table::{Has, Setting};
 
-use super::ApiAddress;
-use super::GithubOptions;
+use super::{ApiAddress, GithubOptions};
 use crate::forges::github::{self};
-use crate::settings::{Has, Setting};
 
-pub(crate) const fn rows<Config: Has<GithubOptions>>() -> &'static [Setting<Config>] {
+pub const fn rows<Config: Has<GithubOptions>>() -> &'static [Setting<Config>] {
     &[
         Setting {
             key: "github_tokens",

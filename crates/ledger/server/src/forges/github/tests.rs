@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use http::StatusCode;
 use plimsoll_cluster::net::{Connector, Tcp};
-use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report, RepositoryId};
-use plimsoll_domain::ledger::validation::{CommitId, QueueName};
+use plimsoll_ledger_domain::directives::{Command, PullRequestState, PullRequestUrl, Report, RepositoryId};
+use plimsoll_ledger_domain::validation::{CommitId, QueueName};
 use plimsoll_scm::FakeRepository;
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_test_size::{small_or_full, small_or_long};

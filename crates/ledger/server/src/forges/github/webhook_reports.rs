@@ -4,8 +4,8 @@
 //! URLs of each repository by GitHub's id of it, so a report counts for all of those URLs.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Report};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_ledger_domain::directives::{News, PullRequest, PullRequestUrl, Report};
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 
 /// The reports to record for a report from GitHub. With `is_of_state`, the state of the pull request has changed, which
 /// is recorded even if no directive has named the pull request yet.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

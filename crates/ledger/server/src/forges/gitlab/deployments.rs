@@ -3,9 +3,9 @@
 use std::convert::identity;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::environments::{ReportId, Source};
-use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::environments::{ReportId, Source};
+use plimsoll_ledger_domain::validation::CommitId;
 use serde::Deserialize;
 
 use super::time;

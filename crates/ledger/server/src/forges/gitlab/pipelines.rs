@@ -1,6 +1,6 @@
 //! GitLab's pipelines. A push starts one pipeline, so a commit has one check.
 
-use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
+use plimsoll_ledger_domain::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 
 use super::time;

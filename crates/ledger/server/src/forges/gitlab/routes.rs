@@ -19,10 +19,9 @@ use super::proof::Proof;
 use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
-use crate::forges::webhook::OfDelivery;
-use crate::forges::webhook::{PushEvent, TenantPath, Webhook};
+use crate::forges::webhook::{OfDelivery, PushEvent, TenantPath, Webhook};
 
-pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
+pub fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_gitlab_delivery))
 }
 

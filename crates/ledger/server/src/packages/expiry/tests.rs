@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
+use plimsoll_ledger_domain::packages::{CreateDraft, PackageId, Reason};
 use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::engine::{Batch, Direction, Engine as _, KeyRange, Table};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::*;
-use crate::cluster::sole_voter;
+use crate::sole_voter;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(86_400);

@@ -15,14 +15,14 @@ use futures_util::{Stream, stream};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use plimsoll_cluster::blobs::reader::BlobReader;
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{Blob, Finalized, Package, Sha256};
+use plimsoll_ledger_cluster::blobs::reader::BlobReader;
+use plimsoll_ledger_domain::packages::{Blob, Finalized, Package, Sha256};
+use plimsoll_ledger_wire::http::v1;
+use plimsoll_ledger_wire::manifest::{Form, pieces};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, any_text};
 use plimsoll_server::{parameters, problems};
-use plimsoll_wire::http::v1;
-use plimsoll_wire::manifest::{Form, pieces};
 use plimsoll_wire::problem::Kind;
 
 use self::ranges::{Part, part_of};

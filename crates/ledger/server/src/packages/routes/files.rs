@@ -9,19 +9,19 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use multer::Field;
-use plimsoll_cluster::blobs::{BlobError, Receiving};
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::text::without_mark;
+use plimsoll_ledger_cluster::blobs::{BlobError, Receiving};
+use plimsoll_ledger_domain::packages::{
     self, Blob, Command, File, FileId, MediaType as FileType, NewFile, PackageId, RelativePath,
 };
-use plimsoll_domain::ledger::{CommandId, IdempotencyKey, Key, Rows as _, Sequence};
-use plimsoll_domain::text::without_mark;
+use plimsoll_ledger_domain::{CommandId, IdempotencyKey, Key, Rows as _, Sequence};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json};
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::response::json;
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 

@@ -3,11 +3,11 @@
 use std::io;
 use std::time::Duration;
 
-use plimsoll_cluster::blobs::Receiving;
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{Blob, Command};
-use plimsoll_domain::ledger::{CommandId, Refusal, Sequence};
+use plimsoll_ledger_cluster::blobs::Receiving;
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::packages::{Blob, Command};
+use plimsoll_ledger_domain::{CommandId, Refusal, Sequence};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tokio::time::sleep;

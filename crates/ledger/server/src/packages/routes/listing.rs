@@ -5,17 +5,19 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, Parameters, Query, Texts, any_text, time};
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::search_text::SearchText;
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1;
+use plimsoll_wire::http::v1::NameList;
 
 use super::package::shown;
 use crate::ledger::documented_problems::OfLedgerRead;
+use crate::ledger::event_pages::{after_event, encode_event};
 use crate::ledger::requests::Reading;
 use crate::packages::state::Packages;
 
@@ -89,7 +91,7 @@ pub(super) async fn list_packages(
         return expiring(&reading, &paging, before);
     }
     let facets = if filters.is_empty() { vec![Facet::all()] } else { filters };
-    let before = paging.after_event(PACKAGES_LIST, &reading.epochs()?)?;
+    let before = after_event(&paging, PACKAGES_LIST, &reading.epochs()?)?;
     let limit = paging.limit();
     let read = if search.is_empty() { limit } else { SEARCHED_MAX };
     let mut page = reading.ledger.ledger().packages(&reading.tenant, &facets, before, read)?;
@@ -101,7 +103,7 @@ pub(super) async fn list_packages(
     let epochs = reading.epochs()?;
     Ok(reading.answer(&v1::PackagePage {
         items: page.packages.iter().map(shown).collect(),
-        next: page.next.map(|event| page::encode_event(PACKAGES_LIST, event, &epochs)),
+        next: page.next.map(|event| encode_event(PACKAGES_LIST, event, &epochs)),
     }))
 }
 
@@ -149,7 +151,7 @@ fn status_facet(status: &str) -> Result<Facet, &'static str> {
 #[utoipa::path(
     get,
     path = "/producers",
-    responses((status = 200, description = "The producers.", body = v1::NameList), OfLedgerRead),
+    responses((status = 200, description = "The producers.", body = NameList), OfLedgerRead),
 )]
 pub(super) async fn list_producers(
     State(packages): State<Arc<Packages>>,
@@ -157,5 +159,5 @@ pub(super) async fn list_producers(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let producers = packages.index.producers(&reading.ledger, &reading.tenant).await?;
-    Ok(reading.answer(&v1::NameList { items: producers.into_iter().map(String::from).collect() }))
+    Ok(reading.answer(&NameList { items: producers.into_iter().map(String::from).collect() }))
 }

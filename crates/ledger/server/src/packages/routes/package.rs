@@ -5,20 +5,20 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::packages::{
     self, Command, CreateDraft, Manifest, Package, PackageId, RetentionClass, Texts,
 };
-use plimsoll_domain::ledger::{EventBody, Refusal, Sequence};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{EventBody, Refusal, Sequence};
+use plimsoll_ledger_storage::{Ledger, LedgerError, unfoldable};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{NoQuery, any_text};
 use plimsoll_server::http::response::json;
 use plimsoll_server::{parameters, problems};
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use crate::ledger::documented_problems::OfLedgerRead;
@@ -148,7 +148,7 @@ pub(super) async fn post_package(
 /// What an event of packages says.
 pub(super) fn event_of(writing: &Writing, by: Sequence) -> Result<packages::Event, ApiError> {
     let event = writing.ledger.ledger().event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;
-    match event.event().map_err(LedgerError::from)?.body {
+    match event.event().map_err(unfoldable)?.body {
         EventBody::Packages(event) => Ok(event),
         _ => Err(not_found("event")),
     }

@@ -2,15 +2,15 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_domain::ledger::Refusal;
-use plimsoll_domain::ledger::packages::{Command, PackageId, Reason, Retention};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::Refusal;
+use plimsoll_ledger_domain::packages::{Command, PackageId, Reason, Retention};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::NoQuery;
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1;
 
 use super::package::{PackagePath, known_package, shown};
 use crate::ledger::requests::Writing;

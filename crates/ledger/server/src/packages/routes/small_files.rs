@@ -9,13 +9,14 @@ use bytes::Bytes;
 use data_encoding::BASE64;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_ledger_domain::packages::{
     self, Blob, Command, File, MediaType as FileType, NewFile, PackageId, RelativePath,
 };
-use plimsoll_domain::ledger::{CommandId, Refusal};
+use plimsoll_ledger_domain::{CommandId, Refusal};
+use plimsoll_ledger_wire::http::v1;
+use plimsoll_ledger_wire::http::v1::{SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX};
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{MediaType, NoQuery, check_media_type, from_json};
-use plimsoll_wire::http::v1::{self, SMALL_FILE_BYTES_MAX, SMALL_FILES_MAX};
 use plimsoll_wire::problem::Kind;
 
 use super::files::{

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use plimsoll_domain::ledger::validation::{CommitId, needs_ingest};
+use plimsoll_ledger_domain::validation::{CommitId, needs_ingest};
 use tokio::time::sleep;
 
 use crate::validation::error::QueueError;

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::validation::{
     Action, Colour, Degree, Layers, ProjectIndex, ProjectNumber, ProjectSet, ProjectTurns,
 };
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_storage::LedgerError;
 use tokio::time::sleep;
 
 use crate::validation::error::QueueError;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
-use plimsoll_domain::ledger::validation::{Action, Colour, CommitId, Label, Promotion};
+use plimsoll_ledger_domain::validation::{Action, Colour, CommitId, Label, Promotion};
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_scm::ScmError;
-use plimsoll_storage::ledger::LedgerError;
 use tokio::time::sleep;
 
 use crate::validation::error::{QueueError, is_same_cause};

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::validation::{
     Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Label, Request, Run,
 };
-use plimsoll_domain::planted::{self, Bug};
-use plimsoll_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::http::v1::BuildResults;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::validation::error::QueueError;

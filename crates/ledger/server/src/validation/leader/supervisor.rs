@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_domain::ledger::validation::{Action, Request, RequestNumber, RequestState};
+use plimsoll_ledger_cluster::consensus::SubmitError;
+use plimsoll_ledger_domain::validation::{Action, Request, RequestNumber, RequestState};
 use tokio::time::sleep;
 
 use super::{remote_build, worker_timeouts};

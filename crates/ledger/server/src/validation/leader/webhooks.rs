@@ -14,13 +14,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::Action;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::Action;
 use tokio::time::sleep;
 
 use self::backlog::Backlog;
 pub(crate) use self::message::{DEPLOYED, Message, VALIDATION_EVENTS};
-pub(crate) use self::webhook::{Webhook, WebhookOptions};
+pub use self::webhook::{Webhook, WebhookOptions};
 use crate::validation::error::QueueError;
 use crate::validation::queue_handle::QueueHandle;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, Label, Request};
+use plimsoll_ledger_domain::validation::{Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, Label, Request};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::validation::error::QueueError;

@@ -2,13 +2,13 @@
 
 use axum::response::Response;
 use http::Uri;
-use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
-use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_ledger_domain::validation::{CommitId, LinePosition, Queue};
+use plimsoll_ledger_domain::whereabouts::CommitRef;
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{Query, any_text};
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{ForProject, NamedQueue, QueuePath};

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use plimsoll_domain::ledger::validation::{Action, QueueName};
+use plimsoll_ledger_domain::validation::{Action, QueueName};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, Query};
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1;
 
 use super::{ForProject, NamedQueue, QueuePath};
 use crate::ledger::documented_problems::OfTaggedRead;

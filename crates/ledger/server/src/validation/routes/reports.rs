@@ -6,12 +6,12 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::response::Response;
 use http::Uri;
-use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
+use plimsoll_ledger_domain::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::NoQuery;
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::commits::find_commit;

@@ -2,13 +2,13 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, header};
-use plimsoll_domain::ledger::validation::{Colour, ProjectName, RequestNumber};
+use plimsoll_ledger_domain::validation::{Colour, ProjectName, RequestNumber};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, Query};
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::response::CACHE_CONTROL;
 use plimsoll_server::parameters;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, NamedQueue, QueuePath, RequestPath};

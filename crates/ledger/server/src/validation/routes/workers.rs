@@ -6,12 +6,12 @@ use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri};
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run};
+use plimsoll_ledger_domain::validation::{AttemptEnd, AttemptOutcome, Label, Run};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{NoQuery, Wait, preferred_wait};
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, NamedQueue, QueuePath};

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Run};
+use plimsoll_ledger_domain::validation::{AttemptOutcome, Label, Run};
 use plimsoll_storage::options::WallClock;
 
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};

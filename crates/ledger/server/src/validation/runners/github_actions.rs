@@ -18,14 +18,14 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http::{HeaderValue, Method, StatusCode, header};
 use parking_lot::Mutex;
-use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
-use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
 use plimsoll_domain::text::decode_lossy;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_cluster::consensus::OUTPUT_BYTES_MAX;
+use plimsoll_ledger_domain::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
+use plimsoll_ledger_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::results_file::ResultsError;
 use plimsoll_server::http::remote_server::{Dialer, Keep};
 use plimsoll_storage::options::WallClock;
-use plimsoll_wire::http::v1::BuildResults;
-use plimsoll_wire::results_file::ResultsError;
 use serde_json::json;
 
 use self::artifact::ArtifactPage;
@@ -51,22 +51,22 @@ const RUN_DETAILS: &str = "return_run_details";
 
 /// The settings of `runner = { github_actions = … }`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ActionsOptions {
+pub struct ActionsOptions {
     /// The repository of the workflow, as `owner/name`. It must be fit for the path of a URL.
-    pub(crate) repository: String,
+    pub repository: String,
     /// The file name or id of the workflow. It must be fit for the path of a URL.
-    pub(crate) workflow: String,
-    pub(crate) api: ApiAddress,
+    pub workflow: String,
+    pub api: ApiAddress,
     /// The file is read for each request, so the token can be rotated.
-    pub(crate) token_file: PathBuf,
+    pub token_file: PathBuf,
     /// The branch or tag whose version of the workflow runs.
-    pub(crate) reference: String,
+    pub reference: String,
     /// The time between two polls of a run. It must not be zero.
-    pub(crate) poll: Duration,
+    pub poll: Duration,
 }
 
 /// The runner of one queue.
-pub(crate) struct GithubActions {
+pub struct GithubActions {
     options: ActionsOptions,
     client: Client,
     clock: WallClock,

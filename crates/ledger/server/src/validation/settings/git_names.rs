@@ -1,6 +1,6 @@
 //! The rules for the names of repositories, refs and workflows. They become arguments of git, and parts of URLs.
 
-use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_ledger_domain::whereabouts::RepositoryName;
 use plimsoll_scm::check_location;
 use plimsoll_server::settings::BrokenRule;
 
@@ -44,7 +44,7 @@ fn has_credentials(location: &str) -> bool {
 }
 
 /// A repository at a forge. If that may have a host before it or a page after it, the `location` has to confirm the name.
-pub(crate) fn repository(text: &str, location: &str) -> Result<String, &'static str> {
+pub fn repository(text: &str, location: &str) -> Result<String, &'static str> {
     let name = RepositoryName::new(text);
     let of_location = RepositoryName::new(location);
     let is_confirmed = name.may_mean(&of_location);
@@ -64,7 +64,7 @@ pub(crate) fn repository(text: &str, location: &str) -> Result<String, &'static 
 }
 
 /// A repository at GitHub. A URL is refused, as its host may not be that of the API.
-pub(super) fn github_repository(text: &str) -> Result<String, &'static str> {
+pub fn github_repository(text: &str) -> Result<String, &'static str> {
     match text.split_once('/') {
         Some((owner, name)) if is_url_segment(owner) && is_url_segment(name) => Ok(text.to_owned()),
         _ => Err("must be <owner>/<name>"),

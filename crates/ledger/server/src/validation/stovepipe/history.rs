@@ -2,9 +2,9 @@
 //!
 //! The events are derived from the request and its attempts. They are only ever appended, so the position of an event serves as its id.
 
-use plimsoll_domain::ledger::validation::{CommitId, QueueName, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::validation::{CommitId, QueueName, Request, RequestState, Results};
+use plimsoll_ledger_storage::LedgerError;
 
 use super::proto::history_event::Occurrence;
 use super::proto::history_event_data::Payload;

@@ -5,8 +5,8 @@
 
 use std::ops::Range;
 
-use plimsoll_domain::ledger::validation::RequestNumber;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
+use plimsoll_ledger_domain::validation::RequestNumber;
+use plimsoll_ledger_storage::{Ledger, LedgerError};
 use tonic::Status;
 
 use super::history::{millis, summary};

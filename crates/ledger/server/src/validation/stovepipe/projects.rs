@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use plimsoll_domain::ledger::validation::{LISTED_PROJECTS_MAX, ProjectName, Request, RequestState};
-use plimsoll_wire::http::v1::ProjectVerdict;
+use plimsoll_ledger_domain::validation::{LISTED_PROJECTS_MAX, ProjectName, Request, RequestState};
+use plimsoll_ledger_wire::http::v1::ProjectVerdict;
 use tonic::{Response, Status};
 
 use super::history::{millis, summary};

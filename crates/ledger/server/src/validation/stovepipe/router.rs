@@ -20,10 +20,10 @@ use super::service::StovepipeService;
 use crate::validation::state::Validation;
 
 /// A request has little more than the name of a queue and a URI. It is read before its token is checked.
-pub(super) const MESSAGE_BYTES_MAX: usize = 16 << 10;
+pub const MESSAGE_BYTES_MAX: usize = 16 << 10;
 
 /// This ends a call whose request never arrives in full. Handlers give up earlier by themselves.
-pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(20);
+pub const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 
 type Service = BoxCloneSyncService<Request<Incoming>, Response<Body>, Infallible>;
 

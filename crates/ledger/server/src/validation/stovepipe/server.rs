@@ -11,8 +11,9 @@ use futures_util::FutureExt as _;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use plimsoll_cluster::net::{Listener, Stream};
 use plimsoll_server::http::app::stopped;
-use plimsoll_server::http::https::{HttpsListener, Protocol};
+use plimsoll_server::http::https::{Https, HttpsListener, Protocol};
 use plimsoll_server::http::server::accept;
 use plimsoll_server::tasks::connections::Connections;
 use plimsoll_storage::options::WallClock;
@@ -20,11 +21,10 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::router::{CALL_TIME_MAX, Router};
-use crate::platform::{Listener, Platform, Stream};
 use crate::validation::state::Validation;
 
 /// A client sends all its calls over one connection. Further clients wait in the backlog of the listener.
-pub(super) const CONNECTIONS_MAX: usize = 256;
+pub const CONNECTIONS_MAX: usize = 256;
 
 /// The concurrent calls of one connection. Clients queue further ones.
 const STREAMS_MAX: u32 = 32;
@@ -33,32 +33,32 @@ const STREAMS_MAX: u32 = 32;
 const WINDOW_BYTES: u32 = 65_535;
 
 /// How long a connection may be without a call: at first, and after a call. The HTTP server has the same limits.
-pub(super) const FIRST_CALL_MAX: Duration = Duration::from_secs(10);
-pub(super) const IDLE_MAX: Duration = Duration::from_secs(120);
+pub const FIRST_CALL_MAX: Duration = Duration::from_secs(10);
+pub const IDLE_MAX: Duration = Duration::from_secs(120);
 
 /// The time for a `GOAWAY` on a connection that was never used. Its client may not speak HTTP/2 at all.
 const UNUSED_CLOSING_MAX: Duration = Duration::from_secs(1);
 
 /// A server that listens, and does not accept connections yet.
-pub(crate) struct GrpcServer {
-    pub(crate) local_addr: SocketAddr,
+pub struct GrpcServer {
+    pub local_addr: SocketAddr,
     listener: Box<dyn Listener>,
     clock: WallClock,
 }
 
 impl GrpcServer {
     /// Clients connect over TLS if there is a certificate.
-    pub(crate) fn new(listener: Box<dyn Listener>, platform: &Platform) -> io::Result<Self> {
+    pub fn new(listener: Box<dyn Listener>, https: Option<Arc<Https>>, clock: WallClock) -> io::Result<Self> {
         let local_addr = listener.local_addr()?;
-        let listener = match platform.https.clone() {
+        let listener = match https {
             Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http2 }),
             None => listener,
         };
-        Ok(Self { local_addr, listener, clock: Arc::clone(&platform.wall_clock) })
+        Ok(Self { local_addr, listener, clock })
     }
 
     /// Serves until the node stops, and then waits up to `grace` for open calls.
-    pub(crate) async fn serve(self, validation: Arc<Validation>, grace: Duration) {
+    pub async fn serve(self, validation: Arc<Validation>, grace: Duration) {
         let app = validation.app.clone();
         let router = Router::new(validation, self.clock);
         let mut connections = Connections::without_probes(CONNECTIONS_MAX);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use http::{HeaderMap, header};
 use plimsoll_domain::id::{Actor, TenantId};
-use plimsoll_domain::ledger::validation::{CommitId, ProjectName, QueueName, RequestNumber};
+use plimsoll_ledger_domain::validation::{CommitId, ProjectName, QueueName, RequestNumber};
+use plimsoll_ledger_storage::LedgerError;
 use plimsoll_server::http::access::{Caller, Scope};
 use plimsoll_server::http::extract::wants_latest;
 use plimsoll_server::tasks::health::LEDGER;
-use plimsoll_storage::ledger::LedgerError;
 use plimsoll_storage::options::WallClock;
 use tonic::{Request, Response, Status};
 

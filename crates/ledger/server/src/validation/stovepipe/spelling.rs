@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use plimsoll_domain::ledger::validation::{QueueName, RequestNumber};
+use plimsoll_ledger_domain::validation::{QueueName, RequestNumber};
 
 /// The default is a bare commit id, and `request/<queue>/<number>`.
 #[derive(Clone, Copy, Default)]

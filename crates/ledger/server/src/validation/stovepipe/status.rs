@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_ledger_cluster::consensus::SubmitError;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 use tonic::metadata::MetadataValue;
@@ -45,8 +45,8 @@ pub(super) fn invalid(field: &str, rule: impl Display) -> Status {
 
 #[cfg(test)]
 mod tests {
-    use plimsoll_cluster::consensus::LedgerState;
-    use plimsoll_domain::ledger::Refusal;
+    use plimsoll_ledger_cluster::consensus::LedgerState;
+    use plimsoll_ledger_domain::Refusal;
 
     use super::*;
     use crate::validation::error::QueueError;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_conventions::history::{Change, Presence, Vertex};
-use plimsoll_domain::ledger::environments::Objections;
+use plimsoll_ledger_domain::environments::Objections;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence, StepState};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::Query;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence, StepState};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_conventions::history::Direction;
-use plimsoll_domain::ledger::environments::Environment;
+use plimsoll_ledger_domain::environments::Environment;
+use plimsoll_ledger_storage::LedgerError;
+use plimsoll_ledger_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{Query, any_text};
 use plimsoll_server::parameters;
-use plimsoll_storage::ledger::LedgerError;
-use plimsoll_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
 use tokio::time::Instant;
 
 use super::{Filter, WAIT_MAX};

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::ledger::directives::{self, PullRequestState, PullRequestUrl};
-use plimsoll_domain::ledger::packages::{self, PackageId, Retention};
-use plimsoll_domain::ledger::validation::{self, AttemptOutcome, Cause, CommitId};
-use plimsoll_domain::ledger::{EventBody, Sequence, environments};
+use plimsoll_ledger_domain::directives::{self, PullRequestState, PullRequestUrl};
+use plimsoll_ledger_domain::packages::{self, PackageId, Retention};
+use plimsoll_ledger_domain::validation::{self, AttemptOutcome, Cause, CommitId};
+use plimsoll_ledger_domain::{EventBody, Sequence, environments};
+use plimsoll_ledger_wire::http::v1::Whereabouts;
 use plimsoll_storage::projection::Position;
-use plimsoll_wire::http::v1::Whereabouts;
 use plimsoll_wire::record::v1::decode_fact;
 
 use super::history::{History, Style, url_of};

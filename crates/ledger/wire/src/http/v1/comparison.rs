@@ -1,9 +1,10 @@
 //! The JSON of `GET /compare`. Times are RFC 3339.
 
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{Direction, EvidenceKind, LeaveReason, SideKind, StepState, typed_fields};
+use super::states::{Direction, EvidenceKind, LeaveReason, SideKind, StepState};
 use super::whereabouts::{Evidence, StaleHistory};
 
 /// The changes that one of two commits contains, and the other does not.

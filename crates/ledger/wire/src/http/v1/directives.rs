@@ -1,10 +1,11 @@
 //! Directives, their revisions, and the pull requests these were frozen for.
 
-use plimsoll_domain::ledger::directives::WriteDraft;
+use plimsoll_ledger_domain::directives::WriteDraft;
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{PullRequestState, typed_fields};
+use super::states::PullRequestState;
 
 /// The content of a directive.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -1,9 +1,10 @@
 //! The JSON of environments. Times are RFC 3339.
 
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{DeploymentSource, typed_fields};
+use super::states::DeploymentSource;
 
 /// What was deployed to an environment. Give exactly one of `package_id`, `manifest_digest`, `commit` and `image`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

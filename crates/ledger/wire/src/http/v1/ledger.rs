@@ -1,9 +1,7 @@
-//! The ledger itself: its events, and how it is.
+//! The ledger itself: its events, and its check.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::states::{LedgerState, typed_fields};
 
 /// Events of the tenant, in order.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -45,35 +43,6 @@ pub struct LedgerEvent {
     pub payload_digest: String,
 }
 
-/// The ledger, as a node sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct LedgerStatus {
-    /// The id of the ledger; `null` if there is none.
-    #[schema(required = true)]
-    pub id: Option<String>,
-    /// A different ledger that another member has: the two stay separate. Normally omitted.
-    #[serde(skip_serializing_if = "Option::is_none", default)]
-    pub other_id: Option<String>,
-    /// `none`, `forming`, `ready`, `no_majority`, `upgrade_needed`, `failed` or `apart`.
-    #[schema(value_type = LedgerState)]
-    pub state: String,
-    /// The leader, if there is one.
-    #[schema(required = true)]
-    pub leader: Option<String>,
-    /// The voters: 1 or 3 nodes.
-    pub voters: Vec<String>,
-    /// The voters that are not connected to this node, or take no part in the ledger. Omitted if there are none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub absent_voters: Vec<String>,
-    /// The number of events on this node, of all tenants.
-    pub applied: u64,
-    /// The tenants whose pull requests this node polls while it is the leader. Empty if it has no GitHub token.
-    #[serde(default)]
-    pub github_tenants: Vec<String>,
-    /// A hash of the resulting state: equal on two nodes that have applied the same events.
-    pub digest: String,
-}
-
 /// The result of a check of the ledger on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LedgerVerification {
@@ -92,8 +61,4 @@ pub struct LedgerVerification {
 pub struct LedgerFormed {
     /// Its id: 16 hex digits.
     pub id: String,
-}
-
-typed_fields! {
-    LedgerStatus.state: LedgerState;
 }

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::ledger::packages::CreateDraft;
+use plimsoll_ledger_domain::packages::CreateDraft;
+use plimsoll_wire::problem::Problem;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use crate::problem::Problem;
 
 /// A new package.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

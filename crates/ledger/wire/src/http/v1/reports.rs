@@ -1,10 +1,11 @@
 //! The JSON of reports from other systems. Times are RFC 3339.
 
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::projects::BuildResults;
-use super::states::{Colour, SourceKind, typed_fields};
+use super::states::Colour;
 
 /// The verdict of your own CI on a commit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -37,43 +38,6 @@ impl VerdictReport {
     }
 }
 
-/// How a source has delivered to one node since its start. Only the leader of the ledger polls.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct SourceStatus {
-    /// Its tenant.
-    pub tenant: String,
-    /// `webhook`, `poll`, `version_url` or `announcer`.
-    #[schema(value_type = SourceKind)]
-    pub kind: String,
-    /// The forge, the repository or the environment.
-    pub name: String,
-    /// When it last delivered; `null` if it has not.
-    #[schema(required = true)]
-    pub delivered_at: Option<String>,
-    /// Why it has failed since.
-    #[schema(required = true)]
-    pub error: Option<String>,
-}
-
-/// The reports that a node has accepted without a quorum.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct BacklogStatus {
-    /// How many wait on its disk.
-    pub reports: u64,
-    /// When the oldest of them has arrived.
-    #[schema(required = true)]
-    pub oldest_at: Option<String>,
-    /// Why they wait.
-    #[schema(required = true)]
-    pub error: Option<String>,
-    /// How many the ledger has refused later, since the node's start.
-    pub refused: u64,
-    /// The latest of those, with the reason.
-    #[schema(required = true)]
-    pub last_refusal: Option<String>,
-}
-
 typed_fields! {
     VerdictReport.colour: Colour;
-    SourceStatus.kind: SourceKind;
 }

@@ -1,9 +1,10 @@
 //! The JSON of `GET /repositories`. Times are RFC 3339.
 
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{RepositoryState, typed_fields};
+use super::states::RepositoryState;
 
 /// A repository that a node follows, as that node has read it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

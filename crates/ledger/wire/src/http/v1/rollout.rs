@@ -1,11 +1,12 @@
 //! The JSON of the two lists below `/rollout`. Times are RFC 3339.
 
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::comparison::ComparisonSide;
 use super::environments::Deployment;
-use super::states::{StepState, typed_fields};
+use super::states::StepState;
 use super::whereabouts::{Evidence, StaleHistory};
 
 /// Environments, and how many changes wait for each.

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::projects::ResultsSummary;
-use super::states::{
-    AttemptOutcome, Colour, CommitState, OutcomeReason, RequestState, RunnerKind, Strategy, typed_fields,
-};
+use super::states::{AttemptOutcome, Colour, CommitState, OutcomeReason, RequestState, RunnerKind, Strategy};
 
 /// The producer of the packages that keep the logs of builds.
 pub const LOG_PRODUCER: &str = "plimsoll-validation";

@@ -1,9 +1,11 @@
 //! The JSON of `GET /where`. Times are RFC 3339.
 
+use plimsoll_wire::http::v1::RefKind;
+use plimsoll_wire::typed_fields;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{EvidenceKind, MatchKind, RefKind, StepKind, StepState, WaitKind, typed_fields};
+use super::states::{EvidenceKind, MatchKind, StepKind, StepState, WaitKind};
 
 /// How far a change has come, and what it waits for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{
     Blob, Command, Content, FileId, Manifest, MediaType, NewFile, PackageId, PackageName, Producer, Reason,
     RelativePath, Retention, RetentionClass, Sha256, Subject, Texts, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{Sequence, Version};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{Sequence, Version};
+use plimsoll_wire::peer::{self, FrameError};
 use serde::{Deserialize, Serialize};
 
 use super::{TextV6, text};
 use crate::canonical::{INTEGER_MAX, Value};
-use crate::peer::{self, FrameError};
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ContentV6<'a> {

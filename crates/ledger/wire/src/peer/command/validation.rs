@@ -1,12 +1,12 @@
 //! The commands of validation queues.
 
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::validation::{
     Action, AttemptEnd, AttemptId, CheckResult, LineUpdate, NewResults, ProjectTurns, Promotion, Run,
 };
+use plimsoll_wire::record::RecordError;
 use serde::{Deserialize, Serialize};
 
-use crate::record::RecordError;
-use crate::record::ledger::form::{Form, Recorded, read};
+use crate::record::form::{Form, Recorded, read};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ActionV9 {

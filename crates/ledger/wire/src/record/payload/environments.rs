@@ -1,11 +1,11 @@
 //! The payloads of the events of environments.
 
-use plimsoll_domain::ledger::environments::{Effect, EnvironmentName, Event};
+use plimsoll_ledger_domain::environments::{Effect, EnvironmentName, Event};
 use serde::{Deserialize, Serialize};
 
 use super::structs::{from_payload, to_payload};
 use crate::canonical::Value;
-use crate::record::ledger::form::{Recorded, read};
+use crate::record::form::{Recorded, read};
 
 const DEPLOYED: &str = "v1.environment.deployed";
 const DEPLOYED_WITH_TIME: &str = "v2.environment.deployed";

@@ -5,12 +5,12 @@ mod uploads;
 use std::collections::BTreeMap;
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::Version;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::Version;
+use plimsoll_ledger_domain::packages::{
     Blob, ComparedPath, DeletedPackage, Event, File, Manifest, MediaType, Package, PackageId, PackageName, Producer,
     Reason, RelativePath, Retention, RetentionClass, Sha256, Subject, Texts,
 };
-use plimsoll_domain::timestamp::UnixNanos;
 
 use super::{EventError, EventKind, Fields, RecordedEvent, kind, text};
 use crate::canonical::Value;

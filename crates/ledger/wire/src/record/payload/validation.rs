@@ -1,14 +1,14 @@
 //! The payloads of the events of validation queues.
 
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::validation::{
     Cause, Checks, Event, LineUpdate, Notice, ProjectTurns, Queue, Request, Results,
 };
+use plimsoll_wire::record::RecordError;
 use serde::{Deserialize, Serialize};
 
 use super::structs::{from_payload, to_payload};
 use crate::canonical::Value;
-use crate::record::RecordError;
-use crate::record::ledger::form::{Form, Recorded, read};
+use crate::record::form::{Form, Recorded, read};
 
 /// The `subject_kind` of all events of a queue. Their `subject_id` is its name.
 pub const QUEUE_SUBJECT: &str = "queue";

@@ -4,16 +4,16 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{
     Blob, ComparedPath, DeletedPackage, File, FileId, Finalized, MediaType, Package, PackageId, PackageName, Producer,
     Reason, RelativePath, RetentionClass, Sha256, Subject, Texts, Upload, UploadId,
 };
-use plimsoll_domain::ledger::{Sequence, Version};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::{Sequence, Version};
+use plimsoll_wire::record::RecordError;
 use serde::{Deserialize, Serialize};
 
 use super::super::{DigestV1, TextV1};
-use crate::record::RecordError;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct PackageV1<'a> {

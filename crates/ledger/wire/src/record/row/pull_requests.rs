@@ -2,17 +2,17 @@
 
 use std::borrow::Cow;
 
-use plimsoll_domain::ledger::directives::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::directives::{
     DirectiveId, MergeCommit, MergeDescription, PullRequest, PullRequestUrl, Repository, RepositoryId,
 };
-use plimsoll_domain::ledger::validation::{CommitId, Label};
-use plimsoll_domain::ledger::{RevisionNumber, Sequence};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{CommitId, Label};
+use plimsoll_ledger_domain::{RevisionNumber, Sequence};
+use plimsoll_wire::record::RecordError;
 use serde::{Deserialize, Serialize};
 
 use super::{RowV1, StateV1, TextV1, address};
-use crate::record::RecordError;
-use crate::record::ledger::form::{Form, Recorded, read, structs};
+use crate::record::form::{Form, Recorded, read, structs};
 
 structs! {
     MergeCommit as MergeCommitV1 { url: PullRequestUrl, commit: CommitId, reported_by: Sequence, reported_at: UnixNanos }

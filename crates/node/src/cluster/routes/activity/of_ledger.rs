@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::PullRequestState;
-use plimsoll_domain::ledger::validation::{Cause, Notice};
-use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, packages, validation};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState, LOG_PRODUCER};
-use plimsoll_wire::record::ledger::{PACKAGE_FINALIZED, RecordedEvent};
+use plimsoll_ledger_domain::directives::PullRequestState;
+use plimsoll_ledger_domain::validation::{Cause, Notice};
+use plimsoll_ledger_domain::{EventBody, RevisionNumber, directives, packages, validation};
+use plimsoll_ledger_storage::{Ledger, LedgerError, unfoldable};
+use plimsoll_ledger_wire::http::v1::LOG_PRODUCER;
+use plimsoll_ledger_wire::record::{PACKAGE_FINALIZED, RecordedEvent};
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
 
 /// How many events are read: some milliseconds of work. A package has an event for each file.
 const EVENTS_MAX: usize = 2_000;
@@ -59,7 +60,7 @@ fn may_add(event: &RecordedEvent, seen: &BTreeSet<Identity>) -> bool {
 
 fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result<Option<Activity>, LedgerError> {
     let mut region = event.region();
-    let body = event.event()?.body;
+    let body = event.event().map_err(unfoldable)?.body;
     let recorded_at = event.origin.created_at;
     let at = reported_time(&body).map_or(recorded_at, |time| time.min(recorded_at));
     let item = match body {

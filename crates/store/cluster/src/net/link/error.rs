@@ -15,7 +15,7 @@ use crate::net::tls::KeyMismatch;
 
 /// A request to a peer failed. In the messages, "it" is the peer.
 #[derive(Debug, Error)]
-pub(crate) enum LinkError {
+pub enum LinkError {
     #[error("cannot connect: {0}")]
     Connect(#[source] std::io::Error),
     #[error("no connection within {} ms", .0.as_millis())]

@@ -24,7 +24,7 @@ const PKCS8_HEADER: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x
 
 /// Why a handshake between this node and a peer has failed. In the messages, "it" is the peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub(crate) enum KeyMismatch {
+pub enum KeyMismatch {
     #[error("it has another cluster key than this node")]
     OtherKey,
     #[error("it uses certificates from the setting `tls`, and this node uses a cluster key")]

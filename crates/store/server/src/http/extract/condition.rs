@@ -1,7 +1,6 @@
 //! Conditional requests (RFC 9110, section 13). An entity tag is an artifact's token in double quotes.
 
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use plimsoll_domain::ledger::{Expected, Version};
 use plimsoll_domain::projection::{Expectation, Token};
 
 use super::mistaken_version::explain_if_match;
@@ -18,39 +17,43 @@ struct Tag<'a> {
     text: &'a [u8],
 }
 
-/// What the headers of a write expect of the artifact.
-pub(crate) fn expectation(headers: &HeaderMap) -> Result<Expectation, ApiError> {
-    let matching =
-        tags(headers, &header::IF_MATCH).map_err(|error| explain_if_match(error, headers.get(header::IF_MATCH)))?;
-    let none_matching = tags(headers, &header::IF_NONE_MATCH)?;
-    match (matching, none_matching) {
-        (None, None) => Ok(Expectation::Any),
-        (Some(Tags::Any), None) => Ok(Expectation::Present),
+/// What the headers of a write expect of its subject.
+pub enum Precondition<'a> {
+    None,
+    Present,
+    Absent,
+    /// The texts of the strong entity tags.
+    OneOf(Vec<&'a str>),
+}
+
+pub fn precondition(headers: &HeaderMap) -> Result<Precondition<'_>, ApiError> {
+    precondition_of(tags(headers, &header::IF_MATCH)?, headers)
+}
+
+fn precondition_of<'a>(matching: Option<Tags<'a>>, headers: &HeaderMap) -> Result<Precondition<'a>, ApiError> {
+    match (matching, tags(headers, &header::IF_NONE_MATCH)?) {
+        (None, None) => Ok(Precondition::None),
+        (Some(Tags::Any), None) => Ok(Precondition::Present),
         (Some(Tags::List(tags)), None) => {
             let strong = tags.iter().filter(|tag| !tag.is_weak);
-            let tokens = strong.filter_map(|tag| Token::parse(std::str::from_utf8(tag.text).ok()?).ok());
-            Ok(Expectation::OneOf(tokens.collect()))
+            Ok(Precondition::OneOf(strong.filter_map(|tag| std::str::from_utf8(tag.text).ok()).collect()))
         }
-        (None, Some(Tags::Any)) => Ok(Expectation::Absent),
+        (None, Some(Tags::Any)) => Ok(Precondition::Absent),
         (None, Some(Tags::List(_))) => Err(ApiError::bad_request("if-none-match", "can only be * on this route")),
         (Some(_), Some(_)) => Err(ApiError::bad_request("if-none-match", "cannot be sent together with if-match")),
     }
 }
 
-/// What the headers of a write expect of a thing of the ledger, whose entity tag is its version in double quotes.
-pub fn expected_version(headers: &HeaderMap) -> Result<Expected, ApiError> {
-    match (tags(headers, &header::IF_MATCH)?, tags(headers, &header::IF_NONE_MATCH)?) {
-        (None, None) => Ok(Expected::Unsaid),
-        (Some(Tags::Any), None) => Ok(Expected::Present),
-        (Some(Tags::List(tags)), None) => {
-            let strong = tags.iter().filter(|tag| !tag.is_weak);
-            let versions = strong.filter_map(|tag| std::str::from_utf8(tag.text).ok()?.parse().ok().map(Version::new));
-            Ok(Expected::OneOf(versions.collect()))
-        }
-        (None, Some(Tags::Any)) => Ok(Expected::Absent),
-        (None, Some(Tags::List(_))) => Err(ApiError::bad_request("if-none-match", "can only be * on this route")),
-        (Some(_), Some(_)) => Err(ApiError::bad_request("if-none-match", "cannot be sent together with if-match")),
-    }
+/// What the headers of a write expect of the artifact.
+pub(crate) fn expectation(headers: &HeaderMap) -> Result<Expectation, ApiError> {
+    let matching =
+        tags(headers, &header::IF_MATCH).map_err(|error| explain_if_match(error, headers.get(header::IF_MATCH)))?;
+    Ok(match precondition_of(matching, headers)? {
+        Precondition::None => Expectation::Any,
+        Precondition::Present => Expectation::Present,
+        Precondition::Absent => Expectation::Absent,
+        Precondition::OneOf(tags) => Expectation::OneOf(tags.iter().filter_map(|tag| Token::parse(tag).ok()).collect()),
+    })
 }
 
 /// Whether `If-None-Match` is there and a representation with this token would have to be sent again: `true` means
@@ -164,21 +167,6 @@ mod tests {
         ] {
             assert_eq!(expectation(&headers(&lines)).unwrap(), expected, "{lines:?}");
         }
-    }
-
-    #[test]
-    fn a_write_to_the_ledger_may_expect_versions() {
-        let one_of = |versions: &[u64]| Expected::OneOf(versions.iter().copied().map(Version::new).collect());
-        for (lines, expected) in [
-            (vec![], Expected::Unsaid),
-            (vec![("if-match", "*")], Expected::Present),
-            (vec![("if-none-match", "*")], Expected::Absent),
-            (vec![("if-match", "\"3\"")], one_of(&[3])),
-            (vec![("if-match", "\"3\", W/\"4\", \"x\"")], one_of(&[3])),
-        ] {
-            assert_eq!(expected_version(&headers(&lines)).unwrap(), expected, "{lines:?}");
-        }
-        assert!(expected_version(&headers(&[("if-match", "3")])).is_err());
     }
 
     #[test]

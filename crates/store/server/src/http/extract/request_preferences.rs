@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use plimsoll_cluster::projection::acknowledging::Ack;
-use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
 use tokio::time::Instant;
 
 use crate::http::error::ApiError;
@@ -106,32 +105,6 @@ pub(crate) fn keeps_order(headers: &HeaderMap) -> Result<bool, ApiError> {
     }
 }
 
-/// The prefix of a command id that the node has generated. 32 hex digits follow.
-const DRAWN: &str = "drawn-";
-
-/// The client's name for a command: as it stands, or in double quotes, as a structured header has it (RFC 8941). It may be one that a node has
-/// drawn, and told with [`command_id_text`].
-pub fn command_id(headers: &HeaderMap) -> Result<Option<CommandId>, ApiError> {
-    let Some(value) = headers.get(&IDEMPOTENCY_KEY) else { return Ok(None) };
-    let text = value.to_str().unwrap_or_default();
-    let text = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text);
-    let drawn = text.strip_prefix(DRAWN).filter(|digits| digits.len() == 32 && !digits.starts_with('+'));
-    if let Some(number) = drawn.and_then(|digits| u128::from_str_radix(digits, 16).ok()) {
-        return Ok(Some(CommandId::Drawn(number)));
-    }
-    let key = IdempotencyKey::parse(text).map_err(|rule| ApiError::bad_request("idempotency-key", rule))?;
-    Ok(Some(CommandId::Given(key)))
-}
-
-/// The name of a command, for the client.
-pub fn command_id_text(id: &CommandId) -> HeaderValue {
-    let text = match id {
-        CommandId::Given(key) => key.to_string(),
-        CommandId::Drawn(number) => format!("{DRAWN}{number:032x}"),
-    };
-    HeaderValue::try_from(text).expect("a key is visible ASCII")
-}
-
 /// Whether the client asks for a linearizable read.
 pub fn wants_latest(headers: &HeaderMap) -> Result<bool, ApiError> {
     match headers.get(&PLIMSOLL_CONSISTENCY).map(HeaderValue::as_bytes) {
@@ -166,27 +139,6 @@ mod tests {
         ] {
             let wait = preferred_wait(&headers(&PREFER, &lines));
             assert_eq!(wait.map(|wait| wait.seconds), expected, "{lines:?}");
-        }
-    }
-
-    fn given(key: &str) -> CommandId {
-        CommandId::Given(IdempotencyKey::parse(key).unwrap())
-    }
-
-    #[test]
-    fn a_key_is_read_with_quotes_or_without() {
-        for (line, expected) in [("k-1", Some("k-1")), ("\"k-1\"", Some("k-1")), ("", None), ("\"\"", None)] {
-            let id = command_id(&headers(&IDEMPOTENCY_KEY, &[line]));
-            assert_eq!(id.ok().flatten(), expected.map(given), "{line}");
-        }
-        assert_eq!(command_id(&HeaderMap::new()).unwrap(), None);
-    }
-
-    #[test]
-    fn a_generated_idempotency_key_round_trips_through_its_header() {
-        for id in [CommandId::Drawn(7), given("drawn-7")] {
-            let told = HeaderMap::from_iter([(IDEMPOTENCY_KEY.clone(), command_id_text(&id))]);
-            assert_eq!(command_id(&told).unwrap(), Some(id));
         }
     }
 

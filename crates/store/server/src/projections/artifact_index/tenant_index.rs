@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use plimsoll_domain::changelog;
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_domain::projection::{Fact, Place};
+use plimsoll_domain::repository_name::RepositoryName;
 use plimsoll_domain::timestamp::Timestamp;
-use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
 
 use super::generations::{Generations, hash};
 
@@ -49,7 +49,7 @@ impl TenantIndex {
         for produced in transition.refs() {
             let key = &produced.key;
             let Some(resolution) = &produced.resolution else { continue };
-            let name = PullRequestName { repository: RepositoryName::new(&key.target_repo), number: resolution.number };
+            let name = (RepositoryName::new(&key.target_repo), resolution.number);
             self.pull_requests.insert(hash(name), artifact.clone());
 
             let key = hash((artifact, &key.target_repo, &key.idempotency_key));
@@ -62,8 +62,8 @@ impl TenantIndex {
     }
 
     /// The artifacts that may have a ref to a pull request.
-    pub fn artifacts_of(&self, name: &PullRequestName) -> BTreeSet<ArtifactId> {
-        self.pull_requests.get(hash(name)).cloned().collect()
+    pub fn artifacts_of(&self, repository: &RepositoryName, number: u64) -> BTreeSet<ArtifactId> {
+        self.pull_requests.get(hash((repository, number))).cloned().collect()
     }
 }
 

@@ -99,7 +99,6 @@ impl Node {
         let app = App::new(Inner {
             requests: RequestState::default(),
             ledger: None,
-            has_closed_ledger: false,
             https: None,
             managed_tokens: TokenStore::open(projections.clone()).unwrap(),
             own_settings: Arc::default(),
@@ -115,8 +114,6 @@ impl Node {
             rate_limits: RateLimits::new(rate),
             health: Arc::default(),
             runs_only_projections: false,
-            has_lost_ledger: false,
-            behind_mark: crate::http::behind_mark::BehindMark::default(),
             metrics: Metrics::new([]),
             stopping,
             free_bytes,

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::ledger::LedgerStatus;
-use super::reports::{BacklogStatus, SourceStatus};
-use super::states::{MemberState, NodeState, typed_fields};
+use super::ledger_status::{BacklogStatus, LedgerStatus, SourceStatus};
+use super::states::{MemberState, NodeState};
+use crate::typed_fields;
 
 /// A node, and its cluster as the node sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::cluster::MemberName;
-use super::states::{CompactionState, typed_fields};
+use super::states::CompactionState;
+use crate::typed_fields;
 
 /// Where the members stand with compacting the files of their statuses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{FreshnessState, typed_fields};
+use super::FreshnessState;
+use crate::typed_fields;
 
 /// Whether a reader may lack changes that other nodes have accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

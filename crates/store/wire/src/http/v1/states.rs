@@ -2,12 +2,11 @@
 //!
 //! The fields that have them are texts, so an unknown value is kept as it came. Each has a method of the same name that returns the enum.
 
-use std::fmt;
-
 use utoipa::openapi::schema::AnyOfBuilder;
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
-use utoipa::{PartialSchema, ToSchema};
 
+/// Defines open enums.
+#[macro_export]
 macro_rules! open_enums {
     ($(#[doc = $meaning:literal] $name:ident { $($variant:ident = $text:literal,)+ })+) => { $(
         #[doc = $meaning]
@@ -39,24 +38,24 @@ macro_rules! open_enums {
             }
         }
 
-        impl fmt::Display for $name {
-            fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        impl ::std::fmt::Display for $name {
+            fn fmt(&self, formatter: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
                 formatter.write_str(self.name())
             }
         }
 
-        impl PartialSchema for $name {
-            fn schema() -> RefOr<Schema> {
-                open_schema($meaning, &[$($text),+])
+        impl ::utoipa::PartialSchema for $name {
+            fn schema() -> ::utoipa::openapi::RefOr<::utoipa::openapi::Schema> {
+                $crate::http::v1::open_schema($meaning, &[$($text),+])
             }
         }
 
-        impl ToSchema for $name {}
+        impl ::utoipa::ToSchema for $name {}
     )+ };
 }
 
 /// One of the known texts, or any other.
-fn open_schema(meaning: &str, known: &[&str]) -> RefOr<Schema> {
+pub fn open_schema(meaning: &str, known: &[&str]) -> RefOr<Schema> {
     let text = || ObjectBuilder::new().schema_type(Type::String);
     let any_of = AnyOfBuilder::new().item(text().enum_values(Some(known.iter().copied()))).item(text());
     Schema::AnyOf(any_of.description(Some(format!("{} Later versions may add values.", meaning.trim()))).build()).into()
@@ -67,103 +66,13 @@ open_enums! {
     FreshnessState {
         Current = "current", CatchingUp = "catching_up", Stale = "stale", CutOff = "cut_off",
     }
-    /// The kind of a step of a change, in their order.
-    StepKind {
-        AskedFor = "asked_for", Tracked = "tracked", Merged = "merged", Validated = "validated",
-        Released = "released", Packaged = "packaged", Running = "running",
-    }
-    /// The state of a step of a change. Each kind of step has some of these.
-    StepState {
-        Frozen = "frozen", Draft = "draft", Open = "open", Closed = "closed", Merged = "merged",
-        Reverted = "reverted", Green = "green", Red = "red", Building = "building", Waiting = "waiting",
-        NeverChecked = "never_checked", Finalized = "finalized", Running = "running", Behind = "behind",
-        Unknown = "unknown", Released = "released", PreRelease = "pre_release",
-    }
-    /// How a commit other than the change itself decides a step.
-    EvidenceKind {
-        Backport = "backport", Copy = "copy", Revert = "revert",
-    }
-    /// What names one side of a comparison.
-    SideKind {
-        Environment = "environment", Tag = "tag", Branch = "branch", Commit = "commit", Green = "green",
-    }
-
-    /// Whether the new side of a comparison has a change, or the old one.
-    Direction {
-        Arrives = "arrives", Leaves = "leaves",
-    }
-
-    /// Why a change leaves.
-    LeaveReason {
-        Reverted = "reverted", Missing = "missing",
-    }
-
-    /// Whether a node can read a repository that it follows.
-    RepositoryState {
-        Reading = "reading", Ready = "ready", Failing = "failing",
-    }
-    /// The kind of thing that a change waits for.
-    WaitKind {
-        PullRequest = "pull_request", Merge = "merge", Validation = "validation", Package = "package",
-        Environment = "environment",
-    }
-    /// The kind of thing that a text names.
-    MatchKind {
-        PullRequest = "pull_request", Commit = "commit", Artifact = "artifact", Directive = "directive",
-        Package = "package",
-    }
     /// What a produced ref of an artifact stands for.
     RefKind {
         Pending = "pending", PullRequest = "pull_request", Issue = "issue",
     }
-    /// The verdict of a commit.
-    Colour {
-        Green = "green", Red = "red",
-    }
-    /// What builds the commits of a queue.
-    RunnerKind {
-        Worker = "worker", GithubActions = "github_actions", Fake = "fake", External = "external",
-    }
-
-    /// Where the report of a deployment comes from.
-    DeploymentSource {
-        Job = "job", Url = "url", Github = "github", Gitlab = "gitlab",
-    }
-
     /// A way in which a node exchanges data with another system.
     SourceKind {
         Webhook = "webhook", Poll = "poll", VersionUrl = "version_url", Announcer = "announcer",
-    }
-    /// The state of a request for a validation. All but the first two are final.
-    RequestState {
-        Accepted = "accepted", Processing = "processing", Superseded = "superseded", Succeeded = "succeeded",
-        Failed = "failed", Cancelled = "cancelled", GivenUp = "given_up",
-    }
-    /// What a build covers.
-    Strategy {
-        Full = "full", IncrementalSinceGreen = "incremental_since_green",
-    }
-    /// Why a request for a validation has ended.
-    OutcomeReason {
-        BuildSucceeded = "build_succeeded", BuildFailed = "build_failed", ValidationTimeout = "validation_timeout",
-        BuildCancelled = "build_cancelled", ProcessingFailed = "processing_failed",
-        BuildPollingExhausted = "build_polling_exhausted", SupersededByNewerHead = "superseded_by_newer_head",
-    }
-    /// How an attempt has ended.
-    AttemptOutcome {
-        Succeeded = "succeeded", Failed = "failed", TimedOut = "timed_out", Cancelled = "cancelled",
-        NotStarted = "not_started", Lost = "lost", Returned = "returned",
-    }
-    /// Where a commit stands by itself.
-    CommitState {
-        Green = "green", Failed = "failed", Building = "building", WaitingForRunner = "waiting_for_runner",
-        WaitingForSlot = "waiting_for_slot", Paused = "paused", Superseded = "superseded", Cancelled = "cancelled",
-        GivenUp = "given_up", NeverIngested = "never_ingested", NotOnBranch = "not_on_branch",
-        WaitingForReport = "waiting_for_report", NoProjectVerdict = "no_project_verdict",
-    }
-    /// The state of a pull request.
-    PullRequestState {
-        Open = "open", Closed = "closed", Merged = "merged",
     }
     /// Why a value of a ref counts.
     RefReason {
@@ -215,9 +124,10 @@ open_enums! {
 }
 
 /// Gives a struct a method for each of these fields, which returns its text as an enum.
+#[macro_export]
 macro_rules! typed_fields {
     ($($owner:ident . $field:ident: $type:ident $(<$inner:ident>)?;)+) => {
-        $(impl $owner { typed_fields!(method $field $type $($inner)?); })+
+        $(impl $owner { $crate::typed_fields!(method $field $type $($inner)?); })+
     };
     (method $field:ident Option $type:ident) => {
         #[doc = concat!("The field `", stringify!($field), "` as an enum.")]
@@ -234,34 +144,14 @@ macro_rules! typed_fields {
         }
     };
 }
-pub(super) use typed_fields;
 
 #[cfg(test)]
 mod tests {
-    use plimsoll_domain::ledger::{directives, validation};
-
     use super::*;
 
     #[test]
     fn an_unknown_value_is_no_known_one() {
-        assert_eq!(StepState::of("green"), StepState::Green);
-        assert_eq!(StepState::of("Green"), StepState::Other);
-    }
-
-    #[test]
-    fn each_state_of_the_domain_has_its_value() {
-        for state in validation::RequestState::ALL {
-            assert_eq!(RequestState::of(state.name()).name(), state.name());
-        }
-        for outcome in validation::AttemptOutcome::ALL {
-            assert_eq!(AttemptOutcome::of(outcome.name()).name(), outcome.name());
-        }
-        for colour in [validation::Colour::Green, validation::Colour::Red] {
-            assert_eq!(Colour::of(colour.name()).name(), colour.name());
-        }
-        use directives::PullRequestState::{Closed, Merged, Open};
-        for state in [Open, Closed, Merged] {
-            assert_eq!(PullRequestState::of(state.name()).name(), state.name());
-        }
+        assert_eq!(MemberState::of("down"), MemberState::Down);
+        assert_eq!(MemberState::of("Down"), MemberState::Other);
     }
 }

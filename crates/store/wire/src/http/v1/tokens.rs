@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::cluster::MemberName;
-use super::states::{TokenSource, TokenState, typed_fields};
+use super::states::{TokenSource, TokenState};
+use crate::typed_fields;
 
 /// An API token to create.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -10,7 +10,8 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::attributes::{AttributeChange, Attributes, RefName};
-use super::{ProducedRef, RemainderReason, typed_fields};
+use super::{ProducedRef, RemainderReason};
+use crate::typed_fields;
 
 /// A transition or a deletion, as the log has it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -6,21 +6,21 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use futures_util::future::join_all;
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, Peers};
 use plimsoll_domain::id::{Actor, NodeId, Region, TenantId};
-use plimsoll_domain::ledger::directives::{
+use plimsoll_ledger_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, Peers};
+use plimsoll_ledger_domain::directives::{
     Command as Directives, DirectiveId, Event, PullRequest, PullRequestState, PullRequestUrl, WriteDraft,
 };
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Command, CommandBody, EventBody, Expected, Sequence};
+use plimsoll_ledger_domain::validation::CommitId;
+use plimsoll_ledger_domain::{Command, CommandBody, EventBody, Expected, Sequence};
+use plimsoll_ledger_wire::peer::Question;
 use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::options::WallClock;
 use plimsoll_wire::peer::NEWEST;
-use plimsoll_wire::peer::ledger::Question;
 use tokio::task::JoinSet;
 
 use super::url;
-use crate::cluster::sole_voter;
+use crate::sole_voter;
 
 pub(crate) struct Ledger {
     pub(crate) consensus: Consensus,

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::StatusCode;
-use plimsoll_domain::ledger::validation::{Label, Run};
+use plimsoll_cluster::net::Tcp;
+use plimsoll_domain::id::TenantId;
+use plimsoll_ledger_domain::validation::{Label, Run};
 use plimsoll_server::http::remote_server::Dialer;
 use tempfile::NamedTempFile;
 use tokio::sync::watch;
@@ -15,24 +17,33 @@ use tokio::time::Instant;
 use super::github::{Github, TOKEN};
 use super::ledger::Ledger;
 use super::{LIST, seconds, spawn_pollers, times};
-use crate::config::{Config, Sources};
+use crate::forge_api::account::Sessions;
 use crate::forge_api::client::{Call, Client};
 use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::comments::Comments;
 use crate::forges::github::{GithubOptions, repositories, tokens};
-use crate::node::{NodeOptions, ProductOptions};
 use crate::repositories::all::Repositories;
+use crate::repositories::real_setup::{self, Mirrors};
+use crate::repositories::{self as repository, RepositorySetup};
 use crate::validation::queues::Queues;
+use crate::validation::real_setup::SharedResources;
+use crate::validation::settings::{self, Inherited};
 use crate::validation::{QueueSettings, QueueSetup, RunnerError};
 
 /// `acme/web` is polled, `acme/api` gets comments, and a queue builds with GitHub Actions.
 struct Team {
     github: Github,
-    setup: ProductOptions,
+    setup: Setup,
     /// The runner would connect to this port.
     _listener: TcpListener,
     _token_file: NamedTempFile,
+}
+
+struct Setup {
+    repositories: Vec<RepositorySetup>,
+    queues: Vec<QueueSetup>,
+    forge_sessions: Sessions,
 }
 
 impl Team {
@@ -44,8 +55,7 @@ impl Team {
         let (api, path) = (format!("http://{authority}"), token_file.path().display());
         let forge = format!("tenant = 'acme', forge = 'github', forge_api = '{api}', forge_token_file = '{path}'");
         let text = format!(
-            "tokens = 'acme:secret'
-             repositories = [
+            "repositories = [
                  {{ git = '{api}/acme/web', {forge} }},
                  {{ git = '{api}/acme/api', {forge}, poll_s = 0, comment = ['production'] }},
              ]
@@ -54,8 +64,18 @@ impl Team {
              git = '{api}/acme/web'
              runner = {{ github_actions = 'acme/web', workflow = 'ci.yml', api = '{api}', token_file = '{path}' }}"
         );
-        let config = Config::load(&Sources { file: Some(("plimsoll.toml".into(), text)), ..Sources::default() });
-        let setup = NodeOptions::real(&config.unwrap()).await.unwrap().products;
+        let table: toml::Table = text.parse().unwrap();
+        let tenant = TenantId::parse("acme").unwrap();
+        let entries = repository::settings::of_tables(&table["repositories"], Some(&tenant)).unwrap();
+        let inherited = Inherited { tenant: Some(&tenant), github_api: &GithubOptions::default().api };
+        let (queues, _) = settings::parse(&table["validation"], &inherited).unwrap();
+        let mirrors = Mirrors::new("data".as_ref());
+        let mut shared = SharedResources { mirrors, sessions: Sessions::default(), dialer: Dialer::new(Arc::new(Tcp)) };
+        let setup = Setup {
+            repositories: real_setup::repositories(&entries, &queues, Some(&mut shared.mirrors)).await,
+            queues: queues.iter().map(|queue| shared.queue(queue)).collect(),
+            forge_sessions: shared.sessions,
+        };
         let github = Github::at(&authority);
         github.set("/repos/acme/web", 1, "open", 1);
         Self { github, setup, _listener: listener, _token_file: token_file }

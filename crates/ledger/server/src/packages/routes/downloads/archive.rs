@@ -4,10 +4,10 @@ use std::io;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
-use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::packages::{File, LINK_TARGET_BYTES_MAX, SYMBOLIC_LINK, link_target};
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_cluster::blobs::BlobStore;
+use plimsoll_ledger_domain::packages::{File, LINK_TARGET_BYTES_MAX, SYMBOLIC_LINK, link_target};
+use plimsoll_ledger_storage::LedgerError;
 use tar::{Builder, EntryType, Header};
 
 use crate::packages::read_to_end;

@@ -7,18 +7,18 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join;
 use http::StatusCode;
-use plimsoll_cluster::blobs::BlobError;
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{
+use plimsoll_ledger_cluster::blobs::BlobError;
+use plimsoll_ledger_domain::packages::{
     self, Blob, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
 };
-use plimsoll_domain::ledger::{CommandId, IdempotencyKey, Refusal, Sequence};
+use plimsoll_ledger_domain::{CommandId, IdempotencyKey, Refusal, Sequence};
+use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::app::stopped;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::NoQuery;
 use plimsoll_server::http::response::json;
 use plimsoll_server::problems;
-use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, timeout};
 

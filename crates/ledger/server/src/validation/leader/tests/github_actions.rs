@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
-use plimsoll_domain::ledger::validation::AttemptOutcome::{
+use plimsoll_ledger_domain::validation::AttemptOutcome::{
     self, Cancelled, Failed, Lost, NotStarted, Succeeded, TimedOut,
 };
-use plimsoll_domain::ledger::validation::{Attempt, Request, RequestState};
+use plimsoll_ledger_domain::validation::{Attempt, Request, RequestState};
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_test_size::small_or_full;
 use rawzip::{CompressionMethod, ZipArchiveWriter};

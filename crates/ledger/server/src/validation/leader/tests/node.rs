@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{QueueName, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{QueueName, Request, RequestState};
 use plimsoll_scm::FakeRepository;
 use plimsoll_storage::engine::memory::Memory;
 use plimsoll_storage::options::WallClock;
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::sole_voter;
+use crate::sole_voter;
 use crate::validation::ingest::ingest_without_timeout;
 use crate::validation::leader::{self, webhooks::Webhook};
 use crate::validation::queue_handle::QueueHandle;

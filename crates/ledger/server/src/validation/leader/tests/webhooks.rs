@@ -7,23 +7,21 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::AttemptOutcome::{self, Cancelled, Failed, Lost, Succeeded};
-use plimsoll_domain::ledger::validation::{
+use plimsoll_ledger_domain::validation::AttemptOutcome::{self, Cancelled, Failed, Lost, Succeeded};
+use plimsoll_ledger_domain::validation::{
     Action, AttemptEnd, AttemptId, BuildId, CommitId, Label, QueueName, QueueState, Request,
 };
-use plimsoll_server::http::remote_server::Dialer;
-use plimsoll_server::http::remote_server::Url;
+use plimsoll_ledger_wire::http::v1::BuildResults;
+use plimsoll_server::http::remote_server::{Dialer, Url};
 use plimsoll_server::http::secret::Secret;
 use plimsoll_server::http::signature;
-use plimsoll_wire::http::v1::BuildResults;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::time::{Instant, sleep};
 
 use super::node::{BRANCH, Node, SECOND, clock, until};
 use crate::fake_server::{Handler, Reply, Server};
-use crate::validation::leader::webhooks::VALIDATION_EVENTS;
-use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
+use crate::validation::leader::webhooks::{VALIDATION_EVENTS, Webhook, WebhookOptions};
 use crate::validation::queue_handle::{QueueHandle, own_actor};
 use crate::validation::results::{self, Origin};
 

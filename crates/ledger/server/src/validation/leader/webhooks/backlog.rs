@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::validation::{Cause, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::Sequence;
+use plimsoll_ledger_domain::validation::{Cause, Request, RequestState};
+use plimsoll_ledger_storage::LedgerError;
 use tokio::task::coop::consume_budget;
 
 use crate::validation::queue_handle::QueueHandle;

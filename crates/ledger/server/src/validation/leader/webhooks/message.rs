@@ -1,12 +1,12 @@
 //! The JSON of a webhook event, in Stovepipe's envelope.
 
 use bytes::Bytes;
-use plimsoll_domain::ledger::validation::{
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{
     Cause, Colour, CommitId, Event, LinePosition, Notice, ProjectSet, ProjectTurns, Request, RequestNumber,
 };
-use plimsoll_domain::ledger::{Rows as _, epochs};
-use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_storage::ledger::LedgerError;
+use plimsoll_ledger_domain::{Rows as _, epochs};
+use plimsoll_ledger_storage::LedgerError;
 use serde_json::{Value, json};
 
 use crate::validation::queue_handle::{LocalState, QueueHandle};

@@ -8,7 +8,7 @@ use std::{fmt, io};
 use http::{Method, StatusCode, header};
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{Label, QueueName};
+use plimsoll_ledger_domain::validation::{Label, QueueName};
 use plimsoll_server::http::remote_server::{Dialer, Keep, Unanswered, Url};
 use plimsoll_server::http::secret::Secret;
 use plimsoll_server::http::signature;
@@ -29,14 +29,14 @@ const CONNECTIONS_MAX: usize = 16;
 
 /// The settings of one `[[validation.webhooks]]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct WebhookOptions {
+pub struct WebhookOptions {
     /// The key of its cursors in the ledger. It must be unique.
-    pub(crate) name: Label,
+    pub name: Label,
     pub(crate) url: Url,
     /// The file is read for each delivery, so the secret can be rotated.
-    pub(crate) secret_file: PathBuf,
+    pub secret_file: PathBuf,
     /// `None` for all tenants.
-    pub(crate) tenant: Option<TenantId>,
+    pub tenant: Option<TenantId>,
     /// `None` for all queues.
     pub(crate) queues: Option<Vec<QueueName>>,
     /// The types of the events that it gets.
@@ -45,7 +45,7 @@ pub(crate) struct WebhookOptions {
 
 impl WebhookOptions {
     /// Whether the webhook gets the events of a queue.
-    pub(crate) fn covers(&self, queue: &QueueSettings) -> bool {
+    pub fn covers(&self, queue: &QueueSettings) -> bool {
         self.tenant.as_ref().is_none_or(|tenant| *tenant == queue.tenant)
             && self.queues.as_ref().is_none_or(|names| names.contains(&queue.name))
             && self.events.iter().any(|kind| VALIDATION_EVENTS.contains(kind))
@@ -53,7 +53,7 @@ impl WebhookOptions {
 }
 
 /// A receiver, with counters since the start of this node.
-pub(crate) struct Webhook {
+pub struct Webhook {
     pub(crate) options: WebhookOptions,
     /// Events that the receiver has accepted.
     pub(crate) delivered: AtomicU64,

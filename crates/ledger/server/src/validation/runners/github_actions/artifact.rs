@@ -3,8 +3,8 @@
 use std::error::Error;
 
 use flate2::bufread::DeflateDecoder;
-use plimsoll_wire::http::v1::BuildResults;
-use plimsoll_wire::results_file::{FILE_BYTES_MAX, read_text};
+use plimsoll_ledger_wire::http::v1::BuildResults;
+use plimsoll_ledger_wire::results_file::{FILE_BYTES_MAX, read_text};
 use rawzip::{CompressionMethod, ZipArchive};
 use serde::Deserialize;
 

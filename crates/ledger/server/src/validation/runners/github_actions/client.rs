@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
-use plimsoll_domain::ledger::validation::Label;
+use plimsoll_ledger_domain::validation::Label;
 use plimsoll_server::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
 use plimsoll_storage::options::WallClock;
 use serde::de::DeserializeOwned;

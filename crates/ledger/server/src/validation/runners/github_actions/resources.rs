@@ -1,7 +1,7 @@
 //! The JSON of runs and jobs, and what it means for an attempt.
 
-use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Mark, Run};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::validation::{AttemptOutcome, Label, Mark, Run};
 use plimsoll_server::http::remote_server::Url;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -1,8 +1,8 @@
 //! The payloads of upload events.
 
 use plimsoll_domain::digest::Digest;
-use plimsoll_domain::ledger::packages::{FileId, UploadEvent, UploadId};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_ledger_domain::packages::{FileId, UploadEvent, UploadId};
 
 use super::super::{EventError, Fields, RecordedEvent, text};
 use super::blob;

@@ -1,6 +1,15 @@
 //! Tests of the table `validation`.
 
-use super::*;
+use std::time::Duration;
+
+use plimsoll_domain::id::TenantId;
+use plimsoll_ledger_domain::validation::QueueName;
+use plimsoll_ledger_server::git_options::GitOptions;
+use plimsoll_ledger_server::validation::QueueSettings;
+use plimsoll_ledger_server::validation::options::{QueueOptions, RunnerOptions};
+use plimsoll_ledger_server::validation::runners::github_actions::ActionsOptions;
+use plimsoll_ledger_server::validation::settings::git_names;
+
 use crate::config::{Config, Sources};
 
 fn load_with(tokens: &str, file: &str) -> Result<Config, String> {
@@ -56,17 +65,15 @@ fn every_key_of_a_queue_is_read() {
                  promote = 'refs/tags/green'\nopen_ingest = true\ngit_token_file = 'git'\n\
                  runner = { github_actions = 'acme/ci', workflow = 'trunk.yml', token_file = 'actions' }";
     let read = load(&format!("github_api = 'https://git.example/api/v3'\n{}", queue(lines))).unwrap();
-    let settings = QueueSettings {
-        repository: Some("acme/web".to_owned()),
-        branch: "release/1.x".to_owned(),
-        max_concurrent: 2,
-        deadline: Duration::from_secs(3),
-        lease: Duration::from_secs(4),
-        promote: Some("refs/tags/green".to_owned()),
-        poll: None,
-        open_ingest: true,
-        ..defaults()
-    };
+    let mut settings = defaults();
+    settings.repository = Some("acme/web".to_owned());
+    settings.branch = "release/1.x".to_owned();
+    settings.max_concurrent = 2;
+    settings.deadline = Duration::from_secs(3);
+    settings.lease = Duration::from_secs(4);
+    settings.promote = Some("refs/tags/green".to_owned());
+    settings.poll = None;
+    settings.open_ingest = true;
     let runner = RunnerOptions::GithubActions(ActionsOptions {
         repository: "acme/ci".to_owned(),
         workflow: "trunk.yml".to_owned(),

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use futures_util::stream;
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
+use plimsoll_ledger_server::validation::stovepipe::router::{CALL_TIME_MAX, MESSAGE_BYTES_MAX};
+use plimsoll_ledger_server::validation::stovepipe::server::{CONNECTIONS_MAX, FIRST_CALL_MAX, IDLE_MAX};
 use prost::Message as _;
 use tonic_reflection::pb::v1::ServerReflectionRequest;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tower::ServiceExt as _;
 
 use super::*;
-use crate::validation::stovepipe::router::{CALL_TIME_MAX, MESSAGE_BYTES_MAX};
-use crate::validation::stovepipe::server::{CONNECTIONS_MAX, FIRST_CALL_MAX, IDLE_MAX};
 
 const PING: &str = "/uber.submitqueue.stovepipe.Stovepipe/Ping";
 

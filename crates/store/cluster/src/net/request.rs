@@ -14,10 +14,10 @@ use crate::net::endpoint::Endpoint;
 use crate::net::link::{Body, whole};
 
 /// The timeout for TLS, for `hello`, and for the first frame of a feed.
-pub(super) const GREETING_TIME_MAX: Duration = Duration::from_secs(10);
+pub(crate) const GREETING_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Error)]
-pub(super) enum Refused {
+pub enum Refused {
     /// The request is malformed.
     #[error(transparent)]
     Frame(#[from] FrameError),
@@ -37,7 +37,7 @@ impl From<StatusCode> for Refused {
 }
 
 impl Refused {
-    pub(super) fn into_response(self, endpoint: Endpoint) -> Response<Body> {
+    pub(crate) fn into_response(self, endpoint: Endpoint) -> Response<Body> {
         empty_response(match self {
             Self::Status(status) => status,
             Self::Frame(error) => {
@@ -56,17 +56,17 @@ impl Refused {
     }
 }
 
-pub(super) fn empty_response(status: StatusCode) -> Response<Body> {
+pub(crate) fn empty_response(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(whole(Vec::new()));
     *response.status_mut() = status;
     response
 }
 
-pub(super) async fn bytes_of(body: Incoming) -> Result<Bytes, Refused> {
+pub async fn bytes_of(body: Incoming) -> Result<Bytes, Refused> {
     let collected = Limited::new(body, FRAME_BYTES_MAX + 4).collect().await;
     Ok(collected.map_err(|_| Refused::Status(StatusCode::BAD_REQUEST))?.to_bytes())
 }
 
-pub(super) async fn frame_of(body: Incoming) -> Result<Vec<u8>, Refused> {
+pub async fn frame_of(body: Incoming) -> Result<Vec<u8>, Refused> {
     Ok(Frames::only(&bytes_of(body).await?)?.to_vec())
 }

@@ -1,0 +1,3 @@
+//! The JSON of the ledger's routes, by version.
+
+pub mod v1;
