@@ -47,8 +47,8 @@ export interface EditRecord {
   /** Absent until the `token` function has returned a token. */
   author?: Identity | undefined;
   ifMatch?: string | undefined;
-  /** The `since` of a status that the edit repeats. */
-  keptSince?: string | undefined;
+  /** The `since` of a status that the edit repeats. It is only shown: the node keeps the age by itself. */
+  shownSince?: string | undefined;
   /** The time of the click by the node's clock. Absent while the page cannot tell. */
   time?: string | undefined;
   /** The time is later than all that the user saw. */
@@ -80,7 +80,7 @@ export function newEdit(
 export function replacePost(edit: EditRecord, given: LivePost): void {
   const { post, ifMatch } = newEdit(given, edit.wallMs, edit.id);
   const isSameStatus = post.artifact_id === edit.post.artifact_id && post.status === edit.post.status;
-  if (!isSameStatus || given.since || given.transition_id) edit.keptSince = undefined;
+  if (!isSameStatus) edit.shownSince = undefined;
   edit.post = post;
   edit.ifMatch = ifMatch;
 }

@@ -109,8 +109,7 @@ export class Edits {
         earliestMs === undefined ? undefined : timeOf(earliestMs),
       );
       edit.ifMatch = seen.ifMatch;
-      // A page that names its transitions may repeat one, and the repeat must have the same content.
-      if (post.transition_id === undefined && !post.since) edit.keptSince = seen.since;
+      edit.shownSince = seen.since;
       dateEdit(edit, this.#clock);
     }
     // If the `token` function fails, as it may offline, the click is that of the user whose data the page shows.

@@ -23,7 +23,7 @@ const TEXT_FIELDS = ["status", "title", "url"] as const;
 export function fieldsOf(edit: EditRecord): PendingFields {
   const { status, title, url, attributes } = edit.post;
   return {
-    ...(status && { status, since: shownSince(edit) }),
+    ...(status && { status, since: sinceToShow(edit) }),
     ...(title && { title }),
     ...(url && { url }),
     ...(attributes && { attributes }),
@@ -31,8 +31,8 @@ export function fieldsOf(edit: EditRecord): PendingFields {
 }
 
 /** A status cannot begin later than its transition. */
-function shownSince({ post, keptSince, time, wallMs }: EditRecord): string {
-  const since = post.since ?? keptSince;
+function sinceToShow({ post, shownSince, time, wallMs }: EditRecord): string {
+  const since = post.since ?? shownSince;
   const occurredAt = post.occurred_at ?? time ?? new Date(wallMs).toISOString();
   return since && Date.parse(since) <= Date.parse(occurredAt) ? since : occurredAt;
 }

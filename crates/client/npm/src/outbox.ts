@@ -19,7 +19,7 @@ const REQUESTS_AT_ONCE = 2;
 /** A request outlives its page only while all such requests together have less than 64 KiB. */
 const BODY_BYTES_MAX = 30_000;
 
-/** The room for the time and `since`, which are added to a post. */
+/** The room for the time, which is added to a post. */
 const ADDED_BYTES = 100;
 
 /** The pause before an edit is sent again, in milliseconds. It doubles up to the longest. */
@@ -41,8 +41,8 @@ interface Entry {
   readonly bytes: number;
   readonly resolve: (accepted: Accepted) => void;
   readonly reject: (error: unknown) => void;
-  /** Whether a node has refused the `since` or the time that the client has added to the post. */
-  areAdditionsRefused: boolean;
+  /** Whether a node has refused the time that the client has added to the post. */
+  isTimeRefused: boolean;
   isSending: boolean;
   retryAt: number;
   readonly pauses: BackOff;
@@ -85,7 +85,7 @@ export class Outbox {
   send(edit: EditRecord): Promise<Accepted> {
     const bytes = new TextEncoder().encode(JSON.stringify(edit.post)).length + ADDED_BYTES;
     return new Promise((resolve, reject) => {
-      const progress = { areAdditionsRefused: false, isSending: false, retryAt: 0, pauses: new BackOff(PAUSE_MS) };
+      const progress = { isTimeRefused: false, isSending: false, retryAt: 0, pauses: new BackOff(PAUSE_MS) };
       this.#entries.add({ edit, bytes, resolve, reject, ...progress });
       this.#queueSending();
     });
@@ -250,8 +250,8 @@ export class Outbox {
     const { error } = result;
     const isUnauthenticated = isProblem(error, "unauthenticated");
     if (isUnauthenticated) this.#session.noteVerdict("refused");
-    if (!entry.areAdditionsRefused && mayRefuseAdditions(error)) {
-      entry.areAdditionsRefused = true;
+    if (!entry.isTimeRefused && refusesTime(error)) {
+      entry.isTimeRefused = true;
     } else if (!(error instanceof ProblemError) || isPassingProblem(error.problem)) {
       this.#retryLater(entry, error);
     } else if (isUnauthenticated && this.#session.isRenewable) {
@@ -293,14 +293,10 @@ function takeBatch(entries: Entry[], bytesMax: number): Entry[] {
   return batch;
 }
 
-function bodyOf({ edit, areAdditionsRefused }: Entry): NewTransition {
-  const { post, time, keptSince } = edit;
-  const sendsTime = !areAdditionsRefused || elapsedMs(edit) >= RECENT_MS;
-  return {
-    ...post,
-    ...(keptSince && !areAdditionsRefused && { since: keptSince }),
-    ...(time && sendsTime && !post.occurred_at && { occurred_at: time }),
-  };
+function bodyOf({ edit, isTimeRefused }: Entry): NewTransition {
+  const { post, time } = edit;
+  const sendsTime = !isTimeRefused || elapsedMs(edit) >= RECENT_MS;
+  return { ...post, ...(time && sendsTime && !post.occurred_at && { occurred_at: time }) };
 }
 
 function resultOf(status: number, body: unknown, headers: Headers): Result {
@@ -308,8 +304,8 @@ function resultOf(status: number, body: unknown, headers: Headers): Result {
   return { receipt: { accepted: body as Accepted, isRepeat: status === 200 } };
 }
 
-function mayRefuseAdditions(error: unknown): boolean {
+function refusesTime(error: unknown): boolean {
   if (!(error instanceof ProblemError) || isProblem(error, "ahead-of-clock")) return false;
   const { field }: Problem = (error as ProblemError).problem;
-  return field === "since" || field === "occurred_at" || isProblem(error, "upgrade-needed");
+  return field === "occurred_at";
 }

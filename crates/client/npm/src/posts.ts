@@ -277,6 +277,6 @@ export class Posts {
 }
 
 /** Since when the status of an edit holds, by the node's clock; `undefined` if the page cannot tell yet. */
-function sinceOf({ post, keptSince, time }: EditRecord): string | undefined {
-  return post.since ?? keptSince ?? post.occurred_at ?? time;
+function sinceOf({ post, shownSince, time }: EditRecord): string | undefined {
+  return post.since ?? shownSince ?? post.occurred_at ?? time;
 }

@@ -134,6 +134,9 @@ function parsed(text: string | null | undefined): Stored | undefined {
   try {
     const stored: Stored = JSON.parse(text ?? "");
     const { id, post, wallMs, time = "", notBefore = "" } = stored.edit;
+    // Release 0.1 has sent the age of a repeated status, and a retry must have the same content.
+    const { keptSince } = stored.edit as { keptSince?: string };
+    if (keptSince && stored.edit.state === "pending") post.since = keptSince;
     const hasTexts = [id, post.artifact_id, time, notBefore].every((value) => typeof value === "string");
     return hasTexts && Number.isFinite(wallMs) && Array.isArray(stored.endpoints) ? stored : undefined;
   } catch {

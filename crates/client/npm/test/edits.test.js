@@ -221,7 +221,7 @@ test("an edit that a deletion hides is reported", async (t) => {
   assert.equal(live.edits()[0].reason, "the artifact was deleted");
 });
 
-test("an edit that repeats the shown status keeps its age", async (t) => {
+test("an edit that repeats the shown status shows its age, and leaves it to the node to keep it", async (t) => {
   const { world, live, detail } = await openPage(t);
   const { since } = detail.data();
   void live.post({ artifact_id: "a", status: "draft", title: "Log in" });
@@ -230,13 +230,13 @@ test("an edit that repeats the shown status keeps its age", async (t) => {
   await world.pass(1_000);
   assert.deepEqual(
     world.received.map(({ since }) => since),
-    [since, undefined, undefined],
+    [undefined, undefined, undefined],
   );
 });
 
-test("a node that refuses since and times still takes a click that was just made", async (t) => {
+test("a node that refuses times still takes a click that was just made", async (t) => {
   const { world, live } = await openPage(t);
-  world.near.refusedFields = ["since", "occurred_at"];
+  world.near.refusedFields = ["occurred_at"];
   assert.equal((await world.settle(live.post({ artifact_id: "a", status: "draft" }))).error, undefined);
   world.setOnline(false);
   void live.post({ artifact_id: "a", status: "late" }).catch(() => {});
@@ -301,6 +301,22 @@ test("a page that is closed sends the edits that wait for their turn", async (t)
   crash();
   await world.pass(2_000);
   assert.equal(newest(world).status, "third");
+});
+
+test("an edit that an earlier release has stored is sent with the same age again", async (t) => {
+  const { world, live, crash } = await openPage(t);
+  world.setOnline(false);
+  live.post({ artifact_id: "a", status: "draft" }).catch(() => {});
+  await world.pass(1_000);
+  crash();
+  const since = "2020-01-01T00:00:00Z";
+  for (const [key, text] of world.stored) {
+    world.stored.set(key, text.replace('"post":{', `"keptSince":"${since}","post":{`));
+  }
+  world.setOnline(true);
+  await reopen(world);
+  await world.pass(2_000);
+  assert.equal(world.received.at(-1).since, since);
 });
 
 test("the values of an edit leave the storage when it has lost, even if an earlier release has stored them", async (t) => {
