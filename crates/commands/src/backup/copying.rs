@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use plimsoll_client::wire::backup::{FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant};
+use plimsoll_client::wire::backup::{
+    FORMAT_WITH_AMENDMENTS, Manifest, PIECE_BYTES, SavedFile, SavedTenant, decode_records, format_for,
+};
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Digest, Error};
@@ -42,6 +44,8 @@ struct CopiedFacts {
     first_end: u64,
     /// Whether a fact beyond `first_end` has an erasure.
     has_late_erasure: bool,
+    /// The oldest format of a backup that can have them.
+    format: u32,
 }
 
 pub(super) struct Saver<'a> {
@@ -84,7 +88,7 @@ impl<'a> Saver<'a> {
     /// `None` if it has given up.
     pub(super) async fn save(&self, first: &BackupPoint, on_erasure: OnErasure) -> Result<Option<Manifest>, Failure> {
         let first_end = first.sequence().context("the node has sent no position")?;
-        let mut facts = CopiedFacts { first_end, ..CopiedFacts::default() };
+        let mut facts = CopiedFacts { first_end, format: FORMAT_WITH_AMENDMENTS, ..CopiedFacts::default() };
         let mut pass = 1;
         // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
         self.save_facts(first, &mut facts).await?;
@@ -107,7 +111,7 @@ impl<'a> Saver<'a> {
                     let tenants = tenants?;
                     let tokens = self.save_tokens(&point).await?;
                     return Ok(Some(Manifest {
-                        format: FORMAT,
+                        format: facts.format,
                         point,
                         facts: facts.objects,
                         tenants,
@@ -132,6 +136,8 @@ impl<'a> Saver<'a> {
                 let is_late = facts.cursor >= facts.first_end || has_erasure(&read(facts.first_end).await?.records)?;
                 facts.has_late_erasure |= is_late;
             }
+            let records = decode_records(&page.records).context("a page of transitions is damaged")?;
+            facts.format = records.into_iter().map(format_for).fold(facts.format, u32::max);
             if !page.records.is_empty() {
                 facts.objects.push(self.put(page.records).await?);
             }

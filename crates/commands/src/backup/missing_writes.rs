@@ -13,7 +13,7 @@ use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
 use plimsoll_client::wire::record::ledger::RecordedEvent;
 use plimsoll_client::wire::record::v1::StoredFact;
 use plimsoll_client::{Client, Digest, UnixNanos};
-use plimsoll_domain::projection::{Amendments, FactKey, IdScope};
+use plimsoll_domain::projection::{Amendments, Body, FactKey, IdScope};
 use plimsoll_domain::tokens::TokenSet;
 use tokio::time::sleep;
 
@@ -228,7 +228,7 @@ impl<'a> Search<'a> {
 struct Received {
     /// The time of each fact's last stamp, which only grows.
     changed_at: BTreeMap<FactKey, UnixNanos>,
-    /// The time of each tombstone's deletion.
+    /// The time of each artifact's latest deletion, by the key of its tombstone.
     deleted_at: BTreeMap<FactKey, UnixNanos>,
     /// Of the few transitions that have any.
     amendments: BTreeMap<FactKey, Amendments>,
@@ -239,7 +239,8 @@ impl Received {
         let (key, fact) = (key_of(stored), &stored.fact);
         self.changed_at.insert(key, fact.last.time);
         if fact.transition().is_none() {
-            self.deleted_at.insert(key, fact.first.time);
+            let latest = self.deleted_at.entry(FactKey::of_tombstone(&stored.tenant, fact.artifact())).or_default();
+            *latest = fact.first.time.max(*latest);
         } else if !fact.amendments.is_empty() {
             self.amendments.insert(key, fact.amendments.clone());
         }
@@ -259,8 +260,11 @@ impl Received {
             })
         };
         let deletion = || self.deleted_at.get(&FactKey::of_tombstone(&saved.tenant, fact.artifact()));
+        let can_be_purged = fact.transition().is_some() && fact.amendments.is_empty();
+        // The key of a deletion changes if a restore moves its stamp.
+        let may_have_another_key = fact.transition().is_none() && fact.last.time == UnixNanos::default();
         (is_as_late(self.changed_at.get(&key)) && has_amendments)
-            || (fact.amendments.is_empty() && is_as_late(deletion()))
+            || ((can_be_purged || may_have_another_key) && is_as_late(deletion()))
     }
 }
 
@@ -268,20 +272,20 @@ impl Received {
 fn key_of(StoredFact { tenant, fact }: &StoredFact) -> FactKey {
     match fact.transition() {
         Some(transition) => FactKey::of_id(tenant, &transition.artifact, &transition.id, IdScope::Artifact),
-        None => FactKey::of_tombstone(tenant, fact.artifact()),
+        None => FactKey::of(tenant, fact),
     }
 }
 
 /// A tombstone may have replaced another one.
 fn may_have_changed(StoredFact { fact, .. }: &StoredFact) -> bool {
-    fact.first != fact.last || fact.id_scope == IdScope::Artifact || fact.transition().is_none()
+    fact.first != fact.last || fact.id_scope == IdScope::Artifact || matches!(fact.body, Body::Tombstone(_))
 }
 
 #[cfg(test)]
 mod tests {
     use plimsoll_domain::id::NodeId;
     use plimsoll_domain::id::{ArtifactId, Author, TenantId};
-    use plimsoll_domain::projection::{Body, Fact, Field, Metadata, Repair, Signature, Transition};
+    use plimsoll_domain::projection::{Fact, Field, Metadata, Repair, Signature, Transition};
     use plimsoll_domain::timestamp::Timestamp;
 
     use super::*;
@@ -318,7 +322,15 @@ mod tests {
     fn a_purged_transition_is_not_missing_but_one_after_the_deletion_is() {
         assert!(has(&deleted(2), &posted(1)));
         assert!(!has(&deleted(2), &posted(3)));
-        assert!(!has(&deleted(3), &erased(&posted(1), 2)), "an amended transition is never purged");
+        assert!(!has(&deleted(3), &erased(&posted(1), 2)), "an amended transition leaves a remainder");
+        assert!(has(&erased(&posted(1), 2).reduced(), &erased(&posted(1), 2)));
+    }
+
+    #[test]
+    fn a_later_deletion_does_not_stand_for_an_earlier_one() {
+        let deletion = |time| Fact::new(Body::Deletion(ArtifactId::parse("spec").unwrap()), stamp(time));
+        assert!(has(&deletion(2), &deletion(2)) && has(&deletion(2), &posted(1)));
+        assert!(!has(&deletion(2), &deletion(1)) && !has(&deletion(2), &deleted(1)));
     }
 
     #[test]

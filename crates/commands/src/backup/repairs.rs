@@ -8,7 +8,8 @@ use plimsoll_client::wire::backup::{decode_records, may_have_amendments};
 use plimsoll_client::wire::http::v1::BackupPoint;
 use plimsoll_client::wire::record::v1::{StoredFact, decode_fact};
 use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
-use plimsoll_domain::projection::Fact;
+use plimsoll_domain::projection::{Body, Fact};
+use plimsoll_domain::timestamp::Timestamp;
 use serde::Serialize;
 
 use super::restoring::Backup;
@@ -18,7 +19,8 @@ use crate::failure::Failure;
 const NAMED_MAX: usize = 20;
 
 /// Identifies a write in any replica. Its key would not do, because that changes with the scope of its id.
-pub(super) type WriteName = (TenantId, ArtifactId, Option<TransitionId>);
+/// A transition has an id, and a deletion its stamp. The tombstone of an earlier release has neither.
+pub(super) type WriteName = (TenantId, ArtifactId, Option<TransitionId>, Option<Timestamp>);
 
 /// A write as an operator needs it for `plimsoll artifacts erase`, `undo` and `redo`.
 #[derive(Debug, Serialize)]
@@ -70,7 +72,7 @@ impl LostRepairs {
         Ok(lost)
     }
 
-    fn add(&mut self, (tenant, artifact, transition): &WriteName, saved: &Fact, running: &Fact) {
+    fn add(&mut self, (tenant, artifact, transition, _): &WriteName, saved: &Fact, running: &Fact) {
         let write = || NamedWrite {
             tenant: tenant.to_string(),
             artifact_id: artifact.to_string(),
@@ -118,7 +120,8 @@ impl LostErasure {
 }
 
 pub(super) fn name_of(StoredFact { tenant, fact }: &StoredFact) -> WriteName {
-    (tenant.clone(), fact.artifact().clone(), fact.transition().map(|transition| transition.id.clone()))
+    let id = fact.transition().map(|transition| transition.id.clone());
+    (tenant.clone(), fact.artifact().clone(), id, matches!(fact.body, Body::Deletion(_)).then_some(fact.first))
 }
 
 /// Reads all facts of a node up to a point, and returns those with amendments.
