@@ -7,7 +7,7 @@ use http::header::{IF_MATCH, IF_NONE_MATCH};
 use http::{Method, StatusCode};
 use plimsoll_wire::http::v1::{
     Conflicts, Cursor, CursorsAnswer, CursorsRequest, Explanation, Health, HistoryPage, Projection, Readiness,
-    RetirementPage,
+    RetirementPage, UndeleteRequest, Undeleted,
 };
 use plimsoll_wire::problem::{Kind, Problem};
 
@@ -242,6 +242,19 @@ impl Client {
             self.shared().recent_writes().forget(artifact_id);
         }
         Err(error)
+    }
+
+    /// Undoes the deletions that hide an artifact. The [outcome](Undeleted::outcome) says whether that has brought it back.
+    ///
+    /// # Errors
+    /// `not-projected` if the node has never had the artifact, or the retries are exhausted.
+    pub async fn undelete(&self, artifact_id: &str, request: &UndeleteRequest) -> Result<Undeleted, Error> {
+        let path = projection_path(artifact_id).map_err(Error::unsent)? + "/undelete";
+        let mut call = Call::post_json(&path, request, if request.dry_run { Repeat::Read } else { Repeat::Idempotent });
+        if let Some(ack) = self.ack() {
+            ack.add_to(&mut call.headers);
+        }
+        self.call_json(&call).await
     }
 
     fn unconfirmed(&self, route: &Route, attempts: u32) -> Error {

@@ -132,7 +132,7 @@ pub struct Config {
     pub rate_per_second: u32,
     /// Requests at once of one tenant; 0 for the number of a second.
     pub rate_burst: u32,
-    /// Transitions and tombstones of one tenant; 0 for no quota.
+    /// Transitions of one tenant that are not undone; 0 for no quota.
     pub tenant_transitions_max: u64,
     /// Bytes of them; 0 for no quota.
     pub tenant_bytes_max: u64,

@@ -92,7 +92,7 @@ pub struct ProjectionOptions {
     pub cursor_cache_bytes: u64,
     /// Bytes of memory for what the next write of an artifact must know.
     pub head_cache_bytes: u64,
-    /// Transitions and tombstones one tenant may keep.
+    /// Transitions that one tenant may keep, without undone ones.
     pub tenant_transitions_max: u64,
     /// Bytes of them one tenant may keep.
     pub tenant_bytes_max: u64,

@@ -27,10 +27,9 @@ fn shown(node: &Node, line: &str) -> String {
 fn set_changes_only_the_named_attributes_and_each_reader_shows_them() {
     let (node, _data) = node();
     set(&node, "spec draft --at 2025-01-01 --attribute owner=ann --attribute labels=b --attribute labels=a");
-    for posted in [1, 0] {
+    for _attempt in 0..2 {
         let after = set(&node, "spec --remove-attribute owner --attribute note=\u{1b}[2J\n");
         assert_eq!(after["attributes"], json!({"labels": ["b", "a"], "note": "\u{1b}[2J\n"}));
-        assert_eq!(after["posted"], posted);
     }
     assert!(shown(&node, "get spec").ends_with("attribute   labels=[b, a]\nattribute   note=\\u{1b}[2J\\n\n"));
     assert!(shown(&node, "artifacts explain spec").contains("attribute owner removed\n          from set-"));

@@ -2,6 +2,7 @@
 
 use plimsoll_tests::cli::run;
 use plimsoll_tests::node::Node;
+use plimsoll_tests::trace::transition;
 
 use super::node;
 use super::order::in_words;
@@ -34,7 +35,7 @@ fn a_link_is_no_second_status_and_has_the_time_at_which_it_was_made() {
     assert_eq!(changes(&node, &["spec"]), expected);
     assert_eq!(changes(&node, &["spec", "--limit", "1", "--all"]), expected);
     let stored = run(&node.url, &["history", "spec", "--all"]).lines();
-    assert_eq!(Vec::from_iter(stored.iter().map(|entry| &entry["status"])), ["Final"; 3]);
+    assert_eq!(Vec::from_iter(stored.iter().map(|entry| entry["callback"] == true)), [true, true, false]);
     let latest = &node.get("/activity").json()["items"][0];
     assert!(latest["linked"] == true && latest["pr_url"] == PULL_REQUEST, "{latest}");
 }
@@ -57,11 +58,31 @@ fn a_repeat_for_an_acknowledgement_has_no_line_and_a_status_that_comes_back_has_
 }
 
 #[test]
-fn an_undelete_is_marked() {
+fn an_undelete_adds_no_line() {
     let (node, _data) = node();
     set(&node, &["Final", "--title", "Log in", "--at", "2023-01-01"]);
     for command in ["delete", "undelete"] {
         assert_eq!(run(&node.url, &["artifacts", command, "spec"]).code, 0);
     }
-    assert_eq!(changes(&node, &["spec"]), ["now Final since 2023-01-01T00:00:00Z (restored)"]);
+    assert_eq!(changes(&node, &["spec"]), ["2023-01-01 Final"]);
+}
+
+#[test]
+fn a_transition_that_is_dated_long_before_its_post_says_when_it_was_posted() {
+    let (node, _data) = node();
+    set(&node, &["Draft", "--at", "2023-01-01"]);
+    set(&node, &["Final"]);
+    let text = in_words(&node, &["history", "spec"], "").answers;
+    assert_eq!(Vec::from_iter(text.lines().map(|line| line.contains("  (posted at 20"))), [false, true], "{text}");
+}
+
+#[test]
+fn thousands_of_repeats_are_one_line() {
+    let (node, _data) = node();
+    set(&node, &["down", "--at", "2022-01-01"]);
+    set(&node, &["up", "--at", "2023-01-01"]);
+    let repeats = (0..2_500).map(|number| format!("{}\n", transition("spec", &format!("t-{number}"), "up", &[])));
+    assert_eq!(in_words(&node, &["artifacts", "import", "-"], &repeats.collect::<String>()).code, 0);
+    assert_eq!(changes(&node, &["spec"]), ["2023-01-01 up", "2022-01-01 down"]);
+    assert_eq!(changes(&node, &["spec", "--limit", "1"]), ["2023-01-01 up"]);
 }

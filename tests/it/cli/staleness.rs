@@ -61,7 +61,6 @@ fn readers_at_a_cut_off_node_are_warned_and_the_last_set_wins() {
     let folder = tempfile::tempdir().unwrap();
     assert_eq!(dev.run(ap, &["set", "spec", "draft"]).code, 0);
     until("ap is current", || dev.run(ap, &["list"]).remarks.is_empty());
-    assert_eq!(dev.run(ap, &["set", "spec", "draft"]).json()["posted"], 0);
     let followers = Follower::both(ap, DEV_TOKEN, folder.path());
 
     dev.order("cut ap");

@@ -24,20 +24,19 @@ fn shown(node: &Node) -> Value {
 }
 
 #[test]
-fn set_posts_only_what_differs_and_leaves_the_winner_of_an_unchanged_status() {
+fn set_keeps_the_age_of_an_unchanged_status_and_links_a_pull_request_once() {
     let (node, _data) = node();
     let missing = run(&node.url, &["set", "spec", "--title", "Log in"]);
     assert_eq!((missing.code, missing.problem()["status"].as_u64()), (5, Some(404)));
     let first = set(&node, &["spec", "In review", "--title", "Log in", "--at", "2026-01-01"]);
     assert_eq!(first["since"], "2026-01-01T00:00:00.000000000+00:00");
-    for (arguments, posted) in [
-        (&["spec", "In review", "--link", LINK, "--pull-request", PULL_REQUEST][..], 2),
-        (&["spec", "In review", "--link", LINK, "--title", "Log in"], 0),
-        (&["spec", "--pull-request", &format!("{PULL_REQUEST}/files")], 0),
+    for arguments in [
+        &["spec", "In review", "--link", LINK, "--pull-request", PULL_REQUEST][..],
+        &["spec", "In review", "--link", LINK, "--title", "Log in"],
+        &["spec", "--pull-request", &format!("{PULL_REQUEST}/files")],
     ] {
         let after = set(&node, arguments);
-        assert_eq!([&after["transition_id"], &after["since"]], [&first["transition_id"], &first["since"]]);
-        assert_eq!((&after["posted"], after["produced_refs"].as_array().unwrap().len()), (&json!(posted), 1));
+        assert_eq!((&after["since"], after["produced_refs"].as_array().unwrap().len()), (&first["since"], 1));
     }
     assert_eq!(shown(&node), json!(["In review", "Log in", LINK]));
     for _attempt in 0..2 {

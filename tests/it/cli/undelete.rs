@@ -1,9 +1,5 @@
 //! `plimsoll artifacts undelete`, and what other commands say of a retired artifact.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
@@ -11,10 +7,9 @@ use plimsoll_tests::cli::{Run, run};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::{Node, READ_TOKEN, Start, TOKEN};
 use plimsoll_tests::trace::{pending, resolved, transition};
-use plimsoll_wire::problem::{Kind, Problem};
 use serde_json::{Value, json};
 
-use super::import::attributes::{fill_beyond_limits, fill_with_each_kind, unstamped, with_attributes};
+use super::import::attributes::{fill_beyond_limits, fill_with_each_kind, unstamped};
 use super::order::{at, callback, content, in_words, named_node};
 use super::{node, post};
 
@@ -54,56 +49,6 @@ fn retire_large(node: &Node, hundreds: u64, url_padding: usize) -> Value {
     let was = content(node, "spec");
     retire(node, "spec");
     was
-}
-
-/// Runs `work` with the URL of a proxy in front of a node. `before_post` sees each transition first, and may refuse it in the node's place.
-fn through_proxy(
-    node: &Node,
-    before_post: impl Fn(&Value) -> Option<Kind> + Sync,
-    work: impl FnOnce(&str) -> Run,
-) -> Run {
-    let (listener, is_done) = (TcpListener::bind("127.0.0.1:0").unwrap(), AtomicBool::new(false));
-    let address = listener.local_addr().unwrap();
-    thread::scope(|scope| {
-        scope.spawn(|| {
-            for stream in listener.incoming().take_while(|_| !is_done.load(Ordering::SeqCst)) {
-                forward(&stream.unwrap(), node, &before_post);
-            }
-        });
-        let run = work(&format!("http://{address}"));
-        is_done.store(true, Ordering::SeqCst);
-        drop(TcpStream::connect(address));
-        run
-    })
-}
-
-fn forward(mut stream: &TcpStream, node: &Node, before_post: &impl Fn(&Value) -> Option<Kind>) {
-    let mut reader = BufReader::new(stream);
-    let head: Vec<String> = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let Some((first, headers)) = head.split_first() else { return };
-    let mut headers: Vec<(&str, &str)> = headers.iter().filter_map(|line| line.split_once(": ")).collect();
-    let length =
-        headers.iter().find(|(name, _)| *name == "content-length").map_or(0, |(_, text)| text.parse().unwrap());
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).unwrap();
-    headers.retain(|(name, _)| name.starts_with("if-") || *name == "content-type");
-    let (status, more, text) = match serde_json::from_slice(&body).ok().and_then(|posted| before_post(&posted)) {
-        Some(kind) => {
-            let more = "retry-after: 30\r\ncontent-type: application/problem+json".to_owned();
-            (kind.status(), more, json!(Problem::new(kind, "refused")).to_string())
-        }
-        None => {
-            let words: Vec<&str> = first.split(' ').collect();
-            let answer = node.send(words[0], words[1], &headers, &body);
-            (answer.status, format!("content-type: {}", answer.header("content-type")), answer.text)
-        }
-    };
-    write!(stream, "HTTP/1.1 {status} \r\n{more}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{text}", text.len())
-        .unwrap();
-}
-
-fn is_part(posted: &Value, number: u32) -> bool {
-    posted["transition_id"].as_str().is_some_and(|id| id.contains(&format!("-{number}-of-")))
 }
 
 #[test]
@@ -147,59 +92,25 @@ fn the_most_refs_and_the_longest_urls_come_back() {
 }
 
 #[test]
-fn an_interrupted_undelete_continues_and_keeps_a_status_that_was_posted_meanwhile() {
-    for arguments in [&["spec"][..], &["--since", "2020-01-01T00:00:00Z"]] {
-        let (node, _data) = node();
-        let was = retire_large(&node, 3, 1);
-        let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
-        assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, arguments)).code, 3);
-        assert_eq!(outcomes(&undelete(&node.url, &["spec", "--dry-run"])), (0, "spec would_restore".to_owned()));
-        post(&node, &transition("spec", "newer", "merged", &[]));
-        assert_eq!(outcomes(&undelete(&node.url, arguments)), (0, "spec restored".to_owned()));
-        assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
-        assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec not_retired".to_owned()));
-    }
-}
-
-#[test]
-fn attributes_their_removals_and_removed_refs_come_back() {
-    let (node, _data) = node();
-    fill_with_each_kind(&node);
-    let was = unstamped(&node);
-    for _ in 0..2 {
-        retire(&node, "spec");
-        assert_eq!(undelete(&node.url, &["spec"]).code, 0);
-        assert_eq!(unstamped(&node), was);
-        let posted = node.get("/projections/spec/transitions").json()["items"][0]["attributes"].take();
-        assert!(posted.as_object().unwrap().values().any(Value::is_null), "{posted}");
-    }
-}
-
-#[test]
-fn a_state_beyond_the_limits_comes_back_after_an_interruption_and_keeps_newer_values() {
+fn attributes_removed_refs_and_the_history_come_back_without_a_copy_even_beyond_the_limits() {
     let (node, _data) = node();
     fill_with_each_kind(&node);
     fill_beyond_limits(&node);
-    let mut expected = unstamped(&node);
-    retire(&node, "spec");
-    let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
-    assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, &["spec"])).code, 3);
-    post(&node, &with_attributes("newer", json!({"owner": "cy"})));
-    expected["attributes"]["owner"] = "cy".into();
-    assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec restored".to_owned()));
-    assert!(unstamped(&node) == expected);
+    let history = || run(&node.url, &["history", "spec", "--all"]).lines();
+    let was = (unstamped(&node), history());
+    for _ in 0..2 {
+        retire(&node, "spec");
+        assert_eq!(undelete(&node.url, &["spec"]).code, 0);
+        assert!((unstamped(&node), history()) == was);
+    }
 }
 
 #[test]
-fn an_artifact_that_comes_back_during_the_undelete_is_left_alone() {
+fn an_artifact_that_has_come_back_is_left_alone() {
     let (node, _data) = node();
-    retire_large(&node, 2, 1);
-    let overtake = |_: &Value| {
-        node.post(&transition("spec", "back", "draft", &[]));
-        None
-    };
-    let raced = through_proxy(&node, overtake, |url| undelete(url, &["spec"]));
-    assert_eq!(outcomes(&raced), (0, "spec not_retired".to_owned()));
+    retire_large(&node, 1, 1);
+    post(&node, &transition("spec", "back", "draft", &[]));
+    assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec not_retired".to_owned()));
     assert_eq!(content(&node, "spec"), json!({"status": "draft", "produced_refs": []}));
 }
 

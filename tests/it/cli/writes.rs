@@ -1,9 +1,12 @@
 //! `plimsoll artifacts log`, `undo`, `redo` and `erase`, and `--as-of`.
 
+mod decisions;
+mod deletions;
 mod erase;
 mod log;
 mod manual;
 mod past;
+mod purges;
 mod undo;
 
 use std::process::Command;

@@ -37,7 +37,7 @@ impl Mistakes {
         repeating(cluster, PAUSE, work, happens);
     }
 
-    /// Exactly the erased titles are gone at each node. Returns the numbers of undos and of erasures.
+    /// At each node, exactly the erased titles are gone, and no wrong status has changed an age. Returns the numbers of undos and of erasures.
     pub(super) fn check(&self, cluster: &Cluster) -> (usize, usize) {
         for number in cluster.numbers() {
             for turn in 0..self.turns {
@@ -46,6 +46,10 @@ impl Mistakes {
                     let answer = cluster.get(number, &path).to_string();
                     assert_eq!(answer.contains(SECRET), !is_erased(turn), "node {number}, {path}: {answer}");
                 }
+                let projection = cluster.get(number, &format!("/projections/{artifact}"));
+                let history = cluster.list(number, &format!("/projections/{artifact}/transitions"));
+                let first = history.last().and_then(|first| first["stamp"].as_str()?.split('/').next());
+                assert_eq!(projection["since"].as_str(), first, "node {number}: {projection}, {history:?}");
             }
         }
         (self.turns, (0..self.turns).filter(|turn| is_erased(*turn)).count())
@@ -62,7 +66,7 @@ const fn is_erased(turn: usize) -> bool {
 
 fn make_and_repair(nodes: &Nodes<'_>, history: &History, turn: usize) {
     let artifact = artifact_of(turn);
-    let [right_id, wrong_id] = ["right", "wrong"].map(|name| format!("{name}-{turn}"));
+    let [right_id, wrong_id, repeat_id] = ["right", "wrong", "repeat"].map(|name| format!("{name}-{turn}"));
     let mut right = transition(&artifact, &right_id, "right", &[]);
     right["title"] = SECRET.into();
     nodes.until("a post is acknowledged", |node| history.post(node, &right).is_acknowledged());
@@ -70,6 +74,8 @@ fn make_and_repair(nodes: &Nodes<'_>, history: &History, turn: usize) {
     let wrong = transition(&artifact, &wrong_id, "wrong", &[]);
     let is_acknowledged = |node: &Client| node.post(&wrong).is_ok_and(|answer| Outcome::of(&answer).is_acknowledged());
     nodes.until("a wrong post is acknowledged", is_acknowledged);
+    let repeat = transition(&artifact, &repeat_id, "right", &[]);
+    nodes.until("a repeat is acknowledged", |node| history.post(node, &repeat).is_acknowledged());
     let selection = |id: &str| json!({"artifact_id": artifact, "transition_id": id});
     nodes.repair("/writes/undo", &json!({"selection": selection(&wrong_id)}));
     history.undone(1);

@@ -5,6 +5,7 @@ use plimsoll_tests::history::History;
 use plimsoll_tests::trace::transition;
 
 use super::load::under_load;
+use super::repairs::run;
 use super::{all_retired_is_purged, cluster, comes_to_rest, post, retire};
 
 /// Short, so that something is purged all the time.
@@ -70,4 +71,25 @@ fn a_long_partitioned_node_keeps_its_writes_and_revives_nothing_retired() {
     history.retired(1);
     assert!(cluster.numbers().all(|number| !finds(&cluster, number, "old") && finds(&cluster, number, "alone-0")));
     comes_to_rest(&cluster, &history);
+}
+
+/// While a member is down, a redo also marks the writes that were never undone.
+#[test]
+fn a_redo_while_a_member_is_down_does_not_keep_transitions_from_their_purge() {
+    let Some(cluster) = cluster("a redo without a member", &["eu", "us", "ap"], &RETENTION) else { return };
+    cluster.start_all();
+    let artifacts = ["build/1", "build/2", "build/3"];
+    for artifact in artifacts {
+        assert_eq!(cluster.post(1, &transition(artifact, artifact, "done", &[])).status, 201);
+    }
+    until("it is undone", || run(&cluster, 1, &["artifacts", "undo", "--transition", "build/1", "--yes"]).code == 0);
+    cluster.stop(3);
+    assert_eq!(run(&cluster, 1, &["artifacts", "redo", "--prefix", "build/", "--yes"]).code, 3);
+    cluster.start(3);
+    cluster.met();
+    assert_eq!(run(&cluster, 1, &[&["artifacts", "delete"][..], &artifacts].concat()).code, 0);
+    let has_only_deletions =
+        |number| cluster.list(number, "/writes").iter().all(|write| write["transition_id"].is_null());
+    until("all members have purged them", || cluster.numbers().all(has_only_deletions));
+    cluster.converged();
 }

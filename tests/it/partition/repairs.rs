@@ -22,12 +22,12 @@ const MARKER: &str = "Kd5Wq8ZxT3nVb7YmH2cJf9RgL4sPu6Ae";
 /// Their markers are current, replaced, hidden by a deletion, and undone.
 const ARTIFACTS: [&str; 4] = ["current", "replaced", "deleted", "undone"];
 
-fn run(cluster: &Cluster, number: u8, arguments: &[&str]) -> Run {
+pub(super) fn run(cluster: &Cluster, number: u8, arguments: &[&str]) -> Run {
     cluster.network.as_client(|| cli::run(&cluster.url(number), arguments))
 }
 
 #[track_caller]
-fn succeed(cluster: &Cluster, number: u8, arguments: &[&str]) -> String {
+pub(super) fn succeed(cluster: &Cluster, number: u8, arguments: &[&str]) -> String {
     let run = run(cluster, number, arguments);
     assert_eq!(run.code, 0, "{run:?}");
     run.answers

@@ -7,13 +7,15 @@ use std::path::Path;
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::history::History;
 use plimsoll_tests::node::{binary, old_binary};
+use plimsoll_tests::trace::pending;
 use plimsoll_tests::trunk::QUEUE;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::builds::Builds;
 use super::ledger::{Written, all_vote, form, leader};
 use super::load::{Load, PAUSE, under_load};
 use super::pushes::{self, Pushes};
+use super::repairs::{run, succeed};
 use super::{cluster, comes_to_rest};
 
 /// Each of the two others wins about half of them.
@@ -39,17 +41,72 @@ fn check_posts_and_repairs(cluster: &Cluster, number: u8, id: &str) {
     until("all members have the undo", || cluster.numbers().all(|number| owner(number) != id));
 }
 
-/// All members go back, one at a time, and have the same data as before.
-fn check_the_way_back(cluster: &Cluster, old: &Path) {
-    for number in cluster.numbers() {
-        let before = cluster.list(number, "/projections");
-        cluster.stop(number);
-        cluster.start_program(old, number, cluster.certificates(number));
-        cluster.met();
-        all_vote(cluster);
-        until("it has the same data", || cluster.list(number, "/projections") == before);
-        check_posts_and_repairs(cluster, number, &format!("back-{number}"));
+/// Repeats a status, links a pull request, deletes and repairs at one node. The names of the artifacts begin with the round.
+fn write_round(cluster: &Cluster, number: u8, round: usize) {
+    until("it accepts a post", || run(cluster, number, &["set", &format!("{round}/linked"), "draft"]).code == 0);
+    for line in [
+        "set {}/linked --pull-request https://github.com/acme/web/pull/7",
+        "set {}/repeated up --at 2024-03-03",
+        "set {}/repeated up --at 2024-03-01",
+        "set {}/deleted draft",
+        "set {}/restored draft",
+        "set {}/undone draft",
+        "artifacts delete {}/deleted {}/restored",
+        "artifacts undo --artifact {}/restored --deletions --yes",
+        "artifacts undo --artifact {}/undone --yes",
+    ] {
+        let line = line.replace("{}", &round.to_string());
+        succeed(cluster, number, &Vec::from_iter(line.split(' ')));
     }
+}
+
+/// The list of artifacts, which is the same at all members.
+fn agreed_list(cluster: &Cluster) -> Vec<Value> {
+    let list = |number| cluster.list(number, "/projections");
+    until("all members show the same", || cluster.numbers().all(|number| list(number) == list(1)));
+    list(1)
+}
+
+/// Two members go to today's program and back, and then all three are upgraded. Only the last step changes the ages of repeated statuses.
+#[test]
+fn replacing_the_program_keeps_repeats_deletions_and_repairs() {
+    let old = old_binary().unwrap_or_else(|| binary().to_owned());
+    let Some(cluster) = cluster("repairs during an upgrade", &["eu", "us", "ap"], &["--only", "projections"]) else {
+        return;
+    };
+    cluster.numbers().for_each(|number| cluster.start_program(&old, number, cluster.certificates(number)));
+    cluster.met();
+    let replace = |number, program: &Path| {
+        cluster.stop(number);
+        cluster.start_program(program, number, cluster.certificates(number));
+        cluster.met();
+    };
+    write_round(&cluster, 3, 0);
+    let steps = [(1, binary()), (2, binary()), (1, &old), (2, &old), (1, binary()), (2, binary())];
+    for (round, (number, program)) in (1..).zip(steps) {
+        let before = agreed_list(&cluster);
+        replace(number, program);
+        assert_eq!(agreed_list(&cluster), before, "round {round}");
+        write_round(&cluster, number, round);
+    }
+    let opening = json!({"artifact_id": "0/linked", "transition_id": "opening", "produced_refs": [pending("k")]});
+    if old != binary() {
+        assert_eq!(cluster.post(1, &opening).json()["type"], "urn:plimsoll:problem:upgrade-needed");
+    }
+
+    replace(3, binary());
+    until("a post without a status opens a ref", || cluster.post(1, &opening).status < 300);
+    write_round(&cluster, 3, steps.len() + 1);
+    for round in 0..=steps.len() + 1 {
+        succeed(&cluster, 2, &["artifacts", "undelete", &format!("{round}/deleted")]);
+        let read = |number, name: &str| cluster.get(number, &format!("/projections/{round}%2F{name}"));
+        let has_age = |number| read(number, "repeated")["since"] == "2024-03-01T00:00:00.000000000+00:00";
+        until("all members have the age", || cluster.numbers().all(has_age));
+        assert_eq!(read(2, "linked")["produced_refs"].as_array().unwrap().len(), 1 + usize::from(round == 0));
+    }
+    let listed = agreed_list(&cluster);
+    let names = Vec::from_iter(listed.iter().map(|item| &item["artifact_id"].as_str().unwrap()[2..]));
+    assert_eq!(names, ["deleted", "linked", "repeated", "restored"].repeat(steps.len() + 2));
 }
 
 /// Restarts one leader after another, until one is wanted.
@@ -120,7 +177,4 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     builds.check(&cluster);
     assert!(cluster.get(1, &format!("{QUEUE}?project=cart"))["warning"].is_null(), "results count after the upgrade");
     check_posts_and_repairs(&cluster, 2, "upgraded");
-    if old != binary() {
-        check_the_way_back(&cluster, &old);
-    }
 }

@@ -210,8 +210,8 @@ fn a_removed_pull_request_is_in_no_answer_of_its_spec_until_it_is_linked_again()
     assert!(team.show("queue").contains(advice));
     assert_ends(&set("--remove-pull-request", 8), 5, "it is not linked");
 
-    for posted in [1, 0] {
-        assert_eq!(set("--remove-pull-request", 7).json()["posted"], posted);
+    for _attempt in 0..2 {
+        assert_eq!(set("--remove-pull-request", 7).code, 0);
     }
     assert_eq!(rows(&wait(&team, &["queue"]).json()), ["acme/web#9 running in production"]);
     assert!(!is_tracked());

@@ -14,7 +14,7 @@ const ANSWER_MAX: &str = "10";
 
 /// Operations that schemathesis cannot speak: an answer without end, and bodies of lines. And of those that name the artifact in the query
 /// all but one: they are the others by another name.
-const EXCLUDED: [&str; 8] = [
+const EXCLUDED: [&str; 9] = [
     "/projections/changes",
     "/projections/transitions/batch",
     "/packages/{id}/files/batch",
@@ -23,6 +23,7 @@ const EXCLUDED: [&str; 8] = [
     "/projection/conflicts",
     "/projection/explanation",
     "/projection/transitions",
+    "/projection/undelete",
 ];
 
 /// No check, for there are rules a JSON schema cannot tell, as bounds in bytes of UTF-8: what the document allows may be

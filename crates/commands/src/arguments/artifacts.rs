@@ -85,6 +85,8 @@ Example:
     /// You can undo this with `plimsoll artifacts undelete` until the transitions are purged. A later transition also recreates the
     /// artifact, without its refs. If the response is lost, the command does not retry, because that could delete a newer status. Check the
     /// artifact before you retry.
+    ///
+    /// You can also delete an artifact whose statuses are all undone, so that it is purged.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts delete spec-login-flow
@@ -100,13 +102,11 @@ Examples:
         #[command(flatten)]
         replication: AckArguments,
     },
-    /// Restore deleted artifacts with their last status, its age and their refs
+    /// Restore deleted artifacts with their values, refs and history
     ///
-    /// This works until their transitions are purged, 14 days after the delete (twice the setting `retention_s`). Artifacts that are not
-    /// deleted are skipped, so the command is safe to repeat. A transition that happened after the delete still wins, even if it is posted
-    /// later. The exit code is 5 if an artifact is unknown or purged, but the others are still restored.
-    ///
-    /// An artifact with over 128 refs can need several transitions. Repeat the command to resume after an interruption.
+    /// This undoes the deletions that hide an artifact. It works until the artifact is purged, 14 days after the delete (twice the setting
+    /// `retention_s`). Artifacts that are not deleted are skipped, so the command is safe to repeat. The exit code is 5 if an artifact is
+    /// unknown or purged, but the others are still restored.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts undelete spec-login-flow

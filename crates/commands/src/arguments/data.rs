@@ -101,8 +101,8 @@ Examples:
     Track(TrackArguments),
     /// Set the status, title, attributes or pull requests of an artifact
     ///
-    /// The last command wins, on whichever node it ran. Setting the current status again does not reset its time. Unchanged values are
-    /// skipped if all members confirm them within a second, and posted again otherwise.
+    /// The last command wins, on whichever node it ran. Setting the current status again does not reset its time. Each command is stored
+    /// as one transition, even if it changes nothing.
     #[command(after_help = "\
 Examples:
   $ plimsoll set spec-login-flow 'In review' --title 'Log in with a passkey'

@@ -7,11 +7,10 @@ use plimsoll_client::wire::http::v1::{
 use plimsoll_client::wire::problem::Kind;
 use serde_json::{Value, json};
 
-use super::read::attribute_text;
-use super::retired::{Life, State, command_for, count_refs, when_and_who};
-use crate::exit::Exit;
+use super::read::{attribute_text, logged_status};
+use super::retired::{self, Life, State, command_for, redo_advice, when_and_who};
 use crate::failure::Failure;
-use crate::printer::{Lines, Printer};
+use crate::printer::{Lines, Printer, counted};
 
 pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {
     let asked = || Failure::request(format!("explain {artifact_id:?}"));
@@ -20,10 +19,16 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
         Err(error) if error.kind() == Some(Kind::NotProjected) => {
             // A reader without an API token may not see retirements.
             return match State::read(client, artifact_id).await {
-                Ok(State::Retired(life)) => print_retired(&life.retirement, Some(&life), printer),
-                Ok(State::Purged(retirement)) => print_retired(&retirement, None, printer),
-                Err(failure) if failure.exit() == Exit::Transient => Err(failure),
-                _ => Err(asked()(error)),
+                Ok(Some(State::Known(life))) => print_deleted(client, &life, printer).await,
+                Ok(Some(State::Purged(retirement))) => {
+                    print_without_status(&retirement, "unknown: its transitions are purged", printer)
+                }
+                Ok(Some(State::Undone(retirement))) => {
+                    let reason = format!("none: its statuses were undone. {}", redo_advice(artifact_id));
+                    print_without_status(&retirement, &reason, printer)
+                }
+                Err(error) if error.is_transient() => Err(asked()(error)),
+                _ => Err(retired::failure(client, artifact_id, format!("explain {artifact_id:?}"), error).await),
             };
         }
         Err(error) => return Err(asked()(error)),
@@ -35,33 +40,54 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
     printer.answer(&value, || text(&explanation, since.as_deref(), &conflicts))
 }
 
-/// `life` is `None` after the purge.
-fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Printer) -> Result<(), Failure> {
-    let artifact_id = &retirement.artifact_id;
-    let last = life.map(|life| {
-        json!({
-            "status": life.status,
-            "status_by": life.status_by,
-            "title": life.title,
-            "url": life.url,
-            "attributes": life.attributes,
-            "produced_refs": life.refs,
-            "removed_refs": life.removed_refs,
-        })
+async fn print_deleted(client: &Client, life: &Life, printer: &mut Printer) -> Result<(), Failure> {
+    let Life { last, retirement, earlier } = life;
+    let status_by = logged_status(client, last).await.map(|write| Said {
+        transition_id: last.transition_id.clone(),
+        stamp: write.stamp,
+        occurred_at: write.occurred_at,
+        author: write.author,
     });
-    printer.answer(&json!({"retirement": retirement, "last": last}), || {
-        let mut lines = vec![format!("artifact  {artifact_id}"), format!("deleted   {}", when_and_who(retirement))];
-        match life {
-            Some(life) => lines.extend([
-                format!("status    was {}, with {}", life.status, count_refs(life.refs.len())),
-                format!("          from {}", who(&life.status_by)),
-                String::new(),
-                format!("Bring it back: {}", command_for("artifacts undelete", artifact_id)),
-            ]),
-            None => lines.push("status    unknown: its transitions are purged".to_owned()),
-        }
-        lines.into_iter().collect::<Lines>()
+    let value = json!({
+        "retirement": retirement,
+        "last": {
+            "status": last.status,
+            "status_by": status_by,
+            "title": last.title,
+            "url": last.url,
+            "attributes": last.attributes,
+            "produced_refs": last.produced_refs,
+            "removed_refs": last.removed_refs,
+        },
+    });
+    printer.answer(&value, || {
+        let mut lines = deletion_lines(retirement);
+        lines.extend(earlier.iter().map(|deletion| format!("          and {}", when_and_who(deletion))));
+        lines.extend([format!(
+            "status    was {}, with {}",
+            last.status,
+            counted(last.produced_refs.len() as u64, "ref")
+        )]);
+        lines.extend(status_by.iter().map(|by| format!("          from {}", who(by))));
+        let undelete = command_for("artifacts undelete", &last.artifact_id);
+        lines.extend([String::new(), format!("Bring it back: {undelete}")]);
+        lines
     })
+}
+
+fn print_without_status(retirement: &Retirement, reason: &str, printer: &mut Printer) -> Result<(), Failure> {
+    printer.answer(&json!({"retirement": retirement, "last": null}), || {
+        let mut lines = deletion_lines(retirement);
+        lines.extend([format!("status    {reason}")]);
+        lines
+    })
+}
+
+fn deletion_lines(retirement: &Retirement) -> Lines {
+    Lines::from_iter([
+        format!("artifact  {}", retirement.artifact_id),
+        format!("deleted   {}", when_and_who(retirement)),
+    ])
 }
 
 fn text(explanation: &Explanation, since: Option<&str>, conflicts: &Conflicts) -> Lines {

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use plimsoll_client::wire::http::v1::{HistoryEntry, HistoryPage};
 use plimsoll_client::{Client, HistoryQuery, PageQuery, UnixNanos};
@@ -28,6 +29,12 @@ const VALUE_COLUMNS_MAX: usize = 50;
 
 const NAMED_REFS_MAX: usize = 2;
 
+/// As many as a node puts on a page by default.
+const USUAL_PAGE_ITEMS: u32 = 100;
+
+/// A line says when its transition was posted if that was so much later than it happened. A job for a commit is usually quicker.
+const LATE_POST: Duration = Duration::from_hours(1);
+
 pub(crate) async fn history(
     client: &Client,
     arguments: &HistoryArguments,
@@ -49,7 +56,7 @@ async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &
             Err(error) => return Err(retired::failure(client, artifact_id, tried, error).await),
         };
         if let Some(retirement) = page.retirement.as_ref().filter(|_| query.page == pages.page) {
-            let purged = if page.items.is_empty() { ", and its transitions are purged" } else { "" };
+            let purged = if retirement.purged { ", and its transitions are purged" } else { "" };
             notices.remark(format!("{artifact_id} was deleted {}{purged}.", when_and_who(retirement)));
         }
         Ok(page)
@@ -88,17 +95,22 @@ async fn print_changes(
         let found = lines(&entries, &older);
         let missing = pages.limit.unwrap_or(1).saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
         if missing == 0 || query.page.is_none() {
-            for line in found {
+            for (_, line) in found {
                 printer.answer(&(), || line)?;
             }
             return name_next_page(query.page.as_deref(), printer);
         }
-        query.limit = pages.limit.map(|_| missing);
+        // A job may have repeated a status thousands of times.
+        let shown = BTreeSet::from_iter(lines(&older, &[]).into_iter().map(|(id, _)| id));
+        let repeats = older.iter().take_while(|entry| !shown.contains(entry.transition_id.as_str())).count();
+        let wanted = pages.limit.map_or(USUAL_PAGE_ITEMS, |_| missing);
+        query.limit = u32::try_from(repeats).ok().map(|repeats| PAGE_ITEMS.min(repeats + wanted));
     }
 }
 
-/// An undone transition takes no part in what the others have changed. An amended one has a line even if it changes nothing.
-fn lines(entries: &[HistoryEntry], older: &[HistoryEntry]) -> Vec<String> {
+/// Each line with the id of its transition. An undone transition takes no part in what the others have changed. An amended one has a line
+/// even if it changes nothing.
+fn lines<'a>(entries: &'a [HistoryEntry], older: &'a [HistoryEntry]) -> Vec<(&'a str, String)> {
     let is_live = |entry: &&HistoryEntry| entry.amendments.undone.is_none();
     let mut found = changes(entries.iter().filter(is_live), older.iter().filter(is_live));
     let shown = BTreeSet::from_iter(found.iter().map(|change| change.id));
@@ -111,7 +123,14 @@ fn lines(entries: &[HistoryEntry], older: &[HistoryEntry]) -> Vec<String> {
         notes.insert(entry.transition_id.as_str(), amendment_notes(&entry.amendments));
     }
     found.sort_by_key(|change| Reverse(change.happened_at));
-    found.iter().map(|change| line(change) + &notes[change.id]).collect()
+    found.iter().map(|change| (change.id, line(change) + &late_note(change) + &notes[change.id])).collect()
+}
+
+fn late_note(change: &Change<'_>) -> String {
+    if change.posted_at.since(change.happened_at) < LATE_POST {
+        return String::new();
+    }
+    format!("  (posted at {})", to_the_second(&change.posted_at.to_text()))
 }
 
 /// The time by which the history is sorted.

@@ -40,7 +40,7 @@ pub(super) fn check_known(unknown: &UnknownPast, allow_incomplete: bool, printer
     printer.remark_or(&json!({"unknown": unknown}), || {
         let artifacts = counted(unknown.count, "artifact");
         let mut lines = Lines::from(format!(
-            "plimsoll: warning: the result leaves out {artifacts} whose state at that time is unknown, after a purge or several deletions:"
+            "plimsoll: warning: the result leaves out {artifacts} whose state at that time is unknown after a purge:"
         ));
         lines.extend(unknown.artifact_ids.iter().map(|id| format!("  {id}")));
         let unnamed = unknown.count.saturating_sub(unknown.artifact_ids.len() as u64);

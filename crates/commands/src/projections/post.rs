@@ -74,6 +74,11 @@ pub(super) fn redo_command(artifact_id: &str, transition_id: &str) -> String {
     )
 }
 
+/// Whether a node has refused to open a ref without a status, because it or another member is not upgraded yet.
+pub(super) fn needs_status(problem: &Problem) -> bool {
+    problem.known_kind() == Some(Kind::UpgradeNeeded) || problem.field.as_deref() == Some("status")
+}
+
 /// Reads a transition; what is no transition is refused as the node would.
 fn parse(text: &[u8]) -> Result<NewTransition, Problem> {
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > BODY_BYTES_MAX {

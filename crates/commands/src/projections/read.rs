@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::{ProducedRef, Projection, RefName, WriteSelection};
+use plimsoll_client::wire::http::v1::{LoggedWrite, ProducedRef, Projection, RefName, WriteSelection};
 use plimsoll_client::{Client, CursorQuery, CursorState, HistoryQuery, PageQuery, UnixNanos, WriteOrder};
 use serde_json::{Value, json};
 
@@ -10,6 +10,7 @@ use super::arguments::CursorArguments;
 use super::times::exact_text;
 use super::{past, retired, staleness};
 use crate::failure::Failure;
+use crate::printer::table::to_the_second;
 use crate::printer::{Format, Lines, Printer};
 
 /// How far `get` looks for the author of the status: only callbacks precede that transition in the history.
@@ -22,25 +23,59 @@ pub(crate) async fn get(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let print = async |client: &Client, printer: &mut Printer| match as_of {
-        Some(time) => print_past(client, artifact_id, &exact_text(time), printer).await,
+        Some(time) => print_past(client, artifact_id, time, printer).await,
         None => print_artifact(client, artifact_id, printer).await,
     };
     staleness::with_warning(client, printer, print).await
 }
 
-async fn print_past(client: &Client, artifact_id: &str, time: &str, printer: &mut Printer) -> Result<(), Failure> {
-    let projection = client.projection_as_of(artifact_id, time).await;
-    let projection = projection.map_err(|error| past::failure(artifact_id, time, error))?;
-    let author = if printer.format() == Format::Text { author_in_log(client, &projection).await } else { None };
-    printer.answer(&projection, || projection_text(&projection, author.as_ref(), Some(&time.to_owned())))
+async fn print_past(
+    client: &Client,
+    artifact_id: &str,
+    as_of: UnixNanos,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let time = exact_text(as_of);
+    let projection = client.projection_as_of(artifact_id, &time).await;
+    let projection = projection.map_err(|error| past::failure(artifact_id, &time, error))?;
+    let (mut author, mut backdated) = (None, None);
+    if printer.format() == Format::Text {
+        author = logged_status(client, &projection).await.and_then(|write| write.author);
+        backdated = backdated_line(client, artifact_id, as_of).await;
+    }
+    printer.answer(&projection, || {
+        let mut lines = projection_text(&projection, author.as_ref(), Some(&time));
+        lines.extend(backdated);
+        lines
+    })
 }
 
-/// The author of a past status, which may be far down in the history, or hidden by a deletion.
-async fn author_in_log(client: &Client, projection: &Projection) -> Option<String> {
+/// The write that gave a past status, which may be far down in the history, or hidden by a deletion.
+pub(super) async fn logged_status(client: &Client, projection: &Projection) -> Option<LoggedWrite> {
     let mut selection = WriteSelection::default();
     selection.artifact_id = Some(projection.artifact_id.clone());
     selection.transition_id = Some(projection.transition_id.clone());
-    client.writes(&selection, WriteOrder::OldestFirst).next_page().await.ok()??.pop()?.author
+    client.writes(&selection, WriteOrder::OldestFirst).next_page().await.ok()??.pop()
+}
+
+/// Tells of the writes that were posted after a time, and count for it because of their dates. Nobody could see them at that time.
+async fn backdated_line(client: &Client, artifact_id: &str, as_of: UnixNanos) -> Option<String> {
+    let mut selection = WriteSelection::default();
+    selection.artifact_id = Some(artifact_id.to_owned());
+    selection.since = Some(as_of.after(Duration::from_nanos(1)).to_text());
+    let date = |write: &LoggedWrite| UnixNanos::from_rfc3339(write.occurred_at.as_ref()?);
+    let counts =
+        |write: &LoggedWrite| write.amendments.undone.is_none() && date(write).is_some_and(|date| date <= as_of);
+    let mut log = client.writes(&selection, WriteOrder::OldestFirst);
+    let (mut count, mut latest) = (0, None);
+    while let Some(writes) = log.next_page().await.ok()? {
+        count += writes.iter().filter(|write| counts(write)).count();
+        latest = writes.into_iter().filter(counts).chain(latest).max_by_key(date);
+    }
+    let LoggedWrite { transition_id, accepted_at, author, .. } = latest?;
+    let by = author.map(|author| format!(" by {author}")).unwrap_or_default();
+    let others = if count > 1 { format!(", and {} more after that time", count - 1) } else { String::new() };
+    Some(format!("backdated   {} was posted at {}{by}{others}", transition_id?, to_the_second(&accepted_at)))
 }
 
 async fn print_artifact(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {

@@ -1,13 +1,11 @@
 //! Reads what is left of a retired artifact, and puts it into words.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::{Attributes, HistoryEntry, ProducedRef, RefName, Retirement, Said};
+use plimsoll_client::wire::http::v1::{LoggedWrite, Projection, Retirement, WriteSelection};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, HistoryQuery, PageQuery, UnixNanos};
-use plimsoll_domain::projection::{RefMark, comparable_url};
+use plimsoll_client::{Client, Error, HistoryQuery, PageQuery, UnixNanos, WriteOrder};
 
-use super::history::happened_at;
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
 use crate::printer::{shell_argument, shell_option};
@@ -15,150 +13,74 @@ use crate::printer::{shell_argument, shell_option};
 /// The most that a node puts on a page.
 pub(super) const PAGE_ITEMS: u32 = 1_000;
 
-/// An artifact at one node.
+/// What a node knows of a deleted artifact.
 pub(super) enum State {
-    Unknown,
-    NeverRetired,
-    /// It may have come back since.
-    Retired(Box<Life>),
-    /// The node does not have the transitions that it had until its retirement.
+    Known(Box<Life>),
+    /// All its statuses are undone.
+    Undone(Retirement),
+    /// The node cannot know what the deletion has hidden.
     Purged(Retirement),
 }
 
-/// The projection that a retirement hides.
+/// What an artifact was until it was deleted.
 pub(super) struct Life {
+    pub(super) last: Projection,
+    /// The latest deletion.
     pub(super) retirement: Retirement,
-    pub(super) status: String,
-    pub(super) status_by: Said,
-    /// Since when it had that status.
-    pub(super) since: Option<UnixNanos>,
-    pub(super) title: Option<String>,
-    pub(super) url: Option<String>,
-    /// Removals are included, or `track` would post such an attribute again.
-    pub(super) attributes: Attributes,
-    /// One for each key, sorted by key.
-    pub(super) refs: Vec<ProducedRef>,
-    pub(super) removed_refs: Vec<RefName>,
+    /// The other deletions since its last status, the latest first. Two regions can each delete an artifact.
+    pub(super) earlier: Vec<Retirement>,
 }
 
 impl State {
-    pub(super) async fn read(client: &Client, artifact_id: &str) -> Result<Self, Failure> {
-        let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
-        let mut fold: Option<Fold> = None;
+    /// `None` if the artifact is not deleted.
+    pub(super) async fn read(client: &Client, artifact_id: &str) -> Result<Option<Self>, Error> {
+        let Some(retirement) = applying_deletion(client, artifact_id).await? else { return Ok(None) };
+        let mut deletions = deletions_before(client, &retirement).await?;
+        let mut earlier = Vec::new();
         loop {
-            let page = match client
-                .history(artifact_id, &HistoryQuery { hidden: true, ..HistoryQuery::default() }, &query)
-                .await
-            {
-                Ok(page) => page,
-                Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Self::Unknown),
-                Err(error) => return Err(Failure::request(format!("read the history of {artifact_id:?}"))(error)),
-            };
-            let changed = || Failure::Passing { detail: format!("{artifact_id:?} changed while its history was read") };
-            let mut so_far = match (fold, page.retirement) {
-                (None, None) => return Ok(Self::NeverRetired),
-                (None, Some(retirement)) => Fold::new(retirement),
-                (Some(fold), Some(retirement)) if fold.retirement.stamp == retirement.stamp => fold,
-                (Some(_), _) => return Err(changed()),
-            };
-            page.items.into_iter().for_each(|entry| so_far.add(entry));
-            if page.next.is_none() {
-                return Ok(so_far.finish());
-            }
-            (query.page, fold) = (page.next, Some(so_far));
-        }
-    }
-}
-
-/// Folds a hidden history as a node folds a visible one.
-struct Fold {
-    retirement: Retirement,
-    winner: Option<(String, Said)>,
-    since: Option<UnixNanos>,
-    title: Option<String>,
-    url: Option<String>,
-    attributes: Attributes,
-    /// The latest first.
-    marks: Vec<(RefName, RefMark)>,
-    /// By repository and key: the ref, and the stamp of its resolution.
-    refs: BTreeMap<(String, String), (ProducedRef, Option<String>)>,
-    /// Whether a transition was accepted before the retirement. The purge leaves those that arrived after it, which are not the whole.
-    is_whole: bool,
-}
-
-impl Fold {
-    const fn new(retirement: Retirement) -> Self {
-        Self {
-            retirement,
-            winner: None,
-            since: None,
-            title: None,
-            url: None,
-            attributes: Attributes::new(),
-            marks: Vec::new(),
-            refs: BTreeMap::new(),
-            is_whole: false,
-        }
-    }
-
-    /// Entries come in the order of the history.
-    fn add(&mut self, entry: HistoryEntry) {
-        let times = [Some(happened_at(&entry)), entry.since.as_deref()];
-        let since = times.into_iter().flatten().filter_map(UnixNanos::from_rfc3339).min();
-        let HistoryEntry { transition_id, status, produced_refs, stamp, occurred_at, author, callback, .. } = entry;
-        self.title = self.title.take().or(entry.title);
-        self.url = self.url.take().or(entry.url);
-        for (name, value) in entry.attributes {
-            self.attributes.entry(name).or_insert(value);
-        }
-        self.marks.extend(entry.removed_refs.into_iter().map(|name| (name, RefMark::Removed)));
-        self.marks.extend(entry.restored_refs.into_iter().map(|name| (name, RefMark::Restored)));
-        self.is_whole |= stamp < self.retirement.stamp;
-        for produced in produced_refs {
-            let (target_repo, idempotency_key) = key_of(&produced);
-            let key = (target_repo.to_owned(), idempotency_key.to_owned());
-            let resolved_at = matches!(produced, ProducedRef::Resolved { .. }).then(|| stamp.clone());
-            if self.refs.get(&key).is_none_or(|(_, standing)| *standing < resolved_at) {
-                self.refs.insert(key, (produced, resolved_at));
+            let deleted_at = UnixNanos::from_rfc3339(&earlier.last().unwrap_or(&retirement).retired_at);
+            let just_before = deleted_at.unwrap_or_default().before(Duration::from_nanos(1));
+            match client.projection_as_of(artifact_id, &just_before.to_text()).await {
+                Ok(last) => return Ok(Some(Self::Known(Box::new(Life { last, retirement, earlier })))),
+                Err(error) if error.kind() == Some(Kind::PastUnknown) => return Ok(Some(Self::Purged(retirement))),
+                Err(error) if error.kind() != Some(Kind::NotProjected) => return Err(error),
+                Err(_) => match deletions.pop() {
+                    Some(deletion) => earlier.push(deletion),
+                    None => return Ok(Some(Self::Undone(retirement))),
+                },
             }
         }
-        if self.winner.is_none() && !callback {
-            self.winner = Some((status, Said { transition_id, stamp, occurred_at, author }));
-            self.since = since;
+    }
+}
+
+async fn applying_deletion(client: &Client, artifact_id: &str) -> Result<Option<Retirement>, Error> {
+    let retired = HistoryQuery { retired: true, ..HistoryQuery::default() };
+    Ok(client.history(artifact_id, &retired, &PageQuery { limit: Some(1), page: None }).await?.retirement)
+}
+
+/// The earlier deletions of the same artifact that are not undone, the latest last.
+async fn deletions_before(client: &Client, latest: &Retirement) -> Result<Vec<Retirement>, Error> {
+    let mut selection = WriteSelection::default();
+    selection.artifact_id = Some(latest.artifact_id.clone());
+    selection.deletions = true;
+    let mut log = client.writes(&selection, WriteOrder::OldestFirst);
+    let mut deletions = Vec::new();
+    while let Some(writes) = log.next_page().await? {
+        for LoggedWrite { artifact_id, accepted_at, stamp, author, amendments, .. } in writes {
+            if amendments.undone.is_none() && stamp < latest.stamp {
+                deletions.push(Retirement {
+                    artifact_id,
+                    retired_at: accepted_at,
+                    stamp,
+                    author,
+                    revived: false,
+                    purged: false,
+                });
+            }
         }
     }
-
-    fn finish(self) -> State {
-        let Self { retirement, winner, since, title, url, attributes, marks, refs, is_whole } = self;
-        let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
-        let refs = Vec::from_iter(refs.into_values().map(|(produced, _)| produced));
-        let removed_refs = still_removed(marks, &refs);
-        let life = Life { retirement, status, status_by, since, title, url, attributes, refs, removed_refs };
-        State::Retired(Box::new(life))
-    }
-}
-
-/// The names that were removed, unless they or another ref to the same URL were restored later. `marks` begins with the latest.
-fn still_removed(marks: Vec<(RefName, RefMark)>, refs: &[ProducedRef]) -> Vec<RefName> {
-    let with_url = |produced: &ProducedRef| match produced {
-        ProducedRef::Resolved { url, .. } => Some((RefName::from(produced), comparable_url(url))),
-        ProducedRef::Pending { .. } => None,
-    };
-    let urls = BTreeMap::from_iter(refs.iter().filter_map(with_url));
-    let mut by_url = BTreeMap::new();
-    let mut by_name = BTreeMap::new();
-    for (name, mark) in marks {
-        let deciding = urls.get(&name).map_or(mark, |url| *by_url.entry(url).or_insert(mark));
-        by_name.entry(name).or_insert(deciding);
-    }
-    by_name.into_iter().filter(|(_, mark)| *mark == RefMark::Removed).map(|(name, _)| name).collect()
-}
-
-/// The repository and the idempotency key.
-pub(super) fn key_of(produced: &ProducedRef) -> (&str, &str) {
-    let (ProducedRef::Pending { target_repo, idempotency_key }
-    | ProducedRef::Resolved { target_repo, idempotency_key, .. }) = produced;
-    (target_repo, idempotency_key)
+    deletions.sort_by(|one, other| one.stamp.cmp(&other.stamp));
+    Ok(deletions)
 }
 
 /// The failure of a read. If the artifact was not found because it is retired or undone, its hint says so.
@@ -168,15 +90,7 @@ pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, e
 }
 
 async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
-    let page = client
-        .history(
-            artifact_id,
-            &HistoryQuery { retired: true, ..HistoryQuery::default() },
-            &PageQuery { limit: Some(1), page: None },
-        )
-        .await
-        .ok();
-    let deletion = page.and_then(|page| page.retirement).map(|retirement| when_and_who(&retirement));
+    let deletion = applying_deletion(client, artifact_id).await.ok().flatten().as_ref().map(when_and_who);
     match (deletion, is_undone(client, artifact_id).await) {
         (Some(deletion), true) => Some(format!(
             "It was deleted {deletion}, and its later statuses were undone. See: plimsoll artifacts log {}",
@@ -191,7 +105,7 @@ async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
 }
 
 /// Whether an artifact that looks deleted has undone transitions.
-pub(super) async fn is_undone(client: &Client, artifact_id: &str) -> bool {
+async fn is_undone(client: &Client, artifact_id: &str) -> bool {
     let page = client
         .history(artifact_id, &HistoryQuery { undone: true, ..HistoryQuery::default() }, &PageQuery::default())
         .await;
@@ -208,63 +122,7 @@ pub(super) fn when_and_who(retirement: &Retirement) -> String {
     format!("at {}{by}", to_the_second(&retirement.retired_at))
 }
 
-pub(super) fn count_refs(count: usize) -> String {
-    if count == 1 { "1 ref".to_owned() } else { format!("{count} refs") }
-}
-
 /// A command about an artifact, to copy into a shell.
 pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
     format!("plimsoll {command} {}", shell_argument(artifact_id))
-}
-
-#[cfg(test)]
-mod tests {
-    use plimsoll_client::wire::http::v1::Amendments;
-
-    use super::*;
-
-    fn resolved(number: u64) -> ProducedRef {
-        let [target_repo, idempotency_key, url, created_at] = ["r", "k", "u", "c"].map(str::to_owned);
-        ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at }
-    }
-
-    /// Folds entries of a stamp and a ref, under a retirement with the stamp 5. The status of each is its stamp.
-    fn fold(entries: &[(&str, ProducedRef)]) -> State {
-        let [artifact_id, retired_at, stamp] = ["a", "", "5"].map(str::to_owned);
-        let mut fold = Fold::new(Retirement { revived: false, artifact_id, retired_at, stamp, author: None });
-        for (stamp, produced) in entries {
-            let [transition_id, status, stamp] = [*stamp; 3].map(str::to_owned);
-            let (produced_refs, occurred_at, author) = (vec![produced.clone()], None, None);
-            fold.add(HistoryEntry {
-                title: None,
-                url: None,
-                attributes: Attributes::new(),
-                removed_refs: Vec::new(),
-                restored_refs: Vec::new(),
-                since: None,
-                transition_id,
-                status,
-                produced_refs,
-                stamp,
-                occurred_at,
-                author,
-                callback: false,
-                amendments: Amendments::default(),
-            });
-        }
-        fold.finish()
-    }
-
-    #[test]
-    fn the_place_decides_the_status_and_the_stamp_decides_between_two_resolutions() {
-        let pending = ProducedRef::Pending { target_repo: "r".to_owned(), idempotency_key: "k".to_owned() };
-        let entries = [("1", pending.clone()), ("2", resolved(9)), ("3", resolved(7)), ("4", pending)];
-        let State::Retired(life) = fold(&entries) else { panic!("it can be restored") };
-        assert_eq!((&*life.status, life.refs), ("1", vec![resolved(7)]));
-    }
-
-    #[test]
-    fn a_late_transition_that_outlives_the_purge_is_not_the_last_status() {
-        assert!(matches!(fold(&[("6", resolved(7))]), State::Purged(_)));
-    }
 }

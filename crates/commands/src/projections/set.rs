@@ -1,25 +1,25 @@
 //! `plimsoll set`: posts a transition without JSON.
 //!
-//! The last command has to win, so a value that looks unchanged is skipped only if all members have the same version of the artifact.
-//! Otherwise it is posted again, and a repeated status carries its `since`.
+//! It posts all that its user has said, even if the artifact has those values already. So the last command wins in any region, and a
+//! decision stays when the same decision of another author is undone.
 
-mod plan;
 mod pull_request;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use clap::Args;
-use plimsoll_client::wire::http::v1::{Accepted, NewTransition, Projection};
+use plimsoll_client::wire::http::v1::{Accepted, Attributes, NewTransition, Projection};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, FreshnessTracker, HistoryQuery, PageQuery, PostOptions, UnixNanos};
+use plimsoll_client::{Client, CursorQuery, Error, PostOptions, UnixNanos};
+use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName};
-use serde_json::json;
-use tokio::time::{sleep, timeout};
+use plimsoll_node::platform::system_time;
+use serde_json::{Value, json};
 
-use self::plan::Values;
 use self::pull_request::PullRequest;
-use super::history::happened_at;
 use super::retired::{self, command_for};
 use super::times::day_or_time;
 use super::{post, staleness};
@@ -28,11 +28,8 @@ use crate::options::AckArguments;
 use crate::printer::Printer;
 use crate::printer::table::to_the_second;
 
-/// How long the members have to confirm a version. In the first seconds of a partition, each repeat waits this long.
-const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(1);
-
-/// The time for replication, before members with different versions are asked again.
-const CONFIRMATION_PAUSE: Duration = Duration::from_millis(100);
+/// How long the removal of a pull request waits for its link, which another node may just have accepted.
+const LINK_WAIT: Duration = Duration::from_secs(1);
 
 const OTHER_VALUES: [&str; 6] =
     ["title", "link", "attribute", "remove_attribute", "pull_request", "remove_pull_request"];
@@ -73,66 +70,73 @@ pub(crate) struct SetArguments {
 pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
     arguments.check_no_contradiction()?;
     let (client, id) = (&client.with_ack(arguments.replication.ack), &arguments.artifact_id);
-    let tracker = FreshnessTracker::default();
-    let before = client.with_freshness_tracker(&tracker).projection(id).await;
-    staleness::warn_if_stale(tracker.worst(), printer)?;
-    let mut before = match before {
-        Ok(projection) => Some(projection),
-        Err(error) if error.kind() != Some(Kind::NotProjected) => {
-            return Err(Failure::request(format!("set {id:?}"))(error));
-        }
-        Err(_) if arguments.status.is_some() => None,
-        Err(error) => return Err(retired::failure(client, id, format!("change {id:?} without a STATUS"), error).await),
-    };
-    let values = match &mut before {
-        _ if tracker.is_stale() => Values::All,
-        Some(stored) if arguments.depends_on(stored) => {
-            match timeout(CONFIRMATION_TIME_MAX, confirm(client, stored)).await {
-                Ok(Ok(true)) => Values::Changed,
-                _ => Values::All,
-            }
-        }
-        _ => Values::Changed,
-    };
-    let stored = before.as_ref();
-    arguments.check_linked(stored)?;
-    let failure = |error| Failure::request(format!("set {id:?}"))(error);
-    let winner_at = match stored.filter(|_| arguments.pull_request.is_some() || arguments.replication.ack.is_some()) {
-        Some(stored) => time_of_winner(client, stored).await.map_err(failure)?,
-        None => None,
-    };
-    let mut transitions = plan::transitions(arguments, stored, winner_at, values)?;
-    let mut posted = post_all(client, &transitions).await;
-    if values == Values::All && posted.as_ref().is_err_and(refuses_repeat) {
-        let values = if tracker.is_stale() { Values::StatusTitleAndLink } else { Values::Changed };
-        transitions = plan::transitions(arguments, stored, winner_at, values)?;
-        posted = post_all(client, &transitions).await;
+    let stored = staleness::with_warning(client, printer, async |client, _| read(client, arguments).await).await?;
+    arguments.check_linked(stored.as_ref())?;
+    let transition = arguments.transition(stored.as_ref())?;
+    let mut posted = post(client, &transition).await;
+    if let Some(stored) = &stored
+        && posted.as_ref().is_err_and(|error| error.problem().is_some_and(post::needs_status))
+    {
+        posted = link_with_status(client, transition, stored).await;
     }
-    // Each run has new ids, so only a retry can meet an undo.
-    for accepted in posted.map_err(failure)?.iter().filter(|accepted| accepted.undone) {
-        post::remark_undone(accepted, printer)?;
+    let accepted = posted.map_err(Failure::request(format!("set {id:?}")))?;
+    // Each run has a new id, so only a retry can meet an undo.
+    if accepted.undone {
+        post::remark_undone(&accepted, printer)?;
     }
-    print_result(client, arguments, transitions.len(), printer).await
+    print_result(client, arguments, printer).await
 }
 
-async fn print_result(
+/// The artifact before the post, unless it is new.
+async fn read(client: &Client, arguments: &SetArguments) -> Result<Option<Projection>, Failure> {
+    let id = &arguments.artifact_id;
+    let mut stored = client.projection(id).await;
+    if let Ok(projection) = &stored
+        && arguments.check_linked(Some(projection)).is_err()
+    {
+        let if_none_match = Some(projection.committed_version.clone());
+        if client.cursor(id, &CursorQuery { wait: LINK_WAIT, if_none_match, contains: None }).await.is_ok() {
+            stored = client.projection(id).await;
+        }
+    }
+    match stored {
+        Ok(projection) => Ok(Some(projection)),
+        Err(error) if error.kind() != Some(Kind::NotProjected) => Err(Failure::request(format!("set {id:?}"))(error)),
+        Err(_) if arguments.status.is_some() => Ok(None),
+        Err(error) => Err(retired::failure(client, id, format!("change {id:?} without a STATUS"), error).await),
+    }
+}
+
+async fn post(client: &Client, transition: &NewTransition) -> Result<Accepted, Error> {
+    Ok(client.post(transition, &PostOptions::default()).await?.body().clone())
+}
+
+/// For a node that is not upgraded yet, which opens a ref only with a status. The link repeats the status just before its transition.
+async fn link_with_status(
     client: &Client,
-    arguments: &SetArguments,
-    posted: usize,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
+    mut transition: NewTransition,
+    stored: &Projection,
+) -> Result<Accepted, Error> {
+    let refs = std::mem::take(&mut transition.produced_refs);
+    if transition.has_values() {
+        post(client, &transition).await?;
+    }
+    let status_at = UnixNanos::from_rfc3339(stored.occurred_at.as_ref().unwrap_or(&stored.since)).unwrap_or_default();
+    let id = format!("{SET_REPEAT_PREFIX}{}", transition.transition_id);
+    let link = NewTransition::new(&stored.artifact_id, id, &stored.status).with_refs(refs);
+    post(client, &link.occurred_at(status_at.before(Duration::from_nanos(1)).to_text())).await
+}
+
+async fn print_result(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
     let id = &arguments.artifact_id;
     let after = match client.projection(id).await {
         Ok(projection) => projection,
         Err(error) => return Err(retired::failure(client, id, format!("read {id:?} after the post"), error).await),
     };
     let mut value = json!(after);
-    value["posted"] = posted.into();
-    printer.answer(&value, || {
-        let since = to_the_second(&after.since);
-        format!("{id}: {} since {since}{}", after.status, if posted == 0 { " (unchanged)" } else { "" })
-    })?;
-    if plan::changes_a_value(arguments, &after) {
+    value["posted"] = 1.into();
+    printer.answer(&value, || format!("{id}: {} since {}", after.status, to_the_second(&after.since)))?;
+    if !arguments.are_shown_by(&after) {
         printer.flush()?;
         printer.remark(format!(
             "It is superseded by a transition that happened later. See: {}",
@@ -142,54 +146,56 @@ async fn print_result(
     Ok(())
 }
 
-/// Whether all members have the version of `stored`, which is read again if it changes meanwhile. It waits while the versions differ: even
-/// a member with a lower version can have a write that this node lacks.
-///
-/// A node that was started without its peer port lists no members. It is never asked, because it reports itself as stale.
-async fn confirm(client: &Client, stored: &mut Projection) -> Result<bool, Error> {
-    loop {
-        let explanation = client.explanation(&stored.artifact_id).await?;
-        if explanation.committed_version != stored.committed_version {
-            *stored = client.projection(&explanation.artifact_id).await?;
-        } else if explanation.members.iter().any(|member| member.same == Some(false)) {
-            sleep(CONFIRMATION_PAUSE).await;
-        } else {
-            return Ok(explanation.members.iter().all(|member| member.same.is_some()));
-        }
-    }
-}
-
-/// When the transition that gives the status happened. Its `since` can be much earlier, even before a retirement that would hide a link.
-async fn time_of_winner(client: &Client, stored: &Projection) -> Result<Option<UnixNanos>, Error> {
-    let mut query = PageQuery::default();
-    loop {
-        let page = client.history(&stored.artifact_id, &HistoryQuery::default(), &query).await?;
-        let winner = page.items.iter().find(|entry| entry.transition_id == stored.transition_id);
-        if winner.is_some() || page.next.is_none() {
-            return Ok(UnixNanos::from_rfc3339(winner.map_or(stored.since.as_str(), happened_at)));
-        }
-        query.page = page.next;
-    }
-}
-
-async fn post_all(client: &Client, transitions: &[NewTransition]) -> Result<Vec<Accepted>, Error> {
-    let mut responses = Vec::new();
-    for transition in transitions {
-        responses.push(client.post(transition, &PostOptions::default()).await?.body().clone());
-    }
-    Ok(responses)
-}
-
-/// Whether a post may have failed only for the fields that a repeat adds. An artifact has a limit for removed and restored refs.
-fn refuses_repeat(error: &Error) -> bool {
-    let field = error.problem().and_then(|problem| problem.field.as_deref());
-    matches!(field, Some("restored_refs" | "removed_refs"))
+fn draw_id() -> Result<String, Failure> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).ok().context("the system has no random numbers")?;
+    Ok(format!("set-{:032x}", u128::from_be_bytes(bytes)))
 }
 
 impl SetArguments {
-    /// Whether a write that has not reached the node yet could change what is posted.
-    fn depends_on(&self, stored: &Projection) -> bool {
-        self.remove_pull_request.is_some() || plan::repeats_a_value(self, stored)
+    fn transition(&self, stored: Option<&Projection>) -> Result<NewTransition, Failure> {
+        let mut post = NewTransition::without_status(&self.artifact_id, draw_id()?);
+        post.status = self.status.as_ref().map(ToString::to_string);
+        post.title = self.title.as_ref().map(ToString::to_string);
+        post.url = self.link.as_ref().map(ToString::to_string);
+        post.attributes = self.attributes();
+        post.occurred_at = self.at.map(UnixNanos::to_text);
+        // So it is later than what was read, also at a node whose clock is behind.
+        post.committed_version = stored.map(|stored| stored.committed_version.clone());
+        if let Some(pull_request) = &self.pull_request {
+            post.produced_refs = pull_request.link(stored, self.at.unwrap_or_else(system_time));
+            post.restored_refs = pull_request.names_to_restore(stored);
+        }
+        if let Some(pull_request) = &self.remove_pull_request {
+            post.removed_refs = pull_request.names_in(stored);
+        }
+        Ok(post)
+    }
+
+    fn attributes(&self) -> Attributes {
+        let mut texts: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for given in &self.attribute {
+            texts.entry(given.name.to_string()).or_default().push(&given.value);
+        }
+        let values = texts.into_iter().map(|(name, texts)| match &texts[..] {
+            [only] => (name, json!(only)),
+            several => (name, json!(several)),
+        });
+        let removals = self.remove_attribute.iter().map(|name| (name.to_string(), Value::Null));
+        values.chain(removals).collect()
+    }
+
+    /// Whether the artifact has all the given values.
+    fn are_shown_by(&self, shown: &Projection) -> bool {
+        let are_removed = |pull_request: &PullRequest| {
+            pull_request.names_in(Some(shown)).into_iter().map(|name| shown.removed_refs.contains(&name))
+        };
+        self.status.as_ref().is_none_or(|status| status.as_str() == shown.status)
+            && self.title.as_ref().is_none_or(|title| Some(title.as_str()) == shown.title.as_deref())
+            && self.link.as_ref().is_none_or(|link| Some(link.as_str()) == shown.url.as_deref())
+            && self.attributes().iter().all(|(name, value)| shown.attributes.get(name).unwrap_or(&Value::Null) == value)
+            && self.pull_request.iter().flat_map(are_removed).all(|is_removed| !is_removed)
+            && self.remove_pull_request.iter().flat_map(are_removed).all(|is_removed| is_removed)
     }
 
     fn check_no_contradiction(&self) -> Result<(), Failure> {
@@ -207,7 +213,7 @@ impl SetArguments {
     }
 
     fn check_linked(&self, stored: Option<&Projection>) -> Result<(), Failure> {
-        let unlinked = self.remove_pull_request.as_ref().filter(|removed| removed.refs_in(stored).is_empty());
+        let unlinked = self.remove_pull_request.as_ref().filter(|removed| removed.names_in(stored).is_empty());
         let Some(PullRequest { url, .. }) = unlinked else { return Ok(()) };
         let id = &self.artifact_id;
         let command = command_for("get", id);

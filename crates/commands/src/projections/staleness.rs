@@ -20,15 +20,15 @@ const RECONNECT_GRACE: Duration = Duration::from_secs(3);
 const READING_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs a command, and then warns if one of its reads came from a stale node. It also warns after a failure such as "not found".
-pub(super) async fn with_warning(
+pub(super) async fn with_warning<T>(
     client: &Client,
     printer: &mut Printer,
-    command: impl AsyncFnOnce(&Client, &mut Printer) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    command: impl AsyncFnOnce(&Client, &mut Printer) -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let tracker = FreshnessTracker::default();
     let result = command(&client.with_freshness_tracker(&tracker), printer).await;
     let warned = warn_if_stale(tracker.worst(), printer);
-    result.and(warned)
+    result.and_then(|value| warned.map(|()| value))
 }
 
 pub(super) fn warn_if_stale(freshness: Option<Freshness>, printer: &mut Printer) -> Result<(), Failure> {

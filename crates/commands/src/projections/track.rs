@@ -331,11 +331,16 @@ impl<'a> Run<'a> {
             all.marks.extend(marks);
             all.copies.extend(copies);
         }
+        let mut waiting = BTreeSet::new();
         if !self.arguments.dry_run {
-            self.store.post_refs(&all.marks, &all.copies).await?;
+            waiting = self.store.post_refs(&all.marks, &all.copies).await?;
         }
         for copy in &all.copies {
-            self.report.moved_ref(copy);
+            if waiting.contains(&copy.transition.id) {
+                self.report.waiting_ref(copy);
+            } else {
+                self.report.moved_ref(copy);
+            }
         }
         for mark in &all.marks {
             self.report.moved_mark(mark);

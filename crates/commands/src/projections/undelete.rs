@@ -1,21 +1,17 @@
-//! `plimsoll artifacts undelete`.
+//! `plimsoll artifacts undelete`: undoes the deletions that hide an artifact.
 //!
-//! Unlike `undo`, it leaves the retirement in place. The artifact comes back by new transitions, which say again what the retirement
-//! hides: see [`plan`]. The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.
+//! Unlike `undo --deletions`, it leaves an artifact alone that a later post has brought back. The node decides which deletions count.
 
-mod plan;
-
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, stream};
-use plimsoll_client::wire::http::v1::{NewTransition, Retirement};
+use plimsoll_client::wire::http::v1::{Retirement, UndeleteOutcome, UndeleteRequest, Undeleted};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, CursorQuery, Error, PostOptions, Posted, Precondition, UnixNanos};
+use plimsoll_client::{Client, UnixNanos};
 use serde_json::{Value, json};
 
-use self::plan::Plan;
 use super::arguments::UndeleteArguments;
-use super::retired::{Life, PAGE_ITEMS, State, count_refs, is_undone, redo_advice, when_and_who};
+use super::retired::{PAGE_ITEMS, command_for, redo_advice, when_and_who};
 use super::staleness;
 use super::times::exact_text;
 use crate::exit::Exit;
@@ -23,24 +19,20 @@ use crate::failure::Failure;
 use crate::printer::pagination::all_items;
 use crate::printer::{Printer, counted, shell_option};
 
-/// Enough for the node to sync several posts together.
+/// Enough for the node to sync several undos together.
 const ARTIFACTS_AT_ONCE: usize = 16;
-
-/// The artifacts to restore. Those that `--since` has chosen have the stamp of the retirement that was listed.
-type Targets = BTreeMap<String, Option<String>>;
 
 pub(crate) async fn undelete(
     client: &Client,
     arguments: &UndeleteArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let undelete = Undelete { client, arguments };
     let targets = match arguments.since {
-        Some(since) => undelete.retired_since(since).await?,
-        None => arguments.artifact_ids.iter().map(|artifact_id| (artifact_id.clone(), None)).collect(),
+        Some(since) => retired_since(client, since, arguments.author.as_deref()).await?,
+        None => arguments.artifact_ids.iter().cloned().collect(),
     };
-    let outcomes = stream::iter(&targets)
-        .map(async |(artifact_id, listed)| (artifact_id, undelete.one(artifact_id, listed.as_deref()).await));
+    let outcomes =
+        stream::iter(&targets).map(async |artifact_id| (artifact_id, restore(client, artifact_id, arguments).await));
     let mut outcomes = outcomes.buffered(ARTIFACTS_AT_ONCE);
     let (mut all, mut restored, mut exit) = (0_usize, 0_usize, Exit::Done);
     let mut come_back = 0;
@@ -89,118 +81,58 @@ pub(crate) async fn undelete(
     staleness::fail_if_stale(freshness, "deletions may have been missed", printer)
 }
 
-struct Undelete<'a> {
-    client: &'a Client,
-    arguments: &'a UndeleteArguments,
+async fn retired_since(client: &Client, since: UnixNanos, author: Option<&str>) -> Result<BTreeSet<String>, Failure> {
+    let since = since.to_text();
+    let fetch =
+        async |query: &_| client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next));
+    let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
+    let retirements = retirements.map_err(Failure::request("list the deleted artifacts"))?;
+    Ok(retirements.into_iter().map(|retirement| retirement.artifact_id).collect())
 }
 
-impl Undelete<'_> {
-    async fn retired_since(&self, since: UnixNanos) -> Result<Targets, Failure> {
-        let (since, author) = (since.to_text(), self.arguments.author.as_deref());
-        let fetch = async |query: &_| {
-            self.client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next))
-        };
-        let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
-        let retirements = retirements.map_err(Failure::request("list the deleted artifacts"))?;
-        Ok(retirements.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))).collect())
-    }
-
-    async fn one(&self, artifact_id: &str, listed: Option<&str>) -> Result<Outcome, Failure> {
-        let life = match State::read(self.client, artifact_id).await? {
-            State::Unknown if is_undone(self.client, artifact_id).await => return Ok(Outcome::Undone),
-            State::Unknown => return Ok(Outcome::Unknown),
-            State::NeverRetired | State::Purged(Retirement { revived: true, .. }) => return Ok(Outcome::NotRetired),
-            State::Purged(retirement) => return Ok(Outcome::Purged(retirement)),
-            State::Retired(life) => *life,
-        };
-        if life.retirement.revived {
-            match self.earlier_run(&life).await? {
-                EarlierRun::None => return Ok(Outcome::CameBack(life.retirement)),
-                EarlierRun::Finished => return Ok(Outcome::NotRetired),
-                EarlierRun::Interrupted => {}
-            }
+async fn restore(client: &Client, artifact_id: &str, arguments: &UndeleteArguments) -> Result<Outcome, Failure> {
+    let mut request = UndeleteRequest::default();
+    request.since = arguments.since.map(UnixNanos::to_text);
+    request.author.clone_from(&arguments.author);
+    request.dry_run = arguments.dry_run;
+    let answer = match client.undelete(artifact_id, &request).await {
+        Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Outcome::Unknown),
+        answer => answer.map_err(Failure::request(format!("restore {artifact_id:?}")))?,
+    };
+    Ok(match (answer.outcome(), answer.retirement.clone()) {
+        (UndeleteOutcome::Restored, _) if arguments.dry_run => Outcome::WouldRestore(answer),
+        (UndeleteOutcome::Restored, _) => Outcome::Restored(answer),
+        (UndeleteOutcome::NotRetired, Some(retirement)) if !retirement.purged => Outcome::CameBack(retirement),
+        (UndeleteOutcome::NotRetired, _) => Outcome::NotRetired,
+        (UndeleteOutcome::Undone, _) => Outcome::Undone,
+        (UndeleteOutcome::Purged, Some(retirement)) => Outcome::Purged(retirement),
+        (UndeleteOutcome::NotSelected, Some(retirement)) => Outcome::NotSelected(retirement),
+        _ => {
+            Outcome::Rejected(Failure::Refused { detail: format!("cannot restore {artifact_id}: {}", answer.outcome) })
         }
-        if listed.is_some_and(|stamp| stamp != life.retirement.stamp) {
-            return Ok(Outcome::RetiredAgain);
-        }
-        if self.arguments.dry_run { Ok(Outcome::WouldRestore(life)) } else { self.restore(life).await }
-    }
-
-    async fn earlier_run(&self, life: &Life) -> Result<EarlierRun, Failure> {
-        let has = async |NewTransition { artifact_id, transition_id, .. }: &NewTransition| {
-            let query = CursorQuery { contains: Some(transition_id.clone()), ..CursorQuery::default() };
-            match self.client.cursor(artifact_id, &query).await {
-                Ok(_) => Ok(true),
-                Err(error) if error.kind() == Some(Kind::NotYetReplicated) => Ok(false),
-                Err(error) => Err(Failure::request(format!("read {artifact_id:?}"))(error)),
-            }
-        };
-        let plan = Plan::of(life)?;
-        if !has(&plan.first).await? {
-            return Ok(EarlierRun::None);
-        }
-        Ok(match plan.rest.last() {
-            Some(last) if !has(last).await? => EarlierRun::Interrupted,
-            _ => EarlierRun::Finished,
-        })
-    }
-
-    /// A node recognises a repeated transition before it checks the precondition. So this also continues an interrupted run.
-    async fn restore(&self, life: Life) -> Result<Outcome, Failure> {
-        let artifact_id = &life.retirement.artifact_id.clone();
-        let failed = || Failure::request(format!("restore {artifact_id:?}"));
-        let plan = Plan::of(&life)?;
-        let posted = self.post(&plan.first, Precondition::NotProjected).await;
-        if posted.as_ref().is_err_and(|error| error.kind() == Some(Kind::ProjectionMoved)) {
-            return Ok(Outcome::CameBack(life.retirement));
-        }
-        let mut last = posted.map_err(failed())?;
-        if last.body().undone {
-            return Ok(Outcome::Undone);
-        }
-        for transition in &plan.rest {
-            last = self.post(transition, Precondition::Always).await.map_err(failed())?;
-        }
-        if !last.body().superseded {
-            return Ok(Outcome::Restored(life));
-        }
-        match self.client.projection(artifact_id).await {
-            Ok(newer) => Ok(Outcome::Restored(Life { status: newer.status, ..life })),
-            Err(error) if error.kind() == Some(Kind::NotProjected) => Ok(Outcome::RetiredAgain),
-            Err(error) => Err(failed()(error)),
-        }
-    }
-
-    async fn post(&self, transition: &NewTransition, precondition: Precondition) -> Result<Posted, Error> {
-        self.client.post(transition, &PostOptions { precondition, ack: None }).await
-    }
+    })
 }
 
-fn undo_command(artifact_id: &str) -> String {
-    format!("plimsoll artifacts undo {} --deletions", shell_option("artifact", artifact_id))
-}
-
-/// How far this command has come with an artifact that is back.
-enum EarlierRun {
-    None,
-    Interrupted,
-    Finished,
+/// The command that undoes this deletion, and none before it.
+fn undo_command(Retirement { artifact_id, retired_at, .. }: &Retirement) -> String {
+    let since = UnixNanos::from_rfc3339(retired_at).map_or_else(|| retired_at.clone(), exact_text);
+    format!("plimsoll artifacts undo {} --deletions --since {since}", shell_option("artifact", artifact_id))
 }
 
 /// What became of one artifact.
 enum Outcome {
-    Restored(Life),
-    WouldRestore(Life),
+    Restored(Undeleted),
+    WouldRestore(Undeleted),
     /// It never was, or it is restored already, or it has come back and its earlier values are purged.
     NotRetired,
     /// Another post has brought it back, without the values that this retirement hides.
     CameBack(Retirement),
-    /// It looks deleted because its statuses are undone. Those of an earlier run of this command may be among them.
+    /// All its statuses are undone, so undoing its deletion, if it has one, would not bring it back.
     Undone,
     Unknown,
     Purged(Retirement),
-    /// It came back and was retired anew while the command ran.
-    RetiredAgain,
+    /// This deletion hides it too, and `--since` or `--author` leaves it out.
+    NotSelected(Retirement),
     /// The node has rejected a request about this artifact.
     Rejected(Failure),
 }
@@ -219,25 +151,25 @@ impl Outcome {
         match self {
             Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired | Self::CameBack(_) => Exit::Done,
             Self::Unknown | Self::Undone | Self::Purged(_) => Exit::Refused,
-            Self::RetiredAgain => Exit::Conflict,
+            Self::NotSelected(_) => Exit::Conflict,
             Self::Rejected(failure) => failure.exit(),
         }
     }
 
     fn value(&self, artifact_id: &str) -> Value {
         let of_life =
-            |life: &Life| json!({"status": life.status, "refs": life.refs.len(), "retirement": life.retirement});
+            |life: &Undeleted| json!({"status": life.status, "refs": life.refs, "retirement": life.retirement});
         let (name, mut value) = match self {
             Self::Restored(life) => ("restored", of_life(life)),
             Self::WouldRestore(life) => ("would_restore", of_life(life)),
             Self::NotRetired => ("not_retired", json!({})),
             Self::CameBack(retirement) => {
-                ("not_retired", json!({"retirement": retirement, "command": undo_command(artifact_id)}))
+                ("not_retired", json!({"retirement": retirement, "command": undo_command(retirement)}))
             }
             Self::Undone => ("undone", json!({"detail": self.text(artifact_id)})),
             Self::Unknown => ("unknown", json!({})),
             Self::Purged(retirement) => ("purged", json!({"retirement": retirement})),
-            Self::RetiredAgain => ("retired_again", json!({})),
+            Self::NotSelected(retirement) => ("retired_again", json!({"retirement": retirement})),
             Self::Rejected(failure) => ("rejected", json!({"problem": failure.document()})),
         };
         value["artifact_id"] = artifact_id.into();
@@ -246,9 +178,10 @@ impl Outcome {
     }
 
     fn text(&self, artifact_id: &str) -> String {
-        let of_life = |life: &Life| {
-            let (refs, retired) = (count_refs(life.refs.len()), when_and_who(&life.retirement));
-            format!("{artifact_id}: {}, with {refs} (deleted {retired})", life.status)
+        let of_life = |Undeleted { status, refs, retirement, .. }: &Undeleted| {
+            let (status, refs) = (status.as_deref().unwrap_or_default(), counted(refs.unwrap_or(0), "ref"));
+            let retired = retirement.as_ref().map(when_and_who).unwrap_or_default();
+            format!("{artifact_id}: {status}, with {refs} (deleted {retired})")
         };
         let cannot = |why: &str| format!("cannot restore {artifact_id}: {why}");
         match self {
@@ -258,15 +191,19 @@ impl Outcome {
             Self::CameBack(retirement) => format!(
                 "left {artifact_id} alone: it was deleted {}, and a later post has brought it back. To get back its earlier values, run: {}",
                 when_and_who(retirement),
-                undo_command(artifact_id)
+                undo_command(retirement)
             ),
             Self::Undone => cannot(&format!("its statuses were undone. {}", redo_advice(artifact_id))),
             Self::Unknown => cannot("this node has no such artifact, deleted or not"),
             Self::Purged(retirement) => cannot(&format!(
-                "it was deleted {}, and its transitions are purged, or hidden by an earlier deletion. Post them again with new ids and without times, or use a backup",
+                "it was deleted {}, and its transitions are purged, so its last state is unknown. Post it again with new ids and without times, or use a backup",
                 when_and_who(retirement)
             )),
-            Self::RetiredAgain => cannot("it came back and was deleted again meanwhile"),
+            Self::NotSelected(retirement) => cannot(&format!(
+                "it was also deleted {}, which the options do not select. To undo that too, run: {}",
+                when_and_who(retirement),
+                command_for("artifacts undelete", artifact_id)
+            )),
             Self::Rejected(failure) => failure.summary(),
         }
     }

@@ -143,9 +143,9 @@ async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPa
                 li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(undelete.text(), "the command")) } }
             }
             @if let Some(later) = &later {
-                li #later { h2.what { "Written since" } ol.lines { (history::rows(context, url, later, None).await?) } }
+                li #later { h2.what { "Written since" } ol.lines { (history::rows(context, url, later, &[]).await?) } }
             }
-            @if history.items.is_empty() {
+            @if retirement.purged {
                 li #history { h2.what { "History" } p.fact { "Its transitions are purged. A new transition brings it back." } }
             } @else {
                 (history_rows(context, id, history).await?)
@@ -204,8 +204,8 @@ fn disputed(produced: &ProducedRef) -> Markup {
 async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<Markup> {
     let url = api_url(id).path("/transitions").with("retired", page.retirement.is_some());
     let is_first_page = context.query.get("page").is_none();
-    let deletion = if is_first_page { undone_deletion(context, id).await? } else { None };
-    let rows = history::rows(context, url, page, deletion.as_ref()).await?;
+    let deletions = if is_first_page { undone_deletions(context, id).await? } else { Vec::new() };
+    let rows = history::rows(context, url, page, &deletions).await?;
     Ok(html! {
         li #history {
             h2.what { "History" }
@@ -220,12 +220,12 @@ async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<M
     })
 }
 
-/// A history has only transitions, so this comes from the log.
-async fn undone_deletion(context: &Context, id: &str) -> Read<Option<LoggedWrite>> {
+/// A history has only transitions, so these come from the log.
+async fn undone_deletions(context: &Context, id: &str) -> Read<Vec<LoggedWrite>> {
     let url = Url::new("/writes").with("artifact_id", id).with("deletions", true).with("order", "newest");
-    match context.api.get::<WritePage>(url).await {
-        Err(problem) if problem.status == 401 => Ok(None),
-        page => Ok(page?.items.into_iter().find(|write| write.amendments.undone.is_some())),
+    match context.api.get::<WritePage>(url.with("limit", HISTORY_ROWS)).await {
+        Err(problem) if problem.status == 401 => Ok(Vec::new()),
+        page => Ok(page?.items.into_iter().filter(|write| write.amendments.undone.is_some()).collect()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The rows of an artifact's history. They say what happened, which is not always what a transition contains.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use plimsoll_domain::changelog::{self, Change, ChangedRef};
@@ -22,16 +22,11 @@ const ATTRIBUTES_IN_ROW_MAX: usize = 6;
 /// The maximum number of older transitions to search for a previous value, or for statuses.
 const OLDER_MAX: usize = 1_000;
 
-/// The changes of one page, and an undone deletion among them. `url` is the address of the history in the API, without undone writes.
-pub(super) async fn rows(
-    context: &Context,
-    url: Url,
-    page: &HistoryPage,
-    deletion: Option<&LoggedWrite>,
-) -> Read<Markup> {
+/// The changes of one page, and the undone deletions among them. `url` is the address of the history in the API, without undone writes.
+pub(super) async fn rows(context: &Context, url: Url, page: &HistoryPage, deletions: &[LoggedWrite]) -> Read<Markup> {
     let mut older = Vec::new();
     if let Some(next) = &page.next
-        && page.items.iter().any(|entry| entry.since.is_some() || Change::from(entry).has_metadata())
+        && may_repeat_older(&page.items)
     {
         let found = context.api.find::<HistoryPage>(url.with("limit", OLDER_MAX).with("page", next)).await?;
         older = found.map(|page| page.items).unwrap_or_default();
@@ -47,12 +42,23 @@ pub(super) async fn rows(
             rows.push((change.happened_at, row(context, &change, &description(&change), &entry.amendments)));
         }
     }
-    if let Some(deletion) = deletion {
+    for deletion in deletions {
         let change = change_of(deletion);
         rows.push((change.happened_at, row(context, &change, &html! { "Deleted" }, &deletion.amendments)));
     }
     rows.sort_by_key(|(happened_at, _)| Reverse(*happened_at));
-    Ok(html! { @for (_, row) in rows { (row) } })
+    let has_only_repeats = rows.is_empty() && !page.items.is_empty();
+    Ok(html! {
+        @if has_only_repeats { li { span.fact.soft { (words::count(page.items.len(), "transition")) " without a change" } } }
+        @for (_, row) in rows { (row) }
+    })
+}
+
+/// Whether it takes the older transitions to tell what these have changed.
+fn may_repeat_older(entries: &[HistoryEntry]) -> bool {
+    let mut statuses = entries.iter().rev().filter(|entry| !entry.callback).map(|entry| &entry.status);
+    let begins_with_repeat = statuses.next().is_some_and(|oldest| statuses.next() == Some(oldest));
+    begins_with_repeat || entries.iter().any(|entry| entry.since.is_some() || Change::from(entry).has_metadata())
 }
 
 /// All that a write of the log contains.
@@ -76,7 +82,7 @@ pub(super) fn change_of(write: &LoggedWrite) -> Change<'_> {
     }
 }
 
-/// The latest `count` transitions with a status or a ref, even if changes of attributes fill the first page.
+/// The latest `count` transitions with a status or a ref, even if repeats or changes of attributes fill the first page.
 /// The page has a `next` if there may be older ones.
 pub(super) async fn latest_statuses(context: &Context, url: Url, count: usize) -> Read<HistoryPage> {
     let mut found = HistoryPage { items: Vec::new(), next: None, retirement: None };
@@ -84,6 +90,9 @@ pub(super) async fn latest_statuses(context: &Context, url: Url, count: usize) -
         let url = url.clone().with("limit", limit).with_some("page", found.next.as_deref());
         let Some(page) = context.api.find::<HistoryPage>(url).await? else { break };
         found.items.extend(page.items.into_iter().filter(|entry| has_status_or_refs(&Change::from(entry))));
+        let changing =
+            BTreeSet::from_iter(statuses_and_links(&found.items).iter().map(|change| change.stamp.to_owned()));
+        found.items.retain(|entry| changing.contains(&entry.stamp));
         if found.items.len() > count {
             found.items.truncate(count);
             break;

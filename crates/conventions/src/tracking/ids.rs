@@ -92,11 +92,11 @@ pub(super) fn of_moved_status(artifact: &str, status: &str, time: UnixNanos) -> 
     format!("{MOVED_STATUS_PREFIX}{}", digest(&[artifact, status, &time.to_text()]))
 }
 
-/// The winner counts, because the copy repeats its status.
+/// The winner counts, because it gives the copy its time. The last part keeps it apart from an earlier release's copy, which has a status.
 pub(super) fn of_moved_ref(winner: &StatusTransition, key: &RefKey, resolution: Option<&Resolution>) -> String {
     let resolution = resolution.map(|Resolution { number, url, created_at }| format!("{number} {url} {created_at}"));
     let resolution = resolution.unwrap_or_default();
-    let digest = digest(&[&winner.artifact, &winner.id, &key.target_repo, &key.idempotency_key, &resolution]);
+    let digest = digest(&[&winner.artifact, &winner.id, &key.target_repo, &key.idempotency_key, &resolution, "ref"]);
     format!("{MOVED_REF_PREFIX}{digest}")
 }
 

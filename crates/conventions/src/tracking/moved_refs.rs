@@ -1,7 +1,6 @@
 //! Copies the produced refs of a moved document from its former names to its present one.
 //!
-//! Only a transition with a status can open a ref. As with `plimsoll set`, each copy repeats the status a nanosecond before the winner,
-//! so the winner and `since` stay. Of the removals and restorations of a ref under all these names, the latest counts.
+//! Each copy has one ref and no status, and stands a nanosecond before the winner. Of the removals and restorations of a ref under all these names, the latest counts.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +50,8 @@ pub fn moved_refs(timeline: &Timeline, store: &BTreeMap<String, Stored>, line: &
             present.insert(key.clone(), resolution.clone());
             let id = ids::of_moved_ref(winner, &key, resolution.as_ref());
             let time = UnixNanos::new(winner.time.get().saturating_sub(1));
-            copies.push(RefTransition { transition: StatusTransition { id, time, ..winner.clone() }, key, resolution });
+            let transition = StatusTransition { id, time, ..winner.clone() };
+            copies.push(RefTransition { transition, has_status: false, key, resolution });
         }
     }
     let marks = marks.into_iter().filter_map(|(key, marks)| copy_of_latest(&marks, key, &timeline.artifact, stored));

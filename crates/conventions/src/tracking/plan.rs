@@ -192,9 +192,12 @@ impl Settling {
         if !above.iter().all(|stored| ids::is_reading_of(line, stored)) {
             return;
         }
-        let time = UnixNanos::new(last.time.get().saturating_sub(1));
-        let repeats: Vec<_> =
-            above.into_iter().rev().map(|stored| StatusTransition { time, ..stored.clone() }).collect();
+        let moved_back = |stored: &StatusTransition| {
+            // The same status before the last change would make it older.
+            let time = if stored.status == last.status { last.time } else { last.time.before(NANOSECOND) };
+            (time < stored.time).then(|| StatusTransition { time, ..stored.clone() })
+        };
+        let repeats: Vec<_> = above.into_iter().rev().filter_map(moved_back).collect();
         for repeat in repeats {
             self.post(repeat);
         }

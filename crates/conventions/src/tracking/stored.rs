@@ -1,6 +1,6 @@
 //! What a node has of an artifact, as its API shows it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use plimsoll_domain::command_ids;
 use plimsoll_domain::projection::{Field, REMOVED, RefKey, RefMark, Resolution};
@@ -35,6 +35,8 @@ pub struct MetadataTransition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RefTransition {
     pub transition: StatusTransition,
+    /// If not, the status of `transition` is only the one that the artifact had then.
+    pub has_status: bool,
     pub key: RefKey,
     /// `None` for a pending ref.
     pub resolution: Option<Resolution>,
@@ -69,8 +71,6 @@ pub struct History {
     pub metadata: Vec<MetadataTransition>,
     pub refs: Vec<RefTransition>,
     pub marks: Vec<MarkTransition>,
-    /// The ids of the statuses that were posted with a `since`.
-    pub with_since: BTreeSet<String>,
 }
 
 /// A field that was erased, with the id and the time of its transition.
@@ -104,14 +104,11 @@ impl Stored {
         self.visible.statuses.first()
     }
 
-    /// Whether `track` has given it its status. A writer who repeats that status and keeps its age does not take it over.
+    /// Whether `track` has given it its status. A writer who repeats that status does not take it over.
     pub fn is_tracked(&self) -> bool {
-        let History { statuses, with_since, .. } = &self.visible;
-        let mut same = statuses.iter().take_while(|transition| transition.status == statuses[0].status);
-        let keeps_age = |id: &String| with_since.contains(id) && !command_ids::is_of_undelete(id);
-        let is_repeat = |id: &String| keeps_age(id) || (command_ids::is_repeat_of_set(id) && *id != statuses[0].id);
-        let origin = same.find(|transition| !is_repeat(&transition.id));
-        origin.is_some_and(StatusTransition::is_tracked)
+        let Some((winner, older)) = self.visible.statuses.split_first() else { return false };
+        let mut same = older.iter().take_while(|transition| transition.status == winner.status);
+        winner.is_tracked() || same.any(|one| one.is_tracked() && !command_ids::is_repeat_of_set(&one.id))
     }
 
     pub fn is_removed(&self) -> bool {
@@ -183,7 +180,7 @@ impl Stored {
 }
 
 impl StatusTransition {
-    /// An undelete only repeats an earlier status, and so may `set`. If that counted as another writer, no shallow clone would update the artifact again.
+    /// Before release 0.2.0, `undelete` and `set` have copied earlier statuses. If that counted as another writer, no shallow clone would update the artifact again.
     pub(super) fn is_tracked(&self) -> bool {
         command_ids::is_of_track(&self.id)
             || command_ids::is_of_undelete(&self.id)

@@ -1,8 +1,8 @@
 //! What happened to an artifact, as people read it.
 //!
-//! Some transitions only serve the merge. To link a pull request, `set` has to repeat the status with an old date. `track` dates a title at
-//! the last commit that changed the title or the path. Read literally, those tell of changes that never happened. The API returns them as
-//! they are stored; the console and `plimsoll history` show the result of [`changes`].
+//! Some transitions only serve the merge. A job repeats a status or a link, and `track` dates a title at the last commit that changed the
+//! title or the path. Earlier releases linked a pull request by repeating the status with an old date. Read literally, those tell of
+//! changes that never happened. The API returns them as they are stored; the console and `plimsoll history` show the result of [`changes`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,9 +65,10 @@ pub fn changes<'a>(
     drop_unchanged_attributes(&mut changes);
     drop_unchanged_marks(&mut changes);
     resolve_marked_refs(&mut changes);
+    changes.iter_mut().for_each(Change::drop_pending_forms);
+    drop_repeated_links(&mut changes);
     changes.truncate(wanted);
     changes.retain(|change| change.status.is_some() || change.has_metadata() || !change.refs.is_empty());
-    changes.iter_mut().for_each(Change::drop_pending_forms);
     changes.sort_by_key(|change| Reverse(change.happened_at));
     changes
 }
@@ -105,8 +106,7 @@ fn linked_at<'a>(created: impl Iterator<Item = &'a str>, posted_at: UnixNanos) -
 fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
     let mut following = None;
     for change in changes {
-        let Some(status) = change.status else { continue };
-        if command_ids::is_repeat_of_set(change.id) {
+        if command_ids::is_repeat_of_set(change.id) && (change.status.is_some() || !change.refs.is_empty()) {
             change.status = None;
             change.title = None;
             change.url = None;
@@ -117,9 +117,9 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
             // The copy of a pending ref does not say when the ref was opened.
             change.refs.retain(|one| one.url.is_some() || !command_ids::is_of_moved_ref(change.id));
             change.happened_at = linked_at(change.refs.iter().filter_map(|one| one.created_at), change.posted_at);
-        } else if command_ids::is_of_track(change.id)
-            && following == Some((status, change.happened_at.after(NANOSECOND)))
-        {
+        }
+        let Some(status) = change.status else { continue };
+        if command_ids::is_of_track(change.id) && following == Some((status, change.happened_at.after(NANOSECOND))) {
             // A run with the whole history has moved the reading of a shallow clone below its own.
             change.status = None;
         } else {
@@ -128,16 +128,30 @@ fn drop_repeated_statuses(changes: &mut [Change<'_>]) {
     }
 }
 
-/// A status that keeps the `since` of the same status before it is no change.
+/// A repeat of a status keeps its age, unless it has another `since`. It is no change, but each author's first post of a status is a decision.
 fn drop_continued_statuses(changes: &mut [Change<'_>]) {
     let mut current = None;
+    let mut authors = BTreeSet::new();
     for change in changes.iter_mut().rev() {
         let Some(status) = change.status else { continue };
-        let before = current.replace((status, change.since.unwrap_or(change.happened_at)));
-        if change.since.is_some() && before == current {
+        let keeps_age =
+            current.is_some_and(|(before, age)| before == status && change.since.is_none_or(|since| since == age));
+        if !keeps_age {
+            current = Some((status, change.since.unwrap_or(change.happened_at)));
+            authors.clear();
+        }
+        let is_new_author = authors.insert(change.author);
+        if keeps_age && (change.since.is_some() || !is_new_author) {
             change.status = None;
             change.since = None;
         }
+    }
+}
+
+fn drop_repeated_links(changes: &mut [Change<'_>]) {
+    let mut linked = BTreeSet::new();
+    for change in changes.iter_mut().rev() {
+        change.refs.retain(|one| one.url.is_none() || linked.insert((one.repository, one.key, one.url)));
     }
 }
 

@@ -4,10 +4,10 @@ use crate::id::UNDELETE_PREFIX;
 
 pub const TRACK_PREFIX: &str = "track-";
 
-/// What the ids begin with when `plimsoll set` repeats the status just below the winner, as it must to add a ref.
+/// What the ids begin with when `plimsoll set` repeats the status just below the winner, as it must to add a ref before release 0.2.0.
 pub const SET_REPEAT_PREFIX: &str = "set-repeat-";
 
-/// The copy of a ref is such a repeat too, and earlier releases treat it as one.
+/// The copies that `track` makes after a move. Before release 0.2.0, the copy of a ref is such a repeat too.
 pub const MOVED_REF_PREFIX: &str = "set-repeat-moved-";
 
 pub fn is_of_moved_ref(id: &str) -> bool {

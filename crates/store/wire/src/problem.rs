@@ -179,7 +179,7 @@ kinds! {
     BranchNotFound = "branch-not-found", 409, "The repository does not have the branch";
     /// The feed or the ledger cannot continue at this position. Follow from now on, and then read the list again.
     PositionGone = "position-gone", 410, "The position is not valid for this node";
-    /// The state of the artifact at that time is not stored: it was purged, or deleted more than once since then.
+    /// The state of the artifact at that time is unknown, because it was deleted and purged since then.
     PastUnknown = "past-unknown", 410, "The past of the artifact is not known";
     /// `If-Match` or `If-None-Match: *` does not hold: the artifact has changed since it was read.
     ProjectionMoved = "projection-moved", 412, "The artifact has another version";

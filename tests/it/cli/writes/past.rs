@@ -32,6 +32,8 @@ fn the_past_keeps_filters_columns_and_counts_and_lacks_undone_writes() {
     for part in ["as of       2024-02-01T12:00:00Z\n", "status      approved\n", "author      ci\n", "owner=bob"] {
         assert_has(&then, part);
     }
+    assert_has(&then, "\nbackdated   a-2 was posted at 20");
+    assert!(!store.in_words("get a --as-of 2100-01-01").answers.contains("backdated"));
     assert_eq!(store.run("get a --as-of 1h").json()["status"], "merged");
     let absent = store.in_words("get c --as-of 2024-03-01");
     assert!(absent.code == 5 && absent.remarks.contains("no status at that time"), "{absent:?}");

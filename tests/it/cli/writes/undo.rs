@@ -156,21 +156,6 @@ fn an_undo_names_what_it_cannot_take_back() {
 }
 
 #[test]
-fn an_undo_names_an_earlier_deletion_and_a_copy_by_undelete() {
-    let store = Store::start(&[]);
-    store.post("ann", "twice", "t-1", status("approved"));
-    assert_eq!(store.run("artifacts delete twice --token secret-of-ci").code, 0);
-    store.post("ci", "twice", "t-2", status("junk"));
-    assert_eq!(store.run("artifacts delete twice --token secret-of-ci").code, 0);
-    store.post("ci", "copied", "t-3", status("junk"));
-    assert_eq!([store.run("artifacts delete copied").code, store.run("artifacts undelete copied").code], [0, 0]);
-    let text = store.in_words("artifacts undo --author ci --yes").answers;
-    assert_has(&text, "\n  twice: an earlier deletion applies again");
-    assert_has(&text, "\n  copied (undelete-");
-    assert_has(&store.in_words("get twice").remarks, "It was deleted at ");
-}
-
-#[test]
 fn during_a_partition_an_undo_does_its_work_and_names_the_missing_region() {
     let dev = Regions::start();
     let [eu, _, ap] = &dev.urls;

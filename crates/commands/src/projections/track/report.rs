@@ -174,7 +174,7 @@ impl<'a> Report<'a> {
         });
     }
 
-    pub(super) fn moved_ref(&mut self, RefTransition { transition, key, resolution }: &RefTransition) {
+    pub(super) fn moved_ref(&mut self, RefTransition { transition, key, resolution, .. }: &RefTransition) {
         let number = resolution.as_ref().map(|resolution| resolution.number);
         let value = json!({
             "kind": "moved_ref", "artifact_id": transition.artifact, "transition_id": transition.id,
@@ -185,6 +185,16 @@ impl<'a> Report<'a> {
             None => format!("a pending ref in {}", key.target_repo),
         };
         self.printer.remark_or(&value, || format!("{}: gets {name} from its former name", transition.artifact));
+    }
+
+    pub(super) fn waiting_ref(&mut self, RefTransition { transition, key, .. }: &RefTransition) {
+        let (artifact, repository) = (&transition.artifact, &key.target_repo);
+        let value = json!({
+            "kind": "waiting_ref", "artifact_id": artifact, "target_repo": repository, "idempotency_key": key.idempotency_key,
+        });
+        self.printer.remark_or(&value, || {
+            format!("{artifact}: gets a ref in {repository} from its former name in the first run after all nodes are upgraded")
+        });
     }
 
     pub(super) fn moved_mark(&mut self, MarkTransition { artifact, id, key, mark, .. }: &MarkTransition) {

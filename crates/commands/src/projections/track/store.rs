@@ -19,7 +19,7 @@ use super::report::Progress;
 use crate::failure::Failure;
 use crate::printer::pagination::all_items;
 use crate::projections::history::happened_at;
-use crate::projections::retired::key_of;
+use crate::projections::post::needs_status;
 
 /// Few enough for progress to show, and enough to hide the round trips.
 const BATCH_LINES: usize = 2_000;
@@ -158,13 +158,17 @@ impl Store<'_> {
         Ok(results.iter().map(|result| result.status == 201).collect())
     }
 
+    /// Returns the ids of the copies that have to wait until all nodes are upgraded.
     pub(super) async fn post_refs(
         &mut self,
         marks: &[MarkTransition],
         copies: &[RefTransition],
-    ) -> Result<(), Failure> {
+    ) -> Result<BTreeSet<String>, Failure> {
         let bodies: Vec<_> = marks.iter().map(with_mark).chain(copies.iter().map(with_ref)).collect();
-        self.post_batches("refs", &bodies).await.map(drop)
+        let results = self.post_batches("refs", &bodies).await?;
+        let refused =
+            bodies.into_iter().zip(results).filter(|(_, result)| matches!(result.body, BatchBody::Problem(_)));
+        Ok(refused.map(|(body, _)| body.transition_id).collect())
     }
 
     /// Posts all but the transitions that would take their artifacts beyond a limit. Returns those by id, each with the node's reason.
@@ -181,8 +185,8 @@ impl Store<'_> {
         Ok(transitions.iter().zip(results).filter_map(refusal).collect())
     }
 
-    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes. `what` names the content of
-    /// the transitions.
+    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes, or that a ref has to wait for an
+    /// upgrade. `what` names the content of the transitions.
     async fn post_batches(&mut self, what: &str, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Failure> {
         self.progress.begin("posting", transitions.len());
         let mut all_results = Vec::with_capacity(transitions.len());
@@ -196,6 +200,7 @@ impl Store<'_> {
             for (transition, result) in batch.iter().zip(results) {
                 if let BatchBody::Problem(problem) = &result.body
                     && !is_artifact_full(problem)
+                    && (transition.produced_refs.is_empty() || !needs_status(problem))
                 {
                     return Err(refusal(&format!("the {what} of {:?}", transition.artifact_id), problem.clone()));
                 }
@@ -247,7 +252,7 @@ fn with_status(StatusTransition { artifact, id, status, time }: &StatusTransitio
 }
 
 /// A node takes a resolved ref only with its pending form.
-fn with_ref(RefTransition { transition, key, resolution }: &RefTransition) -> NewTransition {
+fn with_ref(RefTransition { transition, has_status, key, resolution }: &RefTransition) -> NewTransition {
     let (target_repo, idempotency_key) = (key.target_repo.to_string(), key.idempotency_key.to_string());
     let mut refs =
         vec![ProducedRef::Pending { target_repo: target_repo.clone(), idempotency_key: idempotency_key.clone() }];
@@ -255,23 +260,23 @@ fn with_ref(RefTransition { transition, key, resolution }: &RefTransition) -> Ne
         let (url, created_at) = (url.to_string(), created_at.to_string());
         refs.push(ProducedRef::Resolved { target_repo, idempotency_key, number: *number, url, created_at });
     }
-    with_status(transition).with_refs(refs)
+    let mut body = with_status(transition).with_refs(refs);
+    body.status.take_if(|_| !has_status);
+    body
 }
 
 /// One for each key, also if the transition has both forms of a ref.
-fn refs_of(transition: &StatusTransition, produced_refs: Vec<ProducedRef>) -> Vec<RefTransition> {
+fn refs_of(produced_refs: Vec<ProducedRef>) -> BTreeMap<RefKey, Option<Resolution>> {
     let mut refs: BTreeMap<RefKey, Option<Resolution>> = BTreeMap::new();
     for produced in produced_refs {
-        let (target_repo, idempotency_key) = key_of(&produced);
+        let RefName { target_repo, idempotency_key, .. } = RefName::from(&produced);
         let key = RefKey { target_repo: target_repo.into(), idempotency_key: idempotency_key.into() };
         let resolution = refs.entry(key).or_default();
         if let ProducedRef::Resolved { number, url, created_at, .. } = produced {
             *resolution = Some(Resolution { number, url: url.into(), created_at: created_at.into() });
         }
     }
-    refs.into_iter()
-        .map(|(key, resolution)| RefTransition { transition: transition.clone(), key, resolution })
-        .collect()
+    refs
 }
 
 fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
@@ -285,9 +290,6 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
                 history.marks.push(MarkTransition { artifact: artifact.to_owned(), id: id.clone(), key, mark, time });
             }
         }
-        if entry.since.is_some() {
-            history.with_since.insert(id.clone());
-        }
         if title.is_some() || url.is_some() || !attributes.is_empty() {
             history.metadata.push(MetadataTransition {
                 artifact: artifact.to_owned(),
@@ -299,7 +301,9 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
             });
         }
         let transition = StatusTransition { artifact: artifact.to_owned(), id, status, time };
-        history.refs.extend(refs_of(&transition, produced_refs));
+        for (key, resolution) in refs_of(produced_refs) {
+            history.refs.push(RefTransition { transition: transition.clone(), has_status: !callback, key, resolution });
+        }
         if !callback {
             history.statuses.push(transition);
         }

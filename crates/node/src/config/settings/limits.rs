@@ -38,7 +38,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "tenant_transitions_max",
         value: "COUNT",
         default: "0",
-        meaning: "The quota of one tenant for stored transitions and tombstones; 0 for no quota. Writes beyond it return 507.",
+        meaning: "The quota of one tenant for stored transitions; 0 for no quota. Undone transitions and deletions do not count. Posts beyond it return 507.",
         has_flag: true,
         set: |config, text| number_from(text, 0).map(|count| config.tenant_transitions_max = count),
     },

@@ -154,6 +154,7 @@ impl From<WriteError> for ApiError {
             }
             WriteError::NotProjected => Self::not_projected(),
             WriteError::QuotaExceeded { .. } => Self::new(Kind::QuotaExceeded, detail),
+            WriteError::UpgradeNeeded => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
             WriteError::HeldBack => Self::new(Kind::HeldBack, detail),
             WriteError::Overloaded { retry_after } => Self::new(Kind::Overloaded, detail).retry_after(retry_after),
             WriteError::DiskFull { .. } => Self::new(Kind::DiskFull, detail),

@@ -58,7 +58,7 @@ pub fn describe(description: &mut OpenApi) {
     let of_one: Vec<_> =
         paths.iter().filter_map(|(path, item)| Some((path.strip_prefix(OF_ALL)?.to_owned(), item.clone()))).collect();
     for (rest, mut item) in of_one {
-        for operation in [&mut item.get, &mut item.delete].into_iter().flatten() {
+        for operation in [&mut item.get, &mut item.post, &mut item.delete].into_iter().flatten() {
             name_in_query(operation);
         }
         paths.insert(format!("{ONE}{rest}"), item);

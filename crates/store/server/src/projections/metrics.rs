@@ -68,9 +68,13 @@ pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, t
 
     let tenants = app.access.tenants();
     let usages: Vec<_> = tenants.iter().map(|tenant| (tenant, projections.usage(tenant).ok())).collect();
-    gauge(text, "plimsoll_tenant_bytes", "Size of the tenant's stored transitions, without indexes.")
-        .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
-    gauge(text, "plimsoll_tenant_transitions", "Stored transitions and tombstones of the tenant.")
+    gauge(
+        text,
+        "plimsoll_tenant_bytes",
+        "Size of the tenant's transitions that count towards its quota, without indexes.",
+    )
+    .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
+    gauge(text, "plimsoll_tenant_transitions", "Transitions of the tenant that count towards its quota.")
         .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
     let help = "Writes that the index of GET /where has yet to read. It is rebuilt after each start.";
     gauge(text, "plimsoll_where_index_lag_facts", help).value(index.lag(projections));

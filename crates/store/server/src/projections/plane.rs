@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use plimsoll_domain::id::{Author, TenantId};
-use plimsoll_domain::projection::purge_until;
-use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::projection::{CompactionState, Projections};
 
 use super::artifact_index::ArtifactIndex;
@@ -63,6 +61,7 @@ impl ProjectionPlane {
         if app.projections.compaction_state() != CompactionState::Unsupported {
             supervisor.spawn(HOUSEKEEPING, app.projections.clone(), Projections::compact_when_due);
         }
+        supervisor.spawn(HOUSEKEEPING, app.projections.clone(), Projections::upgrade_when_due);
         // A member without its peer port is cut off: it cannot confirm a purge.
         if !app.lacks_peer_port {
             let retention = plane.settings.retention;
@@ -110,10 +109,5 @@ impl ProjectionPlane {
         if let Some(cluster) = &self.app.cluster {
             cluster.clock_checked().await;
         }
-    }
-
-    /// The artifacts that were deleted by this time may be purged, here or at another member.
-    pub(super) fn purge_cutoff(&self) -> UnixNanos {
-        purge_until(self.app.clock.time(), self.settings.retention)
     }
 }

@@ -23,6 +23,7 @@ mod submitting;
 #[cfg(test)]
 mod tests;
 mod transition;
+mod undelete;
 mod writes;
 
 use utoipa_axum::router::OpenApiRouter;
@@ -42,6 +43,7 @@ pub fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
         .routes(routes!(changes::get_changes))
         .routes(routes!(cursors::post_cursors))
         .routes(routes!(projection::get_projection, retirement::delete_projection))
+        .routes(routes!(undelete::undelete_projection))
         .routes(routes!(retirement::list_retirements))
         .routes(routes!(cursor::get_cursor))
         .routes(routes!(history::get_history))

@@ -72,10 +72,12 @@ pub use states::{
     ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, CompactionState, DeploymentSource, Direction,
     EvidenceKind, FreshnessState, LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason,
     PullRequestState, RefKind, RefReason, RemainderReason, RepositoryState, RequestState, RunnerKind, SideKind,
-    SourceKind, StepKind, StepState, Strategy, TokenSource, TokenState, WaitKind,
+    SourceKind, StepKind, StepState, Strategy, TokenSource, TokenState, UndeleteOutcome, WaitKind,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
-pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
+pub use transitions::{
+    HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage, UndeleteRequest, Undeleted,
+};
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, LOG_PRODUCER, NearestGreen, PostIngest, PutQueue, RenewLease,
     TakeAttempt, ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
@@ -165,7 +167,7 @@ pub struct Projection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub occurred_at: Option<String>,
-    /// Since when it has this status: the earliest of the `since`, the `occurred_at` and the first acceptance of that transition.
+    /// Since when it has this status: the time of the first transition in a row that gave it, or the latest `since` that one of them has.
     #[schema(format = DateTime)]
     pub since: String,
     /// Its title, if it has one.

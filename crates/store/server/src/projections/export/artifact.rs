@@ -1,9 +1,8 @@
 //! Turns the facts of one artifact into the lines of an export.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use plimsoll_domain::id::{Status, TenantId, TransitionId};
+use plimsoll_domain::id::{TenantId, TransitionId};
 use plimsoll_domain::projection::{
     ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, Fact, FactKey, IdScope, Metadata, Place, REMEMBERED_NAMES_MAX, RefMark,
     Transition,
@@ -20,8 +19,8 @@ const ID_PREFIX_MAX: usize = 111;
 #[derive(Default)]
 pub(super) struct Artifact {
     tombstone: Option<Place>,
-    /// The greatest place of a transition with a status, and that status.
-    latest: Option<(Place, Status)>,
+    /// The greatest place of a transition with a status.
+    latest: Option<Place>,
     /// Whether a writer has given an `occurred_at`.
     has_times: bool,
     resolutions: Resolutions,
@@ -38,7 +37,7 @@ impl Artifact {
     pub(super) fn observe(&mut self, fact: &Fact) {
         self.tombstone = self.tombstone.max(fact.deleted_at().map(Place::from));
         let Some(transition) = fact.live_transition() else { return };
-        self.latest = self.latest.take().max(Some(fact.place()).zip(transition.status.clone()));
+        self.latest = self.latest.max(transition.status.is_some().then(|| fact.place()));
         self.has_times |= fact.occurred_at.is_some();
         for (key, resolution) in transition.resolutions() {
             self.resolutions.add(key, resolution, fact.place());
@@ -51,16 +50,15 @@ impl Artifact {
 
     /// Whether a retirement hides all its transitions.
     pub(super) fn is_retired(&self) -> bool {
-        self.tombstone.is_some() && self.latest.as_ref().map(|(place, _)| *place) <= self.tombstone
+        self.tombstone.is_some() && self.latest <= self.tombstone
     }
 
     /// The lines for the next fact, in the order of stamps: none if no reader sees it.
     ///
-    /// An import refuses a resolved ref that no line has opened. If a callback under the same id has resolved it, the transition becomes two
-    /// lines again: the original, and the callback. If the transition that opened it is hidden or undone, a line of its own opens it, at a
-    /// time at which it cannot win.
+    /// An import refuses a resolved ref that no line has opened. Such a transition becomes two lines with its id: the first opens the ref,
+    /// and the second resolves it.
     pub(super) fn lines(&mut self, tenant: &TenantId, fact: &Fact, now: UnixNanos) -> Vec<NewTransition> {
-        let Some((transition, (latest, status))) = fact.live_transition().zip(self.latest.clone()) else {
+        let Some((transition, latest)) = fact.live_transition().zip(self.latest) else {
             return Vec::new();
         };
         if Some(fact.place().min(latest)) <= self.tombstone {
@@ -89,19 +87,7 @@ impl Artifact {
             line.occurred_at = time.map(UnixNanos::to_text);
             line
         };
-        if original == whole {
-            return vec![line(whole)];
-        }
-        let opening = if transition.status.is_some() {
-            line(original)
-        } else {
-            let id = format!("opens-refs-for-{}", fact.first);
-            let before_latest = latest.time().min(now).before(Duration::from_nanos(1));
-            NewTransition::new(transition.artifact.as_str(), id, status.to_string())
-                .with_refs(original)
-                .occurred_at(self.tombstone.map_or(before_latest, Place::time).to_text())
-        };
-        vec![opening, line(whole)]
+        if original == whole { vec![line(whole)] } else { vec![line(original), line(whole)] }
     }
 
     /// The refs of a transition as an import can open them, and as they are. A resolution that has lost is left out.
@@ -112,8 +98,8 @@ impl Artifact {
             let has_lost = self.resolutions.has_lost(produced);
             let resolution = produced.resolution.as_ref().filter(|_| !has_lost);
             let exported = ProducedRef::from_parts(&produced.key, resolution);
-            // A callback cannot have a pending ref, and no transition can have it twice.
-            if has_lost && (transition.status.is_none() || whole.last() == Some(&exported)) {
+            // No transition can have a pending ref twice.
+            if has_lost && whole.last() == Some(&exported) {
                 continue;
             }
             let is_new = self.opened.insert(hash(&produced.key));

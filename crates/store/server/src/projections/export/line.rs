@@ -14,7 +14,7 @@ pub(super) struct TransitionLine<'a> {
     pub(super) acceptance: Option<Acceptance<'a>>,
 }
 
-/// The deletion that applies to an artifact.
+/// A deletion that is not undone.
 #[derive(Serialize)]
 pub(super) struct DeletionLine<'a> {
     artifact_id: &'a str,
@@ -37,7 +37,7 @@ impl<'a> Acceptance<'a> {
 }
 
 impl<'a> DeletionLine<'a> {
-    /// Of an undone deletion, the one before it applies again. Its author is not stored.
+    /// Of an earlier release's undone deletion, the one before it applies again. Its author is not stored.
     pub(super) fn of(fact: &'a Fact) -> Option<Self> {
         let accepted_at = fact.deleted_at()?.time.to_text();
         let author = fact.author().filter(|_| !fact.is_undone()).map(Author::as_str);

@@ -75,7 +75,7 @@ fn a_callback_whose_ref_was_opened_before_a_retirement_can_be_imported() {
     let lines = lines_of(&facts);
     let [opening, callback, back] = &lines[..] else { panic!("{lines:?}") };
     assert!(matches!(opening.produced_refs[..], [ProducedRef::Pending { .. }]));
-    assert_eq!(opening.occurred_at, Some(UnixNanos::new(10).to_text()), "it must not win");
+    assert_eq!((&opening.transition_id, &opening.status), (&callback.transition_id, &None), "it copies nothing");
     assert_eq!((&callback.status, back.transition_id.as_str()), (&None, "back"));
     assert!(lines.into_iter().all(|line| Submission::parse(line.into()).is_ok()));
 }

@@ -58,7 +58,7 @@ pub(super) async fn list_status_groups(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let as_of = past.authorized(&plane, &app, (&reader.caller, &headers))?;
+    let as_of = past.authorized(&app, (&reader.caller, &headers))?;
     let asked = question(&reader, &uri);
     let scan = count_statuses(app.clone(), Selected::new(reader, selection, as_of));
     plane.scans.respond(&app.projections, asked, scan).await
@@ -104,7 +104,7 @@ pub(super) async fn list_attribute_values(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let as_of = past.authorized(&plane, &app, (&reader.caller, &headers))?;
+    let as_of = past.authorized(&app, (&reader.caller, &headers))?;
     let asked = question(&reader, &uri);
     let scan = count_values(app.clone(), Selected::new(reader, selection, as_of), counted);
     plane.scans.respond(&app.projections, asked, scan).await

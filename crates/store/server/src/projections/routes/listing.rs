@@ -98,7 +98,7 @@ pub(super) async fn list_projections(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let as_of = past.authorized(&plane, &app, (&reader.caller, &headers))?;
+    let as_of = past.authorized(&app, (&reader.caller, &headers))?;
     let selected = Selected::new(reader.clone(), selection, as_of);
     let search = SearchText::new(arrangement.search.as_deref());
     let scan = Listing { app: app.clone(), selected, search, paging }.read(arrangement.order.unwrap_or(Order::Id));

@@ -10,7 +10,6 @@ use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::time;
 use crate::parameters;
-use crate::projections::plane::ProjectionPlane;
 
 parameters! {
     pub(super) struct PastTime in Query {
@@ -25,13 +24,12 @@ impl PastTime {
     /// `None` for a read of the present.
     pub(super) fn authorized(
         &self,
-        plane: &ProjectionPlane,
         app: &App,
         (caller, headers): (&Caller, &HeaderMap),
     ) -> Result<Option<AsOf>, ApiError> {
         let Some(time) = self.as_of else { return Ok(None) };
         authorize_removed(app, (caller, headers))?;
-        Ok(Some(AsOf { time, purge_cutoff: plane.purge_cutoff() }))
+        Ok(Some(AsOf { time }))
     }
 }
 

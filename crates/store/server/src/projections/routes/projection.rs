@@ -1,8 +1,5 @@
 //! `GET /projections/{artifact_id}`.
 
-use std::sync::Arc;
-
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
 use plimsoll_domain::id::ArtifactId;
@@ -24,7 +21,6 @@ use crate::http::extract::{Query, check_none_match, matches_none};
 use crate::http::prefix_access::Reader;
 use crate::http::response::{cacheable_json, entity_tag};
 use crate::problems;
-use crate::projections::plane::ProjectionPlane;
 
 problems! {
     OfProjection: NoSuchRoute, NotProjected, InvalidField, PositionGone, PastUnknown, NotYetReplicated;
@@ -58,13 +54,12 @@ problems! {
 pub(super) async fn get_projection(
     app: App,
     ArtifactReader(Reader { caller, .. }, artifact): ArtifactReader,
-    State(plane): State<Arc<ProjectionPlane>>,
     Query((past, at_least)): Query<(PastTime, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     check_none_match(&headers)?;
     let reader = (&caller, &headers);
-    match past.authorized(&plane, &app, reader)? {
+    match past.authorized(&app, reader)? {
         None => at_least.then(&app, reader, read(&app, &caller, artifact, &headers)).await,
         // Boxed, so that reads of the present need no room for it.
         Some(as_of) => Box::pin(at_least.then(&app, reader, read_past(&app, &caller, artifact, as_of))).await,
@@ -78,8 +73,7 @@ async fn read_past(app: &App, caller: &Caller, artifact: ArtifactId, as_of: AsOf
         Then::Known(whole) => Ok(cacheable_json(&body(artifact, whole))),
         Then::Absent => Err(ApiError::new(Kind::NotProjected, "the artifact had no status at that time")),
         Then::Unknown => {
-            let detail =
-                "the state at that time is not stored: the artifact was purged, or deleted more than once since then";
+            let detail = "the state at that time is unknown, because the artifact was deleted and purged since then";
             Err(ApiError::new(Kind::PastUnknown, detail))
         }
     }

@@ -38,10 +38,11 @@ problems! {
 
 /// Delete an artifact
 ///
-/// A tombstone hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
-/// another tombstone: send `If-Match` if a retry must not delete newer transitions.
+/// A deletion hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
+/// another deletion: send `If-Match` if a retry must not delete newer transitions.
 ///
-/// An artifact that is already deleted gets 404. That response too waits for the copies of the deletion.
+/// An artifact that is already deleted gets 404. That response too waits for the copies of the deletion. An artifact that only looks deleted,
+/// because its statuses are undone, can be deleted.
 #[utoipa::path(
     delete,
     path = "/projections/{artifact_id}",
@@ -55,7 +56,7 @@ problems! {
             By default, the node waits briefly for a second member of its region."),
     ),
     responses(
-        (status = 204, description = "The artifact is deleted, and the tombstone is on the disk of this node.",
+        (status = 204, description = "The artifact is deleted, and the deletion is on the disk of this node.",
             headers(("Plimsoll-Copies" = u32, description = "The number of disks that are known to have the write."))),
         OfRetirement,
     ),
@@ -67,17 +68,16 @@ pub(super) async fn delete_projection(
     let read = read(&plane, &head).inspect_err(|error| plane.writes.refused(&error.problem))?;
     let Intent { tenant, author, artifact, expectation, ack } = read;
     let replication = Replication::begin(&plane, ack, Written::Retirement);
-    let key = || FactKey::of_tombstone(&tenant, &artifact);
     plane.clock_checked().await;
     let outcome = plane.app.projections.retire(&tenant, artifact.clone(), expectation, author).await;
     // A client that repeats a retirement after a 504 or a lost response takes the 404 for a success.
     let may_be_repeat = !ack.is_some_and(Ack::is_local) && matches!(outcome, Err(WriteError::NotProjected));
-    if may_be_repeat && plane.app.projections.retirement(&tenant, &artifact).await?.is_some() {
-        replication.of_fact(key()).await?;
+    if may_be_repeat && let Some(retirement) = plane.app.projections.retirement(&tenant, &artifact).await? {
+        replication.of_fact(FactKey::of(&tenant, &retirement.tombstone)).await?;
     }
     let if_match = head.headers.get(http::header::IF_MATCH);
     let accepted = accepted_write::count_outcome(&plane, outcome).map_err(|error| explain_if_match(error, if_match))?;
-    let copies = replication.of_write(&accepted, key).await?;
+    let copies = replication.of_write(&accepted, || accepted.deletion_key(&tenant, &artifact)).await?;
     Ok((StatusCode::NO_CONTENT, copies, ()).into_response())
 }
 
@@ -110,7 +110,7 @@ parameters! {
 
 /// List deletions
 ///
-/// The latest deletion of each artifact, even of one that has come back, sorted by the bytes of their ids. A page can have fewer than
+/// The latest deletion of each artifact that is not undone, even of one that has come back, sorted by the bytes of their ids. A page can have fewer than
 /// `limit` items, or none, and still have a next one.
 #[utoipa::path(
     get,
@@ -143,9 +143,10 @@ pub(super) async fn list_retirements(
     }))
 }
 
-pub(super) fn retirement(Retirement { tombstone, is_revived }: &Retirement) -> v1::Retirement {
+pub(super) fn retirement(Retirement { tombstone, is_revived, is_purged }: &Retirement) -> v1::Retirement {
     v1::Retirement {
         revived: *is_revived,
+        purged: *is_purged,
         artifact_id: tombstone.artifact().to_string(),
         retired_at: tombstone.first.time.to_text(),
         stamp: tombstone.first.to_string(),

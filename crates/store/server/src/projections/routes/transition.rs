@@ -20,7 +20,7 @@ use crate::projections::plane::ProjectionPlane;
 
 problems! {
     OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved,
-        ClockFenced, AheadOfClock, UnverifiableRef, UnderReplicated, DiskFull, QuotaExceeded;
+        ClockFenced, AheadOfClock, UnverifiableRef, UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
 }
 
 /// Post a transition
@@ -35,7 +35,7 @@ problems! {
 /// earlier time moves its transition back to that time.
 ///
 /// A callback resolves refs and leaves the status as it is. It has a new `transition_id` and no `status`, or it is an earlier transition
-/// again, with pending refs now resolved.
+/// again, with pending refs now resolved. A post without a status can also open refs.
 ///
 /// The `title` and the `url` of an artifact each come from the transition that happened last and has one. A transition can have them
 /// without a status. It is then accepted for an unknown or deleted artifact too, and does not make it exist.

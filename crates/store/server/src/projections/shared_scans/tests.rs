@@ -1,7 +1,6 @@
 use futures_util::future::join_all;
 use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::{Erasure, Field, Repair, Selection};
-use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::projection::{RepairJob, RepairMode, RepairOrder};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
@@ -152,7 +151,7 @@ async fn an_open_page_gets_no_result_from_before_an_erasure() {
         is_current: true,
     };
     let selection = Selection::default();
-    let job = RepairJob { order, selection, purge_cutoff: UnixNanos::default(), mode: RepairMode::Apply };
+    let job = RepairJob { order, selection, mode: RepairMode::Apply };
     assert_eq!(projections.repair(&tenant("one"), &job, 0).await.unwrap().changed, 1);
     assert_eq!(with_outdated_scans(quarter_of_the_time, node.read()).await.0, 2);
     node.post("one").await;

@@ -174,6 +174,10 @@ open_enums! {
         Purged = "purged", RepeatedStatus = "repeated_status", ResolvedRef = "resolved_ref", EarlierTime = "earlier_time",
         EarlierDeletion = "earlier_deletion", Undeleted = "undeleted", OldDeletion = "old_deletion",
     }
+    /// What a request to bring back an artifact has done, or why it has done nothing.
+    UndeleteOutcome {
+        Restored = "restored", NotRetired = "not_retired", Undone = "undone", Purged = "purged", NotSelected = "not_selected",
+    }
     /// The state of a node, as it reports it.
     NodeState {
         Starting = "starting", CatchingUp = "catching_up", Ready = "ready", ClockFenced = "clock_fenced",

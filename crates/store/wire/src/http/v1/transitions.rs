@@ -10,9 +10,9 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::attributes::{AttributeChange, Attributes, IntoAttribute, RefName, read_posted};
-use super::{Amendments, ProducedRef};
+use super::{Amendments, ProducedRef, UndeleteOutcome, typed_fields};
 
-/// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title, a URL or attributes.
+/// A transition to post. Without a `status` it only opens or resolves refs, or sets a title, a URL or attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -25,7 +25,7 @@ pub struct NewTransition {
     #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
     pub transition_id: String,
     /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses. Without a status, the
-    /// transition needs a `title`, a `url`, `attributes` or refs, and all its refs must be `resolved`.
+    /// transition needs a `title`, a `url`, `attributes` or refs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 64, example = "in_review")]
     pub status: Option<String>,
@@ -56,8 +56,8 @@ pub struct NewTransition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, min_length = 20, max_length = 35, example = "2026-04-22T18:04:11Z")]
     pub occurred_at: Option<String>,
-    /// Since when the artifact has had this `status`, if that is earlier than the transition. Unlike `occurred_at`, it does not decide
-    /// which transition wins.
+    /// Since when the artifact has had this `status`. Without it, a repeat of the status keeps its age. Unlike `occurred_at`, it does not
+    /// decide which transition wins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, min_length = 20, max_length = 35)]
     pub since: Option<String>,
@@ -295,6 +295,52 @@ pub struct Retirement {
     /// Present, and `true`, if a later transition has brought the artifact back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub revived: bool,
+    /// Present, and `true`, if the transitions that it hides are purged, or due to be. The state before the deletion is then unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub purged: bool,
+}
+
+/// A request to bring back a deleted artifact. With `since` or `author`, nothing changes unless all deletions that hide it match them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct UndeleteRequest {
+    /// The deletions were made at this time or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    pub since: Option<String>,
+    /// The name of the API token that made the deletions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 256, example = "ci")]
+    pub author: Option<String>,
+    /// With `true`, nothing changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+}
+
+/// The result of a request to bring back an artifact.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Undeleted {
+    /// `restored`: it is back, or would be in a dry run. `not_retired`: it has a status already. `undone`: all its statuses are undone.
+    /// `purged`: its last state is unknown. `not_selected`: a deletion hides it that `since` or `author` leaves out.
+    #[schema(value_type = UndeleteOutcome)]
+    pub outcome: String,
+    /// With `restored`, the status that it has now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub status: Option<String>,
+    /// With `restored`, the number of its refs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub refs: Option<u64>,
+    /// The latest deletion, if it was deleted. With `not_selected`, the deletion that was left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retirement: Option<Retirement>,
+}
+
+typed_fields! {
+    Undeleted.outcome: UndeleteOutcome;
 }
 
 /// A page of the deletions.

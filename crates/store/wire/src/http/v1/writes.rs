@@ -212,6 +212,10 @@ pub struct RepairStep {
     /// What an undo cannot take back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remainders: Vec<Remainder>,
+    /// The artifacts that an undo has left without a status. They look deleted, but are purged only if you delete them. Several steps may
+    /// name the same one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_without_status: Vec<String>,
     /// The time of the node's latest write at the first step. To change only the writes that a dry run has counted, send this time as `until`.
     #[schema(format = DateTime)]
     pub started_at: String,
@@ -264,7 +268,7 @@ pub struct Remainder {
     pub detail: String,
 }
 
-/// The artifacts whose state at the requested time is not stored, because they were purged or deleted more than once since.
+/// The artifacts whose state at the requested time is not stored, because they were purged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnknownPast {
     /// How many there are. The filters for statuses and values cannot apply to them.

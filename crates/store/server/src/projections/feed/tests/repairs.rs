@@ -15,7 +15,7 @@ impl World {
         let order = RepairOrder { repair, author: author(), started_at, is_current: true };
         let since = Some(after.after(Duration::from_nanos(1)));
         let selection = Selection { artifact: ArtifactId::parse(artifact).ok(), since, ..Selection::default() };
-        let job = RepairJob { order, selection, purge_cutoff: UnixNanos::default(), mode: RepairMode::Apply };
+        let job = RepairJob { order, selection, mode: RepairMode::Apply };
         assert!(projections.repair(&tenant("one"), &job, 0).await.unwrap().changed > 0);
     }
 

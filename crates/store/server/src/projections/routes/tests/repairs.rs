@@ -219,3 +219,33 @@ async fn reads_of_the_past_keep_their_filters_and_say_what_they_cannot_know() {
         assert_eq!((&page["items"], &page["unknown"]), (&json!([]), &json!({"count": 1, "artifact_ids": ["spec"]})));
     }
 }
+
+fn undelete(path: &str, body: &Value) -> Call {
+    Call::new(Method::POST, path).header("content-type", "application/json").body(body.to_string()).token(ALL)
+}
+
+#[tokio::test]
+async fn an_undelete_says_what_it_has_done_and_names_a_wrong_field() {
+    let node = Node::new();
+    let path = "/projections/spec/undelete";
+    let outcome = async |body: Value| node.send(undelete(path, &body)).await.json()["outcome"].clone();
+    node.send(undelete(path, &json!({}))).await.problem("not-projected");
+    write(&node, ALL, "t-1", json!({"status": "done"})).await;
+    assert_eq!(outcome(json!({})).await, "not_retired");
+    assert_eq!(node.send(Call::new(Method::DELETE, "/projections/spec").token(JOB)).await.status, 204);
+    for (body, field) in
+        [(json!({"since": "May"}), "since"), (json!({"author": ""}), "author"), (json!({"autor": "job"}), "autor")]
+    {
+        assert_eq!(node.send(undelete(path, &body)).await.json()["field"], field);
+    }
+    assert_eq!(outcome(json!({"author": "ann"})).await, "not_selected");
+    assert_eq!(outcome(json!({"since": "2200-01-01T00:00:00Z"})).await, "not_selected");
+    assert_eq!(outcome(json!({"dry_run": true})).await, "restored");
+    node.send(get("/projections/spec")).await.problem("not-projected");
+    let restored = node.send(undelete("/projection/undelete?artifact_id=spec", &json!({"author": "job"}))).await.json();
+    assert_eq!(
+        [&restored["outcome"], &restored["status"], &restored["retirement"]["author"]],
+        ["restored", "done", "job"]
+    );
+    assert_eq!(read(&node, "/projections/spec").await["transition_id"], "t-1");
+}

@@ -229,7 +229,7 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
         (true, true) => RepairMode::CountWithExamples,
     };
     let order = RepairOrder { repair, author, started_at, is_current };
-    let job = RepairJob { order, selection, purge_cutoff: plane.purge_cutoff(), mode };
+    let job = RepairJob { order, selection, mode };
     plane.clock_checked().await;
     let replication = (mode == RepairMode::Apply).then(|| Replication::begin(plane, ack, Written::Repair));
     let step = projections.repair(&tenant, &job, sequence_at(projections, position)?).await?;
@@ -254,6 +254,7 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
         unchanged: step.unchanged,
         examples: step.examples.into_iter().map(repair_report::example).collect(),
         remainders: step.remainders.into_iter().map(repair_report::remainder).collect(),
+        left_without_status: step.left_without_status.into_iter().map(String::from).collect(),
         started_at: started_at.to_text(),
         current: is_current,
         regions_missing,

@@ -91,7 +91,7 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
         Remainder::EarlierDeletion => (
             RemainderReason::EarlierDeletion,
             None,
-            "an earlier deletion applies again: if that was a mistake too, use `plimsoll artifacts undelete`",
+            "an earlier deletion applies again, and an earlier release has kept only its time: post the artifact again",
         ),
         Remainder::Undeleted(id) => (
             RemainderReason::Undeleted,

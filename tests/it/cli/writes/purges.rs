@@ -1,0 +1,81 @@
+//! A repair never makes data permanent, and what survives a purge is not taken for the whole history.
+
+use plimsoll_tests::cluster::until;
+use serde_json::json;
+
+use super::{Store, assert_has, status};
+
+const SHORT_RETENTION: [&str; 2] = ["--retention-s", "2"];
+
+fn with_quota_of_four() -> Store {
+    Store::start(&[&SHORT_RETENTION[..], &["--tenant-transitions-max", "4"]].concat())
+}
+
+fn wait_for_purge(store: &Store) {
+    until("only deletions are left", || store.logged("").iter().all(|write| write == "deleted"));
+}
+
+#[test]
+fn after_a_purge_no_command_takes_an_erased_or_late_transition_for_the_history() {
+    let store = Store::start(&SHORT_RETENTION);
+    store.post("ann", "spec", "t-1", json!({"status": "draft", "title": "Password hunter2"}));
+    store.post("ann", "spec", "t-2", json!({"status": "approved", "title": "Refunds"}));
+    let before = store.run("get spec").json()["updated_at"].as_str().unwrap().to_owned();
+    assert_eq!(store.run("artifacts erase --transition t-1 --field title --yes").code, 0);
+    assert_eq!(store.run("artifacts delete spec").code, 0);
+    wait_for_purge(&store);
+    store.post("ann", "spec", "late", json!({"status": "draft", "occurred_at": "2024-01-01T00:00:00Z"}));
+
+    let refused = store.run("artifacts undelete spec");
+    assert_eq!((refused.code, &refused.lines()[0]["outcome"]), (5, &json!("purged")));
+    assert_has(&store.in_words("artifacts explain spec").answers, "status    unknown: its transitions are purged");
+    assert_has(&store.in_words("history spec --retired").remarks, "its transitions are purged");
+    assert_eq!(store.run(&format!("get spec --as-of {before}")).problem()["type"], "urn:plimsoll:problem:past-unknown");
+    assert_eq!(store.run("artifacts undo --deletions --yes").lines()[0]["remainders"][0]["reason"], "purged");
+    assert_eq!(store.run("get spec").code, 5);
+}
+
+#[test]
+fn an_undone_status_is_purged_and_its_retry_stays_undone() {
+    let store = Store::start(&SHORT_RETENTION);
+    store.post("ann", "build", "t-1", status("running"));
+    for artifact in ["build", "only-undone"] {
+        store.post("ci", artifact, artifact, status("failed: hunter2"));
+    }
+    assert_eq!(store.run("artifacts undo --author ci --yes").code, 0);
+    assert_eq!(store.run("artifacts delete build only-undone").code, 0);
+    assert_eq!(store.run("artifacts delete only-undone").code, 5);
+    wait_for_purge(&store);
+    assert_has(&store.post("ci", "build", "build", status("failed: hunter2")).answers, "repeated");
+    assert!(!store.in_words("artifacts log").answers.contains("hunter2"));
+    assert_eq!(store.run("list --all").answers, "");
+}
+
+#[test]
+fn an_undo_frees_the_quota_and_a_redo_does_not_keep_it_full() {
+    let store = with_quota_of_four();
+    for number in 0..4 {
+        store.post("ci", "junk", &format!("t-{number}"), status("running"));
+    }
+    let is_full = || store.run("set spec draft").remarks.contains("quota-exceeded");
+    assert!(is_full());
+    assert_eq!(store.run("artifacts undo --author ci --yes").code, 0);
+    assert!(!is_full());
+    assert_eq!(store.run("artifacts redo --author ci --yes").code, 0);
+    assert!(is_full());
+    assert_eq!(store.run("artifacts delete junk").code, 0);
+    until("the purge frees the quota", || !is_full());
+}
+
+#[test]
+fn deletions_do_not_fill_the_quota() {
+    let store = with_quota_of_four();
+    for artifact in ["a", "b", "c", "d"] {
+        store.post("ci", artifact, artifact, status("done"));
+    }
+    assert_eq!(store.run("artifacts delete a b c d").code, 0);
+    wait_for_purge(&store);
+    for artifact in ["e", "f", "g", "h"] {
+        store.post("ci", artifact, artifact, status("done"));
+    }
+}
