@@ -17,6 +17,11 @@ use crate::net::{HTTP_PORT, Weather, connect};
 /// The token clients use.
 pub const TOKEN: &str = "simulated-secret-of-all-clients";
 
+/// The token of a client with a name of its own.
+pub(crate) fn token_of(author: &str) -> String {
+    format!("simulated-secret-of-{author}")
+}
+
 /// How long an answer is waited for.
 const PATIENCE: Duration = Duration::from_secs(5);
 

@@ -124,6 +124,8 @@ pub struct Run {
     pub far_off: Vec<(u8, Duration, Duration)>,
     /// How far ahead of a node's clock a fact may lie. In a run with long steps, it includes up to 5 ms for them.
     pub drift_max: Duration,
+    /// A deleted artifact is due for its purge after twice this time.
+    pub retention: Duration,
 }
 
 impl Run {
@@ -170,7 +172,7 @@ pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 /// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
 /// *ordered*, which needs git logs, *merged*, *conditional* and *listed*, which need the editors' requests,
 /// *timely*, *available*, *ready* and *spread*, which need the faults, *quiet*, which the judge asks for, *refused*, which needs the contenders' answers,
-/// *repaired*, *undone* and *erased*, which need the repairers' requests,
+/// *repaired*, *undone*, *erased*, *deleted* and *purged*, which need the repairers' requests,
 /// *single* and *revoked*, which need those of the operators, and *followed*, which is judged during the run.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),

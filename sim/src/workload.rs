@@ -26,6 +26,7 @@ pub(crate) use follower::{Follower, PREFIXES};
 pub(crate) use inspector::Inspector;
 pub(crate) use producer::LASTING;
 pub(crate) use reader::BOUNDED;
+pub(crate) use repairer::retry_purged;
 
 use std::sync::Arc;
 use std::time::Duration;

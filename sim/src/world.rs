@@ -204,7 +204,8 @@ fn judged(
     if plan.scenario.needs_init() {
         history.excuse_wait_for_init();
     }
-    let drift_max = hosts.first().context("a scenario has nodes")?.drift_max();
+    let first = hosts.first().context("a scenario has nodes")?;
+    let drift_max = first.drift_max();
     let mut seen = std::mem::take(&mut *history.seen());
     if rolled_back_seats() > 0 && !plan.has_rollback() {
         seen.ledger.wrong.push("a seat has lost entries of its log, although no disk was put back".to_owned());
@@ -215,6 +216,7 @@ fn judged(
         right_clocks: right_clocks(plan),
         far_off: far_off(plan, drift_max),
         drift_max: fenced::drift_max_with(tick::of(&plan.scenario), drift_max),
+        retention: first.retention(),
         copies: found.copies,
         ledgers: found.ledgers,
         is_ledger_recovered: found.is_recovered || found.may_lack_writes,

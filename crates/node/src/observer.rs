@@ -18,6 +18,11 @@ impl Observer {
         self.app.cluster.as_ref().is_none_or(Cluster::is_ready)
     }
 
+    /// Whether the store has the format that it gets once all members are upgraded.
+    pub fn is_upgraded(&self) -> bool {
+        self.app.projections.is_upgraded()
+    }
+
     /// The term in which the node leads the ledger, if it does.
     pub fn led_term(&self) -> Option<u64> {
         *self.app.ledger.as_ref()?.watch_led_term().borrow()

@@ -45,7 +45,7 @@ pub enum Kind {
     Clock,
     /// A host stands still.
     Stall,
-    /// A node is older than the others for a time.
+    /// The cluster begins with the previous version, and is upgraded node by node.
     Version,
     /// A node is there only later than the others.
     Join,
@@ -241,18 +241,9 @@ impl Chance<'_> {
             ),
             Kind::Clock => (self.wrong_clock(one), Fault::Clock { host: one, ahead_ms: 0 }),
             Kind::Stall => (Fault::Stall(one), Fault::Resume(one)),
-            Kind::Version => {
-                self.push(at, Fault::Version { host: one, newest: Some(SPOKEN.oldest) });
-                self.push(at, Fault::Stop(one));
-                let later = self.between(at, until);
-                self.push(later, Fault::Restart(one));
-                self.push(until, Fault::Version { host: one, newest: None });
-                (Fault::Stop(one), Fault::Restart(one))
-            }
+            Kind::Version => return self.upgrade(one, at, until),
         };
-        // What ends with a restart begins only when it ends, if it began earlier with something else.
-        let begins = if matches!(kind, Kind::Version) && fault.takes_down() { until } else { at };
-        self.push(begins, fault);
+        self.push(at, fault);
         self.push(until, mended);
     }
 
@@ -274,6 +265,21 @@ impl Chance<'_> {
         let kept = self.rng.random_range(0..4);
         self.push(at, Fault::Crash { host, kept });
         self.push(up, Fault::Restart(host));
+    }
+
+    /// All nodes begin with the previous version, because an upgraded cluster refuses it. `last` keeps it until the end.
+    fn upgrade(&mut self, last: u8, at: Duration, until: Duration) {
+        let hosts = self.scenario.nodes();
+        for host in 1..=hosts {
+            self.push(Duration::ZERO, Fault::Version { host, newest: Some(SPOKEN.oldest) });
+        }
+        let each = self.between(at, until).saturating_sub(at) / u32::from(hosts);
+        let others = (1..=hosts).filter(|host| *host != last).zip((0..).map(|turn| at + each * turn));
+        for (host, begin) in others.chain([(last, until.saturating_sub(each))]) {
+            self.push(begin, Fault::Version { host, newest: None });
+            self.push(begin, Fault::Stop(host));
+            self.push(begin + each, Fault::Restart(host));
+        }
     }
 
     /// A backup, and later a start on it.

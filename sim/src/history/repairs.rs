@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::attempt::Try;
-use super::edits::{Content, View, may_be_stored};
+use super::edits::{Content, State, View, may_be_stored};
 use super::store::Store;
 
 /// The ids of the repairers' artifacts begin with this.
@@ -23,65 +25,100 @@ pub(crate) struct Repairs {
     /// The names of the actions that were performed.
     pub(crate) actions: Vec<String>,
     pub(crate) posts: BTreeMap<WriteId, Posts>,
+    pub(crate) deletions: Vec<Deletion>,
     pub(crate) commands: Vec<Command>,
+    pub(crate) decisions: Vec<Decision>,
     pub(crate) readings: Vec<Reading>,
     /// By the node that they are near.
     pub(crate) followers: BTreeMap<u8, LogFollower>,
     /// `None` if the nodes never became equal.
     pub(crate) settled_at: Option<Duration>,
+    /// Whether the judge has then waited for the purge of all deleted artifacts.
+    pub(crate) is_purge_over: bool,
     /// The log of each node after that.
     pub(crate) logs: BTreeMap<u8, Log>,
     pub(crate) views: Vec<View>,
+    /// What the first node then tells of the past.
+    pub(crate) pasts: Vec<Past>,
+    pub(crate) quotas: Vec<Quota>,
 }
 
 impl Repairs {
     /// The deletions of an artifact that a node has stored, or may have.
-    pub(crate) fn deletions_of(&self, artifact: &str) -> impl Iterator<Item = &Try> {
-        let is_deletion =
-            move |command: &&Command| command.verb == Verb::Delete && command.selection.artifact() == Some(artifact);
-        self.commands
-            .iter()
-            .filter(is_deletion)
-            .map(|command| &command.attempt)
-            .filter(|attempt| may_be_stored(attempt))
+    pub(crate) fn deletions_of(&self, artifact: &str) -> impl Iterator<Item = &Deletion> {
+        self.deletions.iter().filter(move |deletion| deletion.artifact == artifact && may_be_stored(&deletion.attempt))
     }
+
+    /// Whether a store that was not upgraded may have deleted an artifact. Of such deletions, only the latest is kept.
+    pub(crate) fn may_have_old_deletion(&self, artifact: &str) -> bool {
+        self.deletions_of(artifact).any(|deletion| !deletion.is_upgraded)
+    }
+
+    /// Whether a command can have selected a write. Another node may have had a transition with another stamp, and a mark on an
+    /// old deletion passes to a later one.
+    pub(crate) fn may_have_selected(&self, command: &Command, write: &Logged) -> bool {
+        if write.id.is_deletion && !self.may_have_old_deletion(&write.id.artifact) {
+            command.selection.matches(write)
+        } else {
+            command.selection.may_match(&write.id)
+        }
+    }
+}
+
+/// The name of the API token of the repairer near a node.
+pub(crate) fn author_near(node: u8) -> String {
+    format!("repairer-{node}")
+}
+
+/// Reads a time as the API writes it.
+pub(crate) fn time_in(text: &str) -> UnixNanos {
+    UnixNanos::from_rfc3339(text).unwrap_or_default()
 }
 
 pub(crate) type Log = BTreeMap<WriteId, Logged>;
 
-/// Names a transition, or the latest deletion of an artifact.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+/// The writes to one artifact, the latest first.
+pub(crate) fn writes_of<'a>(log: &'a Log, artifact: &str) -> Vec<&'a Logged> {
+    let mut writes = Vec::from_iter(log.values().filter(|write| write.id.artifact == artifact));
+    writes.sort_by(|one, other| other.stamp.cmp(&one.stamp));
+    writes
+}
+
+/// The deletions that hide an artifact, the latest first: those after its latest status, without what is undone.
+/// `None` if it has no such status.
+pub(crate) fn hiding_deletions<'a>(log: &'a Log, artifact: &str) -> Option<Vec<&'a Logged>> {
+    let mut live = writes_of(log, artifact);
+    live.retain(|write| write.undone.is_none());
+    live.truncate(live.iter().position(|write| write.content.status.is_some())?);
+    live.retain(|write| write.id.is_deletion);
+    Some(live)
+}
+
+/// Names a transition or a deletion.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct WriteId {
-    #[serde(rename = "artifact_id")]
     pub(crate) artifact: String,
-    /// `None` for the deletion.
-    #[serde(rename = "transition_id")]
-    pub(crate) transition: Option<String>,
+    pub(crate) is_deletion: bool,
+    /// The id of a transition, or the stamp of a deletion.
+    pub(crate) name: String,
 }
 
 impl WriteId {
-    pub(crate) fn deletion_of(artifact: &str) -> Self {
-        Self { artifact: artifact.to_owned(), transition: None }
-    }
-
-    pub(crate) const fn is_deletion(&self) -> bool {
-        self.transition.is_none()
+    pub(crate) const fn transition(artifact: String, id: String) -> Self {
+        Self { artifact, is_deletion: false, name: id }
     }
 
     /// The text in one field of this transition.
     pub(crate) fn secret(&self, field: &str) -> String {
         let artifact = self.artifact.trim_start_matches(ROOT);
-        let transition = self.transition.as_deref().unwrap_or_default();
-        format!("{SECRET_PREFIX}{artifact}-{transition}-{}", field.replace(':', "-"))
+        format!("{SECRET_PREFIX}{artifact}-{}-{}", self.name, field.replace(':', "-"))
     }
 }
 
 impl fmt::Display for WriteId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.transition {
-            Some(id) => write!(formatter, "{id} of {}", self.artifact),
-            None => write!(formatter, "the deletion of {}", self.artifact),
-        }
+        let kind = if self.is_deletion { "the deletion " } else { "" };
+        write!(formatter, "{kind}{} of {}", self.name, self.artifact)
     }
 }
 
@@ -101,8 +138,9 @@ pub(crate) struct Posts {
 /// An entry of the log of writes.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(crate) struct Logged {
-    #[serde(flatten)]
+    #[serde(skip)]
     pub(crate) id: WriteId,
+    pub(crate) author: Option<String>,
     pub(crate) accepted_at: String,
     pub(crate) stamp: String,
     #[serde(flatten)]
@@ -119,18 +157,28 @@ pub(crate) struct Logged {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(crate) struct Amendment {
     pub(crate) at: String,
+    pub(crate) author: Option<String>,
 }
 
 impl Logged {
+    pub(crate) fn of(entry: &Value) -> serde_json::Result<Self> {
+        let write = Self::deserialize(entry)?;
+        let transition = Option::<String>::deserialize(&entry["transition_id"])?;
+        let id = WriteId {
+            artifact: String::deserialize(&entry["artifact_id"])?,
+            is_deletion: transition.is_none(),
+            name: transition.unwrap_or_else(|| write.stamp.clone()),
+        };
+        Ok(Self { id, ..write })
+    }
+
     /// The time of its undo or redo.
     pub(crate) fn marked_at(&self) -> Option<&str> {
         self.undone.as_ref().or(self.redone.as_ref()).map(|mark| mark.at.as_str())
     }
 
-    /// When it was last undone or redone. A deletion also counts, because it beats the marks before it.
-    pub(crate) fn decided_at(&self) -> Option<&str> {
-        let deleted_at = self.id.is_deletion().then_some(self.accepted_at.as_str());
-        self.marked_at().max(deleted_at)
+    pub(crate) const fn is_live_deletion(&self) -> bool {
+        self.id.is_deletion && self.undone.is_none()
     }
 
     pub(crate) fn is_amended(&self) -> bool {
@@ -138,7 +186,38 @@ impl Logged {
     }
 }
 
-/// A deletion, an undo, a redo or an erasure, with all its steps.
+/// One attempt to delete an artifact.
+#[derive(Debug, Clone)]
+pub(crate) struct Deletion {
+    pub(crate) artifact: String,
+    /// No correct clock gives it an earlier stamp.
+    pub(crate) not_before: String,
+    /// Whether its store was upgraded for sure, and so has made it a write of its own.
+    pub(crate) is_upgraded: bool,
+    pub(crate) attempt: Try,
+}
+
+/// The answer to a deletion or an `undelete`, where the log of its artifact at that node says what the answer must be.
+#[derive(Debug, Clone)]
+pub(crate) struct Decision {
+    pub(crate) node: u8,
+    pub(crate) artifact: String,
+    /// The true times of the request and of the answer.
+    pub(crate) asked: UnixNanos,
+    pub(crate) told: UnixNanos,
+    /// The log before the request. Other requests have not changed it meanwhile.
+    pub(crate) log: Log,
+    pub(crate) decided: Decided,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Decided {
+    NotDeleted,
+    Restored,
+    NotRestored,
+}
+
+/// An undo, a redo or an erasure, with all its steps. An `undelete` counts as an undo.
 #[derive(Debug, Clone)]
 pub(crate) struct Command {
     pub(crate) name: String,
@@ -153,7 +232,6 @@ pub(crate) struct Command {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verb {
-    Delete,
     Undo,
     Redo,
     /// With the name of the field.
@@ -162,10 +240,15 @@ pub(crate) enum Verb {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Selection {
-    Write(WriteId),
+    Transition(WriteId),
     /// The transitions with this id, in any artifact.
     TransitionId(String),
     Artifact(String),
+    /// The deletions of an artifact by one author, or by all.
+    Deletions {
+        artifact: String,
+        author: Option<String>,
+    },
     /// The writes that were accepted at this time or later.
     Since(String),
 }
@@ -173,25 +256,52 @@ pub(crate) enum Selection {
 impl Selection {
     pub(crate) fn matches(&self, write: &Logged) -> bool {
         match self {
-            Self::Write(id) => write.id == *id,
-            Self::TransitionId(id) => write.id.transition.as_ref() == Some(id),
-            Self::Artifact(artifact) => write.id.artifact == *artifact,
+            Self::Deletions { author: author @ Some(_), .. } if write.author != *author => false,
             Self::Since(time) => write.accepted_at >= *time,
+            _ => self.may_match(&write.id),
         }
     }
 
-    /// Whether it can have matched a write. Another node may have had that write with another stamp.
-    pub(crate) fn may_have_matched(&self, write: &Logged) -> bool {
-        matches!(self, Self::Since(_)) || self.matches(write)
+    /// Whether it can match a write, whatever the stamp and the author are.
+    pub(crate) fn may_match(&self, write: &WriteId) -> bool {
+        match self {
+            Self::Transition(id) => write == id,
+            Self::TransitionId(id) => write.name == *id,
+            Self::Artifact(artifact) => write.artifact == *artifact,
+            Self::Deletions { artifact, .. } => write.is_deletion && write.artifact == *artifact,
+            Self::Since(_) => true,
+        }
     }
 
     /// The artifact, if it selects only from one.
     pub(crate) fn artifact(&self) -> Option<&str> {
         match self {
-            Self::Write(WriteId { artifact, .. }) | Self::Artifact(artifact) => Some(artifact),
+            Self::Transition(WriteId { artifact, .. })
+            | Self::Artifact(artifact)
+            | Self::Deletions { artifact, .. } => Some(artifact),
             Self::TransitionId(_) | Self::Since(_) => None,
         }
     }
+}
+
+/// An artifact as of a time.
+#[derive(Debug, Clone)]
+pub(crate) struct Past {
+    pub(crate) artifact: String,
+    pub(crate) time: String,
+    /// `false` if the node says that it cannot know.
+    pub(crate) is_known: bool,
+    pub(crate) state: Option<State>,
+}
+
+/// The transitions of the whole tenant at one node.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Quota {
+    pub(crate) node: u8,
+    /// Those that count towards the quota, according to its metrics.
+    pub(crate) counted: usize,
+    /// Those in its log that are not undone.
+    pub(crate) live: usize,
 }
 
 /// The response of one store to a read.

@@ -1,4 +1,4 @@
-//! What the simulator sees inside a node: when the users' posts arrive, whether it is ready, and whether it leads the ledger.
+//! What the simulator sees inside a node: when the users' posts arrive, whether it is ready and upgraded, and whether it leads the ledger.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -30,6 +30,8 @@ pub(crate) struct Observed {
     arrivals: BTreeMap<String, Vec<Arrival>>,
     last_ready: Option<Duration>,
     waits_until_ready: Vec<Range<Duration>>,
+    /// The store that the latest node has upgraded or found upgraded, and when that was first seen.
+    upgraded: Option<(u64, Duration)>,
     /// When it was last seen to lead the ledger, and in which term.
     leadership: Option<(Duration, u64)>,
     /// The three voters when it was last seen to lead, with the term.
@@ -56,6 +58,11 @@ impl Observed {
         self.last_ready.is_some()
     }
 
+    /// `None` while that store keeps the format of the previous release.
+    pub(crate) fn upgraded_at(&self, store: u64) -> Option<Duration> {
+        self.upgraded.filter(|(upgraded, _)| *upgraded == store).map(|(_, at)| at)
+    }
+
     /// The periods in which the node was down or not ready, and after which it was ready.
     pub(crate) fn waits_until_ready(&self) -> &[Range<Duration>] {
         &self.waits_until_ready
@@ -73,7 +80,10 @@ impl Observed {
         }
     }
 
-    fn poll(&mut self, observer: &Observer, now: Duration) {
+    fn poll(&mut self, observer: &Observer, store: u64, now: Duration) {
+        if observer.is_upgraded() {
+            self.upgraded.get_or_insert((store, now));
+        }
         if observer.is_ready() {
             let since = self.last_ready.replace(now).unwrap_or_default();
             if now >= since + POLL_INTERVAL * 2 {
@@ -103,10 +113,11 @@ impl Observed {
 /// Watches a node until the future is dropped.
 pub(super) async fn watch(observer: Observer, store: u64, observed: &Mutex<Observed>) -> Infallible {
     let observed = || observed.lock();
+    observed().upgraded = None;
     let following = observer.follow_transitions(|id| observed().arrive(id, Arrival { store, at: now() }));
     let polling = async {
         loop {
-            observed().poll(&observer, now());
+            observed().poll(&observer, store, now());
             sleep(POLL_INTERVAL).await;
         }
     };

@@ -1,17 +1,19 @@
 //! The artifacts of the repairers are what their remaining writes give (*Repaired*).
 //!
 //! This is judged in two steps. The final log must have the posts that were accepted, and each artifact must be the fold of that log.
-//! The children of this module judge the log's undo marks and erasures, and its followers.
+//! The children of this module judge the log's undo marks, erasures and deletions, its purges and its followers.
 
+mod deleted;
 mod erased;
 mod log_followed;
+mod purged;
 mod undone;
 
 use super::Run;
 use super::merged::{diverged, fold};
 use crate::history::Outcome;
 use crate::history::edits::{Content, Transition, View, may_be_stored};
-use crate::history::repairs::{Log, Logged, Posts, Reading, Repairs, Verb, WriteId};
+use crate::history::repairs::{Log, Logged, Past, Posts, Reading, Repairs, WriteId, writes_of};
 use crate::verdict::Broken;
 
 /// One node is enough for most checks, as the others are compared with it.
@@ -21,13 +23,18 @@ pub(crate) fn broken(run: &Run, repairs: &Repairs) -> Vec<Broken> {
         ("converge", diverged_logs(repairs)),
         ("repaired", refused_without_reason(repairs)),
         ("erased", erased::seen_again(run, repairs)),
+        ("deleted", deleted::wrong_answers(run, repairs)),
+        ("purged", purged::restored_too_late(run, repairs)),
     ];
     if let Some((node, log)) = repairs.logs.first_key_value() {
         let views = Vec::from_iter(repairs.views.iter().filter(|view| view.node == *node));
         found.extend([
             ("repaired", missing_posts(run, repairs, log)),
             ("repaired", wrong_contents(repairs, log)),
-            ("repaired", views.iter().filter_map(|view| check_artifact(run, repairs, log, view).err()).collect()),
+            ("repaired", views.iter().filter_map(|view| check_artifact(log, view).err()).collect()),
+            ("repaired", repairs.pasts.iter().filter_map(|past| check_past(repairs, log, past).err()).collect()),
+            ("deleted", views.iter().filter_map(|view| deleted::check(run, repairs, log, view).err()).collect()),
+            ("purged", purged::broken(run, repairs, log)),
             ("erased", erased::without_command(repairs, log)),
             ("undone", undone::broken(run, repairs, log)),
             ("followed", log_followed::broken(repairs, log)),
@@ -41,12 +48,17 @@ fn lasting_readings<'a>(run: &'a Run, repairs: &'a Repairs) -> impl Iterator<Ite
     repairs.readings.iter().filter(|reading| !run.has_lost(reading.store))
 }
 
-/// A purge can take a hidden transition without amendments between the reads of two nodes.
+/// Only then do the times of stamps say when writes were accepted.
+fn are_clocks_right(run: &Run, repairs: &Repairs) -> bool {
+    !repairs.logs.is_empty() && repairs.logs.keys().all(|node| run.right_clocks.contains(node))
+}
+
+/// Unless the purges are over, one can take a hidden transition between the reads of two nodes.
 fn diverged_logs(repairs: &Repairs) -> Vec<String> {
     let Some((first_node, first)) = repairs.logs.first_key_value() else { return Vec::new() };
     let mut broken = Vec::new();
     for (node, log) in &repairs.logs {
-        let lasting = |write: &&Logged| !write.hidden || write.is_amended();
+        let lasting = |write: &&Logged| !write.hidden || repairs.is_purge_over;
         let differs = |id: &&WriteId| first.get(id).filter(lasting) != log.get(id).filter(lasting);
         if let Some(id) = first.keys().chain(log.keys()).find(differs) {
             broken.push(format!("n{first_node} logs {id} as {:?}, and n{node} as {:?}", first.get(id), log.get(id)));
@@ -59,7 +71,7 @@ fn diverged_logs(repairs: &Repairs) -> Vec<String> {
 fn refused_without_reason(repairs: &Repairs) -> Vec<String> {
     let mut broken = Vec::new();
     for (id, posts) in &repairs.posts {
-        let is_reused = repairs.posts.keys().any(|other| other.transition == id.transition && other != id);
+        let is_reused = repairs.posts.keys().any(|other| other.name == id.name && other != id);
         for attempt in &posts.attempts {
             if let Outcome::Refused { problem, is_final: true } = &attempt.outcome
                 && !(is_reused && problem.starts_with("409"))
@@ -68,7 +80,7 @@ fn refused_without_reason(repairs: &Repairs) -> Vec<String> {
             }
         }
     }
-    for command in repairs.commands.iter().filter(|command| command.verb != Verb::Delete) {
+    for command in &repairs.commands {
         // 410 is the answer to a later step at a node that has restarted.
         if let Outcome::Refused { problem, is_final: true } = &command.attempt.outcome
             && !problem.starts_with("410")
@@ -83,11 +95,16 @@ fn refused_without_reason(repairs: &Repairs) -> Vec<String> {
 fn missing_posts(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
     let mut broken = Vec::new();
     for (id, Posts { attempts, .. }) in &repairs.posts {
-        let deleted_at = log.get(&WriteId::deletion_of(&id.artifact)).map(|deletion| &deletion.stamp);
+        let deleted_at = writes_of(log, &id.artifact).into_iter().find(|write| write.id.is_deletion);
+        let deleted_at = deleted_at.map(|deletion| &deletion.stamp);
+        // A purge keeps a transition that was accepted again after the deletion, unless it was repaired.
+        let may_be_repaired = repairs.commands.iter().any(|command| command.selection.may_match(id));
+        let stamps = attempts.iter().filter(|attempt| may_be_stored(attempt)).map(|attempt| attempt.stamp.as_ref());
+        let earliest = stamps.min().flatten();
         for attempt in attempts.iter().filter(|attempt| run.is_kept(attempt)) {
             let accepted_at = attempt.stamp.as_ref();
             let is_logged = log.get(id).is_some_and(|write| accepted_at.is_none_or(|stamp| write.stamp <= *stamp));
-            if !is_logged && deleted_at <= accepted_at {
+            if !is_logged && deleted_at <= if may_be_repaired { earliest } else { accepted_at } {
                 broken.push(format!("n{} acknowledged {id}, and the log has {:?}", attempt.store.0, log.get(id)));
             }
         }
@@ -98,7 +115,7 @@ fn missing_posts(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
 /// Each logged transition was posted, and lacks exactly its erased fields.
 fn wrong_contents(repairs: &Repairs, log: &Log) -> Vec<String> {
     let mut broken = Vec::new();
-    for (id, write) in log.iter().filter(|(id, _)| !id.is_deletion()) {
+    for (id, write) in log.iter().filter(|(id, _)| !id.is_deletion) {
         let posts = repairs.posts.get(id).filter(|posts| posts.attempts.iter().any(may_be_stored));
         let expected = posts.map(|posts| without_erased(&posts.content, write));
         if expected.as_ref() != Some(&write.content) {
@@ -116,28 +133,10 @@ fn without_erased(posted: &Content, write: &Logged) -> Content {
     content
 }
 
-fn check_artifact(run: &Run, repairs: &Repairs, log: &Log, view: &View) -> Result<(), String> {
+/// [`deleted::check`] judges which deletion applies.
+fn check_artifact(log: &Log, view: &View) -> Result<(), String> {
     let View { node, artifact, shown } = view;
-    let tombstone = shown.tombstone.as_deref();
-    let deletion = log.get(&WriteId::deletion_of(artifact));
-    let deletions = repairs.deletions_of(artifact).count();
-    let is_right = match deletion {
-        None => tombstone.is_none(),
-        Some(_) if deletions == 0 => false,
-        Some(deletion) if deletion.undone.is_none() => tombstone == Some(&deletion.stamp),
-        // The log does not say which earlier deletion applies again.
-        Some(deletion) => tombstone.is_none_or(|stamp| deletions > 1 && *stamp < *deletion.stamp),
-    };
-    if !is_right {
-        return Err(format!("n{node} has {artifact} deleted at {tombstone:?}, and logs {deletion:?}"));
-    }
-    if let Some(deletion) = deletion.filter(|_| tombstone.is_none())
-        && let Some(id) = purged_after_undo(run, repairs, log, deletion)
-    {
-        return Err(format!("{id} is gone, although a node still had it when the deletion was undone"));
-    }
-    let remaining = log.values().filter(|write| write.id.artifact == *artifact && write.undone.is_none());
-    let history = fold::visible(remaining.filter_map(transition_of).collect(), tombstone);
+    let history = history_of(&writes_of(log, artifact), shown.tombstone.as_deref());
     let state = fold::state(&history);
     if shown.state != state {
         return Err(format!("n{node} shows {artifact} as {:?}, and its remaining writes give {state:?}", shown.state));
@@ -148,17 +147,35 @@ fn check_artifact(run: &Run, repairs: &Repairs, log: &Log, view: &View) -> Resul
     Ok(())
 }
 
-/// A transition that the log lacks, and that a node has shown beside the final undo mark of its artifact's deletion.
-fn purged_after_undo<'a>(run: &'a Run, repairs: &'a Repairs, log: &Log, deletion: &Logged) -> Option<&'a WriteId> {
-    let has_mark = |reading: &&Reading| reading.writes.contains(deletion);
-    let ids =
-        lasting_readings(run, repairs).filter(has_mark).flat_map(|reading| &reading.writes).map(|write| &write.id);
-    ids.filter(|id| id.artifact == deletion.id.artifact).find(|id| !log.contains_key(id))
+/// A past that the node claims to know is the fold of the writes up to then. Only a later deletion can make it unknown.
+fn check_past(repairs: &Repairs, log: &Log, past: &Past) -> Result<(), String> {
+    let Past { artifact, time, is_known, state } = past;
+    if repairs.may_have_old_deletion(artifact) {
+        return Ok(());
+    }
+    let (earlier, later): (Vec<&Logged>, _) =
+        writes_of(log, artifact).into_iter().partition(|write| write.accepted_at <= *time);
+    if !is_known && !later.iter().any(|write| write.is_live_deletion()) {
+        return Err(format!("{artifact} is unknown as of {time}, although no later deletion applies"));
+    }
+    let tombstone = earlier.iter().find(|write| write.is_live_deletion()).map(|write| write.stamp.as_str());
+    let expected = fold::state(&history_of(&earlier, tombstone));
+    if *is_known && *state != expected {
+        return Err(format!("{artifact} is {state:?} as of {time}, and its remaining writes give {expected:?}"));
+    }
+    Ok(())
 }
 
-fn transition_of(write: &Logged) -> Option<Transition> {
-    let id = write.id.transition.clone()?;
-    Some(Transition { id, stamp: write.stamp.clone(), occurred_at: None, content: write.content.clone() })
+/// The transitions that are neither undone nor hidden, the latest first.
+fn history_of(writes: &[&Logged], tombstone: Option<&str>) -> Vec<Transition> {
+    let remaining = writes.iter().filter(|write| !write.id.is_deletion && write.undone.is_none());
+    let transitions = remaining.map(|Logged { id, stamp, content, .. }| Transition {
+        id: id.name.clone(),
+        stamp: stamp.clone(),
+        occurred_at: None,
+        content: content.clone(),
+    });
+    fold::visible(transitions.collect(), tombstone)
 }
 
 #[cfg(test)]

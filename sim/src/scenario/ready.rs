@@ -10,7 +10,7 @@ pub struct Ready {
 }
 
 /// All of them.
-pub const READY: [Ready; 34] = [
+pub const READY: [Ready; 35] = [
     Ready { name: "three-regions", text: include_str!("../../scenarios/three-regions.toml") },
     Ready { name: "region-loss", text: include_str!("../../scenarios/region-loss.toml") },
     Ready { name: "flapping-link", text: include_str!("../../scenarios/flapping-link.toml") },
@@ -45,6 +45,7 @@ pub const READY: [Ready; 34] = [
     Ready { name: "untended", text: include_str!("../../scenarios/untended.toml") },
     Ready { name: "churn", text: include_str!("../../scenarios/churn.toml") },
     Ready { name: "repairs", text: include_str!("../../scenarios/repairs.toml") },
+    Ready { name: "purged-repairs", text: include_str!("../../scenarios/purged-repairs.toml") },
 ];
 
 /// The one of a name.

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use self::script::{Action, Draft, Precondition, Script};
 use super::{Clients, Pace, now};
 use crate::client::{Answer, Asking, ask, encoded};
-use crate::history::edits::{Condition, ConditionalWrites, FOLDERS, Post};
+use crate::history::edits::{Condition, ConditionalWrites, FOLDERS, Post, ProducedRef};
 use crate::history::followed::Version;
 use crate::history::listing::{Listing, Query, Row};
 use crate::history::{Outcome, Try, stamp_of};
@@ -104,6 +104,12 @@ impl Editor<'_> {
                 self.post(&draft, node).await;
                 self.post(&Draft { occurred_at: Some(occurred_at), ..draft }, other).await;
             }
+            Action::Repeat { repeats, late } => {
+                for draft in repeats.iter() {
+                    self.post(draft, node).await;
+                }
+                self.post(&late, other).await;
+            }
             Action::ResolveTwice { opening, callbacks } => {
                 if self.post(&opening, node).await {
                     sleep(REPLICATION_TIME).await;
@@ -179,7 +185,7 @@ impl Editor<'_> {
             clients.history.edits().of(artifact).deletions.push(attempt.clone());
             return Some(attempt);
         };
-        let Draft { id, content, occurred_at } = (*draft).clone();
+        let Draft { id, content, occurred_at, opens_ref } = (*draft).clone();
         if clients.plan.unposted.contains(&id) {
             return None;
         }
@@ -188,6 +194,9 @@ impl Editor<'_> {
         transition["transition_id"] = json!(id);
         if let Some(time) = &occurred_at {
             transition["occurred_at"] = json!(time);
+        }
+        if opens_ref && let Some(resolved) = content.produced_refs.first() {
+            transition["produced_refs"] = json!([ProducedRef::pending(resolved.name.clone()), resolved]);
         }
         tracing::info!(id, %transition, "posts");
         let asking =

@@ -11,8 +11,9 @@ use serde::Deserialize as _;
 
 use super::{Clients, Pace, now};
 use crate::client::{Answer, Asking, ask, encoded};
+use crate::history::edits::State;
 use crate::history::git_log::true_time;
-use crate::history::repairs::{Log, Logged, ROOT, Reading, secrets_in};
+use crate::history::repairs::{Log, Logged, Past, ROOT, Reading, secrets_in};
 
 /// Only the first nodes have a follower of the log near them.
 const FOLLOWERS_MAX: u8 = 3;
@@ -93,6 +94,14 @@ impl Inspector<'_> {
         Ok(())
     }
 
+    pub(crate) async fn past(&self, artifact: &str, time: String) -> anyhow::Result<Past> {
+        let path = format!("/projections/{}?as_of={}", encoded(artifact), encoded(&time));
+        let (Answer { status, text, body, .. }, _) = self.get(&path).await?;
+        ensure!(matches!(status, 200 | 404 | 410), "n{} answered {path} with {status} {text}", self.node);
+        let state = (status == 200).then(|| State::deserialize(&body)).transpose().context(text)?;
+        Ok(Past { artifact: artifact.to_owned(), time, is_known: status != 410, state })
+    }
+
     /// Lets the follower near the clients read the rest of the log, if they have one.
     pub(crate) async fn finish_following(&self) -> anyhow::Result<()> {
         if follower_rate(self.clients) > 0.0 {
@@ -140,7 +149,8 @@ impl Inspector<'_> {
         ensure!(clients.is_current(store), "the disk of n{node} was replaced");
         let mut writes = Vec::new();
         if path.starts_with("/writes") && answer.status == 200 {
-            writes = Vec::<Logged>::deserialize(&answer.body["items"]).with_context(|| answer.text.clone())?;
+            let items = answer.body["items"].as_array().context("a page has items")?;
+            writes = items.iter().map(Logged::of).collect::<Result<_, _>>().with_context(|| answer.text.clone())?;
         }
         let secrets = secrets_in(&answer.text);
         let reading = Reading { store, asked, told: now(), path: path.to_owned(), secrets, writes: writes.clone() };

@@ -1,10 +1,11 @@
-//! A repairer: a probe that posts and deletes, and undoes, redoes and erases its own writes and those of the others.
+//! A repairer: a probe that posts, deletes and undeletes, and undoes, redoes and erases its own writes and those of the others.
 //!
-//! Each node has one, which uses only that node. Its actions begin at fixed times and may overlap, because a repair at a node that is
-//! cut off waits for the other members.
+//! Each node has one, which uses only that node, and is an author of its own. Its actions begin at fixed times and may overlap,
+//! because a repair at a node that is cut off waits for the other members.
 
 mod script;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,13 +14,16 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use self::script::{Action, Draft, Step};
+use self::script::{Action, Step};
 use super::inspector::Inspector;
 use super::{Clients, now};
-use crate::client::{Answer, Asking, ask, encoded};
+use crate::client::{Answer, Asking, ask, encoded, token_of};
+use crate::history::edits::Content;
 use crate::history::git_log::true_time;
-use crate::history::repairs::{Command, Log, Logged, ROOT, Selection, Verb, WriteId};
-use crate::history::{Outcome, Try, stamp_of};
+use crate::history::repairs::{
+    Command, Decided, Decision, Deletion, Log, Logged, ROOT, Selection, Verb, WriteId, author_near, hiding_deletions,
+};
+use crate::history::{Outcome, Store, Try, stamp_of};
 
 /// How long a response is waited for. The first step of a repair fetches the writes of other members.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -46,6 +50,22 @@ pub(super) async fn run(clients: &Clients) {
     .await;
 }
 
+/// Retries the transitions that were undone or erased, and that the nearest node does not list any more. Their remainders must still
+/// make them repeats.
+pub(crate) async fn retry_purged(clients: &Clients) -> anyhow::Result<()> {
+    let repairer = Repairer { clients, name: "judge".to_owned() };
+    let log = repairer.inspector().log(None).await?;
+    let mut posts = clients.history.repairs().posts.clone();
+    let amended: BTreeSet<WriteId> = {
+        let repairs = clients.history.repairs();
+        let seen = repairs.readings.iter().flat_map(|reading| &reading.writes);
+        seen.filter(|write| write.is_amended()).map(|write| write.id.clone()).collect()
+    };
+    posts.retain(|id, _| amended.contains(id) && !log.contains_key(id));
+    join_all(posts.into_iter().map(|(id, posts)| repairer.post(id, posts.content))).await;
+    Ok(())
+}
+
 /// Performs one action.
 struct Repairer<'a> {
     clients: &'a Clients,
@@ -55,8 +75,9 @@ struct Repairer<'a> {
 impl Repairer<'_> {
     async fn act(&self, action: Action) {
         match action {
-            Action::Post(draft) => self.post(draft).await,
+            Action::Post(draft) => self.post(draft.id, draft.content).await,
             Action::Delete(artifact) => self.delete(&artifact).await,
+            Action::Undelete(artifact) => self.undelete(&artifact).await,
             Action::Repair(verb, selection) => {
                 let mut request = json!({"selection": json_of(&selection)});
                 if let Verb::Erase(field) = verb {
@@ -71,23 +92,27 @@ impl Repairer<'_> {
             }
             Action::EraseText(id, field) => {
                 let request = json!({"containing": id.secret(field)});
-                self.repair(Verb::Erase(field), Selection::Write(id), request).await;
+                self.repair(Verb::Erase(field), Selection::Transition(id), request).await;
             }
             Action::Read(artifact) => self.read(&artifact).await,
+            Action::InTurn(actions) => {
+                for action in actions {
+                    Box::pin(self.act(action)).await;
+                }
+            }
         }
     }
 
-    async fn post(&self, draft: Draft) {
+    async fn post(&self, id: WriteId, content: Content) {
         let Self { clients, name } = self;
-        let Draft { id, content, .. } = draft;
         // An undo can take it out of the lists, as a deletion does.
         clients.history.followers().deleted.insert(id.artifact.clone());
         let mut transition = json!(content);
         transition["artifact_id"] = json!(id.artifact);
-        transition["transition_id"] = json!(id.transition);
-        tracing::info!(id = id.transition, name, %transition, "posts");
+        transition["transition_id"] = json!(id.name);
+        tracing::info!(id = id.name, name, %transition, "posts");
         let (attempt, _) = self.send(Method::POST, "/projections/transitions", transition.to_string()).await;
-        tracing::info!(id = id.transition, name, node = clients.nearest, outcome = ?attempt.outcome, "was told");
+        tracing::info!(id = id.name, name, node = clients.nearest, outcome = ?attempt.outcome, "was told");
         let mut repairs = clients.history.repairs();
         let posts = repairs.posts.entry(id).or_default();
         posts.content = content;
@@ -95,17 +120,60 @@ impl Repairer<'_> {
     }
 
     async fn delete(&self, artifact: &str) {
-        let node = self.clients.nearest;
-        self.clients.history.begin_deletion(artifact, node);
-        let not_before = time_before(CLOCK_SLACK);
+        let clients = self.clients;
+        let node = clients.nearest;
+        let store = clients.store(node);
+        let is_upgraded = clients.host(node).observed().upgraded_at(store.1).is_some();
+        let Ok(log) = self.inspector().log(Some(artifact)).await else { return };
+        clients.history.begin_deletion(artifact, node);
+        let (not_before, asked) = (time_before(CLOCK_SLACK), true_time());
         let (attempt, _) =
             self.send(Method::DELETE, &format!("/projections/{}", encoded(artifact)), String::new()).await;
         tracing::info!(artifact, node, outcome = ?attempt.outcome, "was told of the deletion");
-        let id = WriteId::deletion_of(artifact);
-        let covered = if attempt.outcome == Outcome::Stands { vec![id.clone()] } else { Vec::new() };
-        let (name, selection) = (self.name.clone(), Selection::Write(id));
-        let command = Command { name, verb: Verb::Delete, selection, not_before, attempt, covered };
-        self.clients.history.repairs().commands.push(command);
+        let is_upgraded = is_upgraded && clients.is_current(store);
+        let is_absent = matches!(&attempt.outcome, Outcome::Refused { problem, .. } if problem.starts_with("404"));
+        let artifact = artifact.to_owned();
+        let deletion = Deletion { artifact: artifact.clone(), not_before, is_upgraded, attempt };
+        clients.history.repairs().deletions.push(deletion);
+        if is_absent && is_upgraded && self.log_at(store, Some(&artifact)).await.as_ref() == Some(&log) {
+            let decision = Decision { node, artifact, asked, told: true_time(), log, decided: Decided::NotDeleted };
+            clients.history.repairs().decisions.push(decision);
+        }
+    }
+
+    async fn undelete(&self, artifact: &str) {
+        let Self { clients, name } = self;
+        let node = clients.nearest;
+        let store = clients.store(node);
+        let Ok(before) = self.inspector().log(Some(artifact)).await else { return };
+        let (not_before, asked) = (time_before(CLOCK_SLACK), true_time());
+        let path = format!("/projections/{}/undelete", encoded(artifact));
+        let (attempt, body) = self.send(Method::POST, &path, json!({}).to_string()).await;
+        let (told, answer) = (true_time(), body["outcome"].as_str());
+        tracing::info!(name, artifact, node, outcome = ?attempt.outcome, answer, "was told of the undelete");
+        let mut covered = Vec::new();
+        if let Some(answer) = answer
+            && let Some(after) = self.log_at(store, Some(artifact)).await
+        {
+            let decided = if answer == "restored" { Decided::Restored } else { Decided::NotRestored };
+            if decided == Decided::Restored {
+                covered = hiding_deletions(&before, artifact).into_iter().flatten().map(|one| one.id.clone()).collect();
+            }
+            if is_changed_only_by(node, &covered, &before, &after) {
+                let decision = Decision { node, artifact: artifact.to_owned(), asked, told, log: before, decided };
+                clients.history.repairs().decisions.push(decision);
+            } else {
+                covered.clear();
+            }
+        }
+        let selection = Selection::Deletions { artifact: artifact.to_owned(), author: None };
+        let command = Command { name: name.clone(), verb: Verb::Undo, selection, not_before, attempt, covered };
+        clients.history.repairs().commands.push(command);
+    }
+
+    /// `None` without an answer, or if the node has another store by now.
+    async fn log_at(&self, store: Store, artifact: Option<&str>) -> Option<Log> {
+        self.inspector().log(artifact).await.ok().filter(|_| self.clients.is_current(store))
     }
 
     /// A repair covers the writes that its node has. So the node's log is read before and after it.
@@ -119,11 +187,10 @@ impl Repairer<'_> {
         tracing::info!(name, node = clients.nearest, outcome = ?attempt.outcome, ?left_alone, "was told of the repair");
         let mut covered = Vec::new();
         if attempt.outcome == Outcome::Stands
-            && let Ok(after) = self.inspector().log(selection.artifact()).await
-            && clients.is_current(store)
+            && let Some(after) = self.log_at(store, selection.artifact()).await
         {
             covered = selected_in_both(&selection, &before, &after);
-            covered.retain(|id| !left_alone.contains(id));
+            covered.retain(|id| !(id.is_deletion && left_alone.contains(&id.artifact)));
         }
         let artifact = selection.artifact().map(str::to_owned);
         let command = Command { name: name.clone(), verb, selection, not_before, attempt, covered };
@@ -133,12 +200,12 @@ impl Repairer<'_> {
         }
     }
 
-    /// Returns the outcome of the last step, and the deletions that the node has reported as too old to undo or redo.
-    async fn take_steps(&self, verb: Verb, mut request: Value) -> (Try, Vec<WriteId>) {
+    /// Returns the outcome of the last step, and the artifacts with a deletion that the node has reported as too old to undo or redo.
+    async fn take_steps(&self, verb: Verb, mut request: Value) -> (Try, Vec<String>) {
         let path = match verb {
             Verb::Erase(_) => "/writes/erase",
             Verb::Redo => "/writes/redo",
-            _ => "/writes/undo",
+            Verb::Undo => "/writes/undo",
         };
         let asked = now();
         let mut left_alone = Vec::new();
@@ -146,7 +213,7 @@ impl Repairer<'_> {
             let (attempt, mut step) = self.send(Method::POST, path, request.to_string()).await;
             for remainder in step["remainders"].as_array().into_iter().flatten() {
                 if remainder["reason"] == "purged" || remainder["reason"] == "old_deletion" {
-                    left_alone.extend(remainder["artifact_id"].as_str().map(WriteId::deletion_of));
+                    left_alone.extend(remainder["artifact_id"].as_str().map(str::to_owned));
                 }
             }
             if attempt.outcome != Outcome::Stands || step["next"].is_null() {
@@ -167,7 +234,9 @@ impl Repairer<'_> {
         let clients = self.clients;
         let asked = now();
         let store = clients.store(clients.nearest);
-        let asking = Asking { body, patience: PATIENCE, ..Asking::of(clients.nearest, method, path) };
+        let token = token_of(&author_near(clients.nearest));
+        let asking =
+            Asking { body, token: Some(&token), patience: PATIENCE, ..Asking::of(clients.nearest, method, path) };
         // If the disk was replaced meanwhile, either store may have answered.
         let answer = ask(&clients.weather, asking).await.ok().filter(|_| clients.is_current(store));
         let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
@@ -188,12 +257,24 @@ fn selected_in_both(selection: &Selection, before: &Log, after: &Log) -> Vec<Wri
     selected.filter(has_stayed).map(|write| write.id.clone()).collect()
 }
 
+/// Whether two logs have the same writes with the same marks, except that the repairer near a node may have undone some of them.
+fn is_changed_only_by(node: u8, undone: &[WriteId], before: &Log, after: &Log) -> bool {
+    let is_own = |write: &Logged| write.undone.as_ref().is_some_and(|mark| mark.author == Some(author_near(node)));
+    let is_explained = |(earlier, later): (&Logged, &Logged)| {
+        let has_same_mark = (&earlier.undone, &earlier.redone) == (&later.undone, &later.redone);
+        earlier.stamp == later.stamp && (has_same_mark || (undone.contains(&later.id) && is_own(later)))
+    };
+    before.len() == after.len() && before.values().zip(after.values()).all(is_explained)
+}
+
 fn json_of(selection: &Selection) -> Value {
     match selection {
-        Selection::Write(WriteId { artifact, transition: None }) => json!({"artifact_id": artifact, "deletions": true}),
-        Selection::Write(id) => json!({"artifact_id": id.artifact, "transition_id": id.transition}),
+        Selection::Transition(id) => json!({"artifact_id": id.artifact, "transition_id": id.name}),
         Selection::TransitionId(id) => json!({"transition_id": id}),
         Selection::Artifact(artifact) => json!({"artifact_id": artifact}),
+        Selection::Deletions { artifact, author } => {
+            json!({"artifact_id": artifact, "deletions": true, "author": author})
+        }
         Selection::Since(time) => json!({"prefix": ROOT, "since": time}),
     }
 }

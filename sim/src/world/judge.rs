@@ -12,6 +12,7 @@ mod management;
 mod pulling;
 mod queues;
 mod repairs;
+mod upgrade;
 mod whereabouts;
 
 use std::collections::BTreeMap;
@@ -158,6 +159,9 @@ impl Judge {
             }
         }
         self.find(|found| found.unequal_for = Some(found.last_unequal.saturating_sub(begun)));
+        if !self.finish_upgrade().await {
+            return;
+        }
         join(self.finish_followers(), self.view_edits()).await;
         self.view_repairs().await;
         self.view_tokens().await;

@@ -15,7 +15,7 @@ const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks. The promise may be
 /// followed by the first words of its message.
-const SEARCHES: [(&str, &str, usize, &str); 60] = [
+const SEARCHES: [(&str, &str, usize, &str); 64] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("copy-counted-when-sent", "planted/lost-disk.toml", 10, "keep"),
@@ -73,9 +73,13 @@ const SEARCHES: [(&str, &str, usize, &str); 60] = [
     ("revocation-in-memory", "revocations", 10, "revoked"),
     ("deletion-skipped", STANDARD, 40, "followed: missed deletion"),
     ("erased-comes-back", "repairs", 10, "erased: value came back"),
-    ("mark-purged", "repairs", 10, "undone: purged with its amendments"),
+    ("mark-purged", "repairs", 10, "undone: mark lost"),
     ("dead-member-counts", "untended", 10, "untended"),
     ("departure-dropped", "untended", 10, "followed: missed change"),
+    ("late-status-keeps-age", "flapping-link", 10, "merged"),
+    ("undo-covers-other-deletions", "repairs", 10, "deleted: wrong deletion"),
+    ("remainder-loses-erasures", "purged-repairs", 10, "erased: value came back"),
+    ("purge-keeps-values", "repairs", 10, "purged: never purged"),
 ];
 
 fn run(scenario: &str, seed: usize, more: &[&str]) -> String {

@@ -72,6 +72,27 @@ fn positions_are_bound_once_the_last_member_is_upgraded() {
     assert_eq!([before, after].map(is_last_position_bound), [false, true]);
 }
 
+/// A simulated node of the previous version can merge such a post, so no invariant would notice that it is accepted too early.
+#[test]
+fn a_post_without_a_status_opens_a_ref_once_the_last_member_is_upgraded() {
+    let folder = tempfile::TempDir::new().unwrap();
+    let trace = folder.path().join("trace").display().to_string();
+    let output = simulate(&["run", "rolling-upgrade", "--trace", &trace]);
+    assert!(output.status.success(), "{}", text(&output));
+    let trace = std::fs::read_to_string(trace).unwrap();
+    let is_opening =
+        |line: &&str| line.contains("\"pending\"") && !line.contains("\"resolved\"") && !line.contains("\"status\"");
+    let id_in = |line: &str| line.split(' ').find(|word| word.starts_with("id=")).map(str::to_owned);
+    let openings = Vec::from_iter(trace.lines().filter(is_opening).filter_map(id_in));
+    let has_outcome = |part: &str, outcome: &str| {
+        let told = part.lines().filter(|line| line.contains("was told") && line.contains(outcome));
+        told.filter_map(id_in).any(|id| openings.contains(&id))
+    };
+    let (before, after) = trace.rsplit_once("n1 speaks all versions").unwrap();
+    assert!(has_outcome(before, "503 upgrade-needed") && !has_outcome(before, "Stands"));
+    assert!(has_outcome(after, "Stands"));
+}
+
 /// The invariants would also hold if all repairs were refused.
 #[test]
 fn repairs_are_acknowledged_and_keep_the_invariants() {
@@ -83,7 +104,7 @@ fn repairs_are_acknowledged_and_keep_the_invariants() {
     let outcomes = Vec::from_iter(trace.lines().filter(|line| line.contains("was told of the repair")));
     let acknowledged = outcomes.iter().filter(|line| line.contains("Stands")).count();
     assert!(acknowledged > 40, "{acknowledged} of {}", outcomes.len());
-    for event in ["one transition id for two artifacts", "purged deleted artifacts"] {
+    for event in ["one transition id for two artifacts", "purged deleted artifacts", "answer=\"restored\""] {
         assert!(trace.contains(event), "the run has no line with {event:?}");
     }
 }

@@ -35,11 +35,10 @@ pub(crate) fn visible(mut transitions: Vec<Transition>, tombstone: Option<&str>)
 /// The state that the visible transitions give. `None` if none of them has a status.
 pub(crate) fn state(history: &[Transition]) -> Option<State> {
     let winner = history.iter().find(|transition| transition.content.status.is_some())?;
-    let time = place_of(winner).time;
     let mut state = State {
         transition_id: winner.id.clone(),
         status: winner.content.status.clone()?,
-        since: winner.content.since.as_deref().map_or(time, |since| since.min(time)).to_owned(),
+        since: since(history, winner)?.to_owned(),
         title: history.iter().find_map(|transition| transition.content.title.clone()),
         url: history.iter().find_map(|transition| transition.content.url.clone()),
         produced_refs: refs(history),
@@ -56,6 +55,16 @@ pub(crate) fn state(history: &[Transition]) -> Option<State> {
     state.attributes.retain(|_, value| !value.is_null());
     state.removed_refs = removed.into_iter().collect();
     Some(state)
+}
+
+/// The age of the status. It goes back over the repeats of the winner's status, as far as the latest one with a `since` of its own.
+fn since<'a>(history: &'a [Transition], winner: &Transition) -> Option<&'a str> {
+    let with_status = history.iter().filter(|transition| transition.content.status.is_some());
+    let repeats = with_status.take_while(|transition| transition.content.status == winner.content.status);
+    let repeats = Vec::from_iter(repeats);
+    let start = repeats.iter().find(|transition| transition.content.since.is_some()).or(repeats.last())?;
+    let time = place_of(start).time;
+    Some(start.content.since.as_deref().map_or(time, |since| since.min(time)))
 }
 
 /// A name, and those of the other refs to the same pull request.

@@ -51,6 +51,19 @@ fn the_latest_place_gives_each_field() {
 }
 
 #[test]
+fn a_repeat_keeps_the_age_until_another_status_a_since_or_a_deletion() {
+    let up = json!({"status": "up"});
+    let repeats = [post("2/a", &up), post("3/a", &json!({"title": "A"})), post("5/a", &up), post("7/a", &up)];
+    let since_with = |stamp, body| state_of(&[repeats.as_slice(), &[post(stamp, &body)]].concat()).since;
+    assert_eq!(state_of(&repeats).since, "2");
+    assert_eq!(since_with("8/a", json!({"status": "down", "occurred_at": "4"})), "5");
+    assert_eq!(since_with("6/a", json!({"status": "Up"})), "7");
+    assert_eq!(since_with("6/a", json!({"status": "up", "since": "4"})), "4");
+    assert_eq!(since_with("6/a", json!({"status": "up", "since": "9"})), "6");
+    assert_eq!(shown(&edited(&repeats), Some("4/a")).state.unwrap().since, "5");
+}
+
+#[test]
 fn of_two_resolutions_the_later_stamp_wins_or_under_one_id_the_higher_number() {
     let resolving = |stamp, number| {
         post(stamp, &json!({"status": "new", "produced_refs": [ProducedRef::resolved(name(), number)]}))

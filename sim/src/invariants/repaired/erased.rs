@@ -62,7 +62,7 @@ pub(super) fn without_command(repairs: &Repairs, log: &Log) -> Vec<String> {
     let mut broken = Vec::new();
     for (id, write) in log {
         for field in write.erased.keys() {
-            let mut commands = repairs.commands.iter().filter(|command| command.selection.may_have_matched(write));
+            let mut commands = repairs.commands.iter().filter(|command| command.selection.may_match(id));
             if !commands.any(|command| matches!(command.verb, Verb::Erase(asked) if asked == field)) {
                 broken.push(format!("no client has erased {field} of {id}"));
             }

@@ -1,11 +1,11 @@
 //! The latest of undo and redo wins, and a write keeps its amendments for ever (*Undone*).
 //!
-//! For an artifact's deletion, a new deletion counts like a redo.
+//! The log does not list the remainder of a purged transition. If that has lost its amendments, a retry shows the transition without them.
 
 use std::collections::BTreeMap;
 
-use super::lasting_readings;
-use crate::history::repairs::{Command, Log, Logged, Repairs, Verb};
+use super::{are_clocks_right, lasting_readings};
+use crate::history::repairs::{Command, Log, Logged, Repairs, Verb, WriteId};
 use crate::invariants::Run;
 
 pub(super) fn broken(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
@@ -23,8 +23,9 @@ fn lost_amendments(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
     for reading in lasting_readings(run, repairs) {
         for seen in reading.writes.iter().filter(|seen| seen.is_amended()) {
             let kind = match log.get(&seen.id) {
-                None => "purged with its amendments",
-                Some(last) if last.decided_at() < seen.decided_at() => "mark lost",
+                None if may_vanish(repairs, &seen.id) => continue,
+                None => "deletion lost",
+                Some(last) if last.marked_at() < seen.marked_at() => "mark lost",
                 Some(last) if seen.erased.keys().any(|field| !last.erased.contains_key(field)) => "erasure lost",
                 Some(_) => continue,
             };
@@ -36,10 +37,15 @@ fn lost_amendments(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
     broken.into_values().collect()
 }
 
+/// A transition can be purged, and an old deletion can be replaced by a later one.
+fn may_vanish(repairs: &Repairs, id: &WriteId) -> bool {
+    !id.is_deletion || repairs.may_have_old_deletion(&id.artifact)
+}
+
 fn mark_without_command(repairs: &Repairs, write: &Logged) -> Option<String> {
     write.marked_at()?;
     let verb = if write.undone.is_some() { Verb::Undo } else { Verb::Redo };
-    let is_cause = |command: &Command| command.verb == verb && command.selection.may_have_matched(write);
+    let is_cause = |command: &Command| command.verb == verb && repairs.may_have_selected(command, write);
     (!repairs.commands.iter().any(is_cause)).then(|| format!("no client has asked for the {verb:?} of {}", write.id))
 }
 
@@ -47,7 +53,7 @@ fn mark_without_command(repairs: &Repairs, write: &Logged) -> Option<String> {
 const fn wants_undone(command: &Command) -> Option<bool> {
     match command.verb {
         Verb::Undo => Some(true),
-        Verb::Redo | Verb::Delete => Some(false),
+        Verb::Redo => Some(false),
         Verb::Erase(_) => None,
     }
 }
@@ -56,21 +62,19 @@ const fn wants_undone(command: &Command) -> Option<bool> {
 fn overruled(run: &Run, repairs: &Repairs, log: &Log, command: &Command) -> Vec<String> {
     let Some(is_undo) = wants_undone(command) else { return Vec::new() };
     let Command { name, verb, attempt, .. } = command;
-    let are_clocks_right = repairs.logs.keys().all(|node| run.right_clocks.contains(node));
     let mut broken = Vec::new();
     for id in &command.covered {
         let holds = match log.get(id) {
-            // A redo leaves no mark on a transition that was never undone, which can then be purged.
-            None => *verb == Verb::Redo && !id.is_deletion(),
+            None => may_vanish(repairs, id),
             Some(write) if write.undone.is_some() == is_undo => true,
             Some(write) => {
                 let is_opposite =
-                    |other: &&Command| wants_undone(other) == Some(!is_undo) && other.selection.may_have_matched(write);
+                    |other: &&Command| wants_undone(other) == Some(!is_undo) && repairs.may_have_selected(other, write);
                 let mut opposites = repairs.commands.iter().filter(is_opposite);
-                let is_later = !are_clocks_right || write.decided_at() >= Some(&command.not_before);
+                let is_later = !are_clocks_right(run, repairs) || write.marked_at() >= Some(&command.not_before);
                 // A command that was still running may have been stamped earlier, and stored later.
                 let overlaps = |other: &Command| (other.attempt.asked..=other.attempt.told).contains(&attempt.asked);
-                write.decided_at().is_some() && opposites.any(|other| is_later || overlaps(other))
+                write.marked_at().is_some() && opposites.any(|other| is_later || overlaps(other))
             }
         };
         if !holds {

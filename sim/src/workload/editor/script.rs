@@ -23,6 +23,8 @@ pub(super) struct Draft {
     pub(super) id: String,
     pub(super) content: Content,
     pub(super) occurred_at: Option<String>,
+    /// Whether the post also opens the ref that it resolves.
+    pub(super) opens_ref: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -32,6 +34,11 @@ pub(super) enum Action {
     Backdate {
         draft: Draft,
         occurred_at: String,
+    },
+    /// Posts a status twice. Then another node gets a late post, whose time is often between the two.
+    Repeat {
+        repeats: Box<[Draft; 2]>,
+        late: Draft,
     },
     /// Opens a ref, and then resolves it differently at two nodes at once.
     ResolveTwice {
@@ -72,13 +79,15 @@ pub(super) struct Script<'a> {
 
 impl Script<'_> {
     pub(super) fn action(&mut self, workload: &Workload) -> Action {
-        match self.rng.random_range(0..20_u32) {
+        match self.rng.random_range(0..22_u32) {
             0..=2 if workload.retires > 0.0 => self.deletion(),
             3..=5 if workload.resolves > 0.0 => self.two_resolutions(),
             6..=8 => self.race(),
             9 | 10 => Action::Backdate { draft: self.with_status("a"), occurred_at: self.past_second() },
             11 => Action::List(self.rng.random_range(0..100)),
             12..=14 => Action::Post(self.without_status("a")),
+            15 | 16 => self.repeats(),
+            17 if workload.resolves > 0.0 => self.link(),
             _ => Action::Post(self.with_status("a")),
         }
     }
@@ -95,16 +104,31 @@ impl Script<'_> {
         Action::Delete { precondition, afterwards }
     }
 
+    fn repeats(&mut self) -> Action {
+        let [first, late] =
+            ["a", "c"].map(|suffix| Draft { occurred_at: Some(self.past_second()), ..self.with_status(suffix) });
+        let mut repeat = Draft { occurred_at: None, ..self.draft("b") };
+        repeat.content.status.clone_from(&first.content.status);
+        Action::Repeat { repeats: Box::new([first, repeat]), late }
+    }
+
+    /// Links a pull request that exists already, as `plimsoll set` does.
+    fn link(&mut self) -> Action {
+        let mut draft = Draft { opens_ref: true, ..self.draft("a") };
+        draft.content.produced_refs = vec![ProducedRef::resolved(self.ref_name(), self.rng.random_range(1..1_000))];
+        Action::Post(draft)
+    }
+
     fn two_resolutions(&mut self) -> Action {
         let name = self.ref_name();
-        let mut opening = self.with_status("a");
+        let mut opening = if self.rng.random_bool(0.7) { self.with_status("a") } else { self.draft("a") };
         opening.content.produced_refs = vec![ProducedRef::pending(name.clone())];
         let has_same_id = self.rng.random_bool(0.4);
         let callbacks = ["b", "c"].map(|suffix| {
             let mut callback = if has_same_id {
                 opening.clone()
             } else {
-                Draft { id: self.id(suffix), content: Content::default(), occurred_at: None }
+                Draft { id: self.id(suffix), content: Content::default(), occurred_at: None, opens_ref: false }
             };
             callback.content.produced_refs = vec![ProducedRef::resolved(name.clone(), self.rng.random_range(1..1_000))];
             callback
@@ -126,9 +150,6 @@ impl Script<'_> {
         draft.content.status = Some(self.one_of(&STATUSES).0.to_owned());
         if self.rng.random_bool(0.3) {
             draft.content.since = Some(self.past_second());
-        }
-        if self.rng.random_bool(0.3) {
-            draft.content.produced_refs.push(ProducedRef::pending(self.ref_name()));
         }
         draft
     }
@@ -163,13 +184,16 @@ impl Script<'_> {
                 content.attributes.insert(name.to_owned(), self.one_of(&values));
             }
         }
+        if self.rng.random_bool(0.25) {
+            content.produced_refs.push(ProducedRef::pending(self.ref_name()));
+        }
         match self.rng.random_range(0..6_u32) {
             0 => content.removed_refs.push(self.ref_name()),
             1 => content.restored_refs.push(self.ref_name()),
             _ => {}
         }
         let occurred_at = self.rng.random_bool(0.3).then(|| self.past_second());
-        Draft { id, content, occurred_at }
+        Draft { id, content, occurred_at, opens_ref: false }
     }
 
     fn id(&self, suffix: &str) -> String {

@@ -7,7 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 
 use crate::history::edits::{Content, ProducedRef, RefName};
-use crate::history::repairs::{ROOT, Selection, Verb, WriteId};
+use crate::history::repairs::{ROOT, Selection, Verb, WriteId, author_near};
 use crate::plan::Plan;
 
 /// The most actions that are drawn for a run, without their retries. Each reading is kept until the end.
@@ -22,6 +22,15 @@ const RECENT: usize = 5;
 
 /// The longest delay of a prompt retry.
 const RETRY_DELAY_MAX: Duration = Duration::from_millis(1_500);
+
+/// The longest time after which an artifact with a leak gets a status again. With a short retention, it is often purged by then.
+const REVIVAL_DELAY_MAX: Duration = Duration::from_secs(16);
+
+/// They are few, so that most statuses are repeats.
+const STATUSES: [&str; 2] = ["up", "down"];
+
+/// A `since` from before any run.
+const LONG_AGO: &str = "2026-01-01T00:00:00.000000000Z";
 
 const FIELDS: [&str; 3] = ["title", "url", "attribute:owner"];
 
@@ -39,6 +48,7 @@ pub(super) enum Action {
     /// A new transition, or a retry.
     Post(Draft),
     Delete(String),
+    Undelete(String),
     /// An undo, a redo or an erasure.
     Repair(Verb, Selection),
     /// Undoes the writes of the last moments, in all artifacts.
@@ -47,6 +57,8 @@ pub(super) enum Action {
     EraseText(WriteId, &'static str),
     /// Reads an artifact through all routes.
     Read(String),
+    /// Each action begins when the one before it has ended.
+    InTurn(Vec<Action>),
 }
 
 #[derive(Debug, Clone)]
@@ -100,7 +112,7 @@ impl Script {
         if self.drafts.is_empty() {
             return self.post();
         }
-        match self.rng.random_range(0..24_u32) {
+        match self.rng.random_range(0..26_u32) {
             0..=3 => self.undo(),
             4..=6 if !self.undone.is_empty() => self.redo(),
             7..=9 => self.erase(),
@@ -108,22 +120,23 @@ impl Script {
             13 => self.reuse_id(),
             14 if !self.amended.is_empty() => self.retry_late(),
             15 => self.read(),
+            16 | 17 => self.leak(),
             _ => self.post(),
         }
     }
 
     fn post(&mut self) {
         let artifact = self.present_artifact();
-        let draft = self.draft(WriteId { artifact, transition: Some(self.next_name()) });
+        let draft = self.draft(WriteId::transition(artifact, self.next_name()));
         self.push_new(draft);
     }
 
     /// Posts one id to two artifacts, at once, and usually at two nodes.
     fn reuse_id(&mut self) {
-        let transition = Some(self.next_name());
-        let first = self.draft(WriteId { artifact: artifact_of(self.oldest), transition: transition.clone() });
+        let transition = self.next_name();
+        let first = self.draft(WriteId::transition(artifact_of(self.oldest), transition.clone()));
         self.push_new(first);
-        let second = self.draft(WriteId { artifact: artifact_of(self.oldest + 1), transition });
+        let second = self.draft(WriteId::transition(artifact_of(self.oldest + 1), transition));
         self.push_new(second);
     }
 
@@ -133,8 +146,8 @@ impl Script {
         let selection = match self.rng.random_range(0..8_u32) {
             0 => return self.push(node, Action::UndoRecent),
             1 => Selection::Artifact(draft.id.artifact.clone()),
-            2 => Selection::TransitionId(draft.id.transition.clone().unwrap_or_default()),
-            _ => Selection::Write(draft.id.clone()),
+            2 => Selection::TransitionId(draft.id.name.clone()),
+            _ => Selection::Transition(draft.id.clone()),
         };
         self.undone.push(selection.clone());
         self.push(node, Action::Repair(Verb::Undo, selection));
@@ -156,7 +169,7 @@ impl Script {
         let action = match self.rng.random_range(0..4_u32) {
             0 => Action::EraseText(draft.id.clone(), field),
             1 => Action::Repair(Verb::Erase(field), Selection::Artifact(draft.id.artifact.clone())),
-            _ => Action::Repair(Verb::Erase(field), Selection::Write(draft.id.clone())),
+            _ => Action::Repair(Verb::Erase(field), Selection::Transition(draft.id.clone())),
         };
         self.push(node, action);
         self.retry_soon(draft);
@@ -169,12 +182,44 @@ impl Script {
         let node = self.some_node();
         self.push(node, Action::Delete(artifact.clone()));
         if self.rng.random_bool(0.5) {
-            let selection = Selection::Write(WriteId::deletion_of(&artifact));
-            self.undone.push(selection.clone());
-            let node = if self.rng.random_bool(0.5) { node } else { self.some_node() };
-            // Some come too late for the purge of a short retention.
-            let delay = Duration::from_millis(100 << self.rng.random_range(0..8_u32));
-            self.push_after(delay, node, Action::Repair(Verb::Undo, selection));
+            // Unless it is the same node, neither knows of the other deletion.
+            let other = self.some_node();
+            self.push(other, Action::Delete(artifact.clone()));
+        }
+        if self.rng.random_bool(0.6) {
+            self.take_back_deletion(artifact, node);
+        }
+    }
+
+    /// Undoes the deletions that the repairer near a node has made, or those of all authors.
+    fn take_back_deletion(&mut self, artifact: String, deleter: u8) {
+        let author = self.rng.random_bool(0.7).then(|| author_near(deleter));
+        let selection = Selection::Deletions { artifact: artifact.clone(), author };
+        self.undone.push(selection.clone());
+        let action =
+            if self.rng.random_bool(0.4) { Action::Undelete(artifact) } else { Action::Repair(Verb::Undo, selection) };
+        let node = if self.rng.random_bool(0.5) { deleter } else { self.some_node() };
+        // Some come too late for the purge of a short retention.
+        let delay = Duration::from_millis(100 << self.rng.random_range(0..8_u32));
+        self.push_after(delay, node, action);
+    }
+
+    /// Posts to an artifact of its own, repairs that post, and deletes the artifact, so that its purge leaves a remainder.
+    /// A node that is cut off meanwhile may accept a retry as new, and bring the artifact back.
+    fn leak(&mut self) {
+        let artifact = format!("{ROOT}leak-{}", self.next_name());
+        let draft = self.draft_with_status(&artifact);
+        let verb = if self.rng.random_bool(0.7) { Verb::Erase("title") } else { Verb::Undo };
+        let repair = Action::Repair(verb, Selection::Transition(draft.id.clone()));
+        let node = draft.node;
+        self.push(node, Action::InTurn(vec![Action::Post(draft.clone()), repair, Action::Delete(artifact.clone())]));
+        self.retry_soon(draft);
+        if self.rng.random_bool(0.7) {
+            let revival = self.draft_with_status(&artifact);
+            let delay = REVIVAL_DELAY_MAX.mul_f64(self.rng.random_range(0.0..1.0));
+            self.push_after(delay, revival.node, Action::Post(revival));
+        } else {
+            self.take_back_deletion(artifact, node);
         }
     }
 
@@ -211,14 +256,25 @@ impl Script {
             content.attributes.insert("owner".to_owned(), json!(owner));
         }
         if self.rng.random_bool(0.8) {
-            content.status = Some(format!("s-{}", self.next_name()));
-            if self.rng.random_bool(0.4) {
-                let idempotency_key = format!("k-{}", self.rng.random_range(0..2_u32));
-                let name = RefName { target_repo: "acme/docs".to_owned(), idempotency_key };
-                content.produced_refs.push(ProducedRef::pending(name));
-            }
+            content.status = Some(self.some_status());
+            content.since = self.rng.random_bool(0.1).then(|| LONG_AGO.to_owned());
+        }
+        if self.rng.random_bool(0.4) {
+            let idempotency_key = format!("k-{}", self.rng.random_range(0..2_u32));
+            let name = RefName { target_repo: "acme/docs".to_owned(), idempotency_key };
+            content.produced_refs.push(ProducedRef::pending(name));
         }
         Draft { id, content, node: self.some_node() }
+    }
+
+    fn draft_with_status(&mut self, artifact: &str) -> Draft {
+        let mut draft = self.draft(WriteId::transition(artifact.to_owned(), self.next_name()));
+        draft.content.status = Some(self.some_status());
+        draft
+    }
+
+    fn some_status(&mut self) -> String {
+        STATUSES[usize::from(self.rng.random_bool(0.3))].to_owned()
     }
 
     fn some_draft(&mut self) -> Draft {
